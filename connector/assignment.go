@@ -10,8 +10,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Online claims a partition and assigns it to this worker. It waits only for the store; the partition starts in the
-// background. The error is the context's, or that of a store that has failed. Online is idempotent.
+// Online records this worker as the owner in the partition's checkpoint, and assigns the partition to this worker. It
+// waits only for the checkpoint store; the partition starts in the background. It returns an error only if ctx ends or
+// the store has failed. Online is idempotent.
 func (c *Connector) Online(ctx context.Context, p route.Partition) error {
 	if err := c.claims.claim(ctx, p); err != nil {
 		return fmt.Errorf("claim %s: %w", p, err)
@@ -20,7 +21,8 @@ func (c *Connector) Online(ctx context.Context, p route.Partition) error {
 	return nil
 }
 
-// Add assigns partitions to this worker without claiming them. It returns at once and is idempotent.
+// Add assigns partitions to this worker without recording the owner in their checkpoints first. It returns immediately
+// and is idempotent.
 func (c *Connector) Add(parts ...route.Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,9 +35,9 @@ func (c *Connector) Add(parts ...route.Partition) {
 	c.requestStart()
 }
 
-// Offline stops fetching a partition, waits for its batches in flight, commits, and removes it. After the shutdown
-// timeout, it gives up and emits an event. The only error is the context's; the partition is then still removed in the
-// background. Offline is idempotent.
+// Offline stops fetching a partition, waits for its in-flight batches, commits its checkpoint, and removes it. After
+// the shutdown timeout, Offline stops waiting and emits an event. It returns an error only if ctx ends; the partition
+// is then still removed in the background. Offline is idempotent.
 func (c *Connector) Offline(ctx context.Context, source route.Partition) error {
 	c.mu.Lock()
 	p := c.parts[source]
@@ -73,7 +75,8 @@ func (c *Connector) Has(source route.Partition) bool {
 // It does not block.
 func (c *Connector) Suspend() { c.setSuspended(true) }
 
-// Resume ends Suspend. Each partition repeats its takeover before it sends.
+// Resume restarts fetching and sending after Suspend. Before a partition sends, it checks again which sequence numbers
+// the target already has.
 func (c *Connector) Resume() { c.setSuspended(false) }
 
 func (c *Connector) setSuspended(suspended bool) {

@@ -74,7 +74,7 @@ func (s *flakyStore) BeginAll(ctx context.Context, all []offsets.BeginRequest) e
 	return s.Store.BeginAll(ctx, all)
 }
 
-func (*flakyStore) Close() error { return nil } // newFlakyStore closes it
+func (*flakyStore) Close() error { return nil } // newFlakyStore closes the underlying store
 
 func (s *flakyStore) at(t *testing.T, p route.Partition) (c offsets.Checkpoint, ok bool) {
 	t.Helper()
@@ -93,8 +93,8 @@ func stateOf(c *connector.Connector, p route.Partition) connector.PartitionStatu
 	return connector.PartitionStatus{}
 }
 
-// If another owner has written the target in a newer epoch, the partition must reload its checkpoint and resume. It
-// used to halt after the data loss grace period.
+// If another owner has written to the target in a newer producer epoch, the partition must reload its checkpoint and
+// resume. The partition used to halt after the data loss grace period.
 func TestLaneResumesFromNewerStoredEpoch(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -195,14 +195,14 @@ func TestUnavailableStoreIsRetried(t *testing.T) {
 
 	store.down.Store(true)
 	claimed := make(chan error, 1)
-	go func() { claimed <- c.Online(t.Context(), both[1]) }() // the test waits for it by reading claimed
+	go func() { claimed <- c.Online(t.Context(), both[1]) }() // the test waits for this goroutine
 	before := stateOf(c, both[0]).Acked
 	load(1000)
 	require.Eventually(t, func() bool { return stateOf(c, both[0]).Acked > before }, 20*time.Second, 5*time.Millisecond, "a running partition must continue")
 	requests := store.failedCalls.Load()
 	require.Eventually(t, func() bool { return store.failedCalls.Load() > requests+2 }, 10*time.Second, 5*time.Millisecond)
 	require.Empty(t, claimed)
-	c.Add(both[1]) // as if it had been claimed before
+	c.Add(both[1]) // assign the partition without writing to the store
 	require.Eventually(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) }, 10*time.Second, 5*time.Millisecond)
 	require.Equal(t, "starting", stateOf(c, both[1]).State, "an unavailable store must not halt a partition")
 

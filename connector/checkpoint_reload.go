@@ -21,7 +21,8 @@ const (
 	reloadsPerTick = 100
 )
 
-// laneCheckpoint is a partition with the checkpoint that its lane had when the reload became due.
+// laneCheckpoint is a partition that is waiting for its checkpoint to be reloaded, with the in-memory checkpoint that
+// the stored one will be compared with.
 type laneCheckpoint struct {
 	part *partition
 	at   offsets.Checkpoint
@@ -29,14 +30,14 @@ type laneCheckpoint struct {
 
 // checkpointReloads is the state of reloadCheckpoints between ticks.
 type checkpointReloads struct {
-	due       map[route.Partition]laneCheckpoint // kept while the store is unavailable
-	remaining []route.Partition                  // of the current pass over all partitions
+	due       map[route.Partition]laneCheckpoint // partitions to reload; they stay here while the store is unavailable
+	remaining []route.Partition                  // partitions that the current periodic reload has not reached yet
 	nextPass  time.Time
 	failing   bool // the last reload failed, which was logged
 }
 
-// reloadCheckpoints reloads the checkpoints that may have changed in the store. A broker's epoch error is only a hint,
-// so the store decides whether a lane is out of date.
+// reloadCheckpoints reloads the checkpoints that may have changed in the store. A producer epoch error from a broker
+// only suggests that another owner exists, so a partition is restarted only if its stored checkpoint has changed.
 func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads, now time.Time) {
 	c.mu.Lock()
 	for _, p := range c.activeLocked() {
@@ -87,7 +88,7 @@ func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneChec
 	defer c.mu.Unlock()
 	for source, was := range due {
 		switch now, found := stored[source]; {
-		case was.part.state != running: // its successor loads a newer checkpoint
+		case was.part.state != running: // the partition is stopping, and a restart loads the checkpoint again
 		case !found && err != nil && !corrupt: // the checkpoint may still exist
 		case !found || now.Foreign || now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch:
 			c.drainLocked(ctx, was.part)

@@ -31,13 +31,14 @@ func (s *damagedStore) Load(ctx context.Context, parts []route.Partition) (map[r
 	return known, err
 }
 
-// restarted waits for the drains and returns the topics whose partition has no lane.
+// restarted waits until all stopping partitions have stopped, and returns the topics whose partition is not running.
 func restarted(c *Connector) []string {
 	c.drains.Wait()
 	return c.newStartAttempt().names()
 }
 
-// An idle partition commits nothing, so a deleted checkpoint was noticed only with the next record or the next start.
+// Regression test: an idle partition commits nothing, so a deleted checkpoint was noticed only when the next record
+// arrived or the partition was restarted.
 func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 	t.Parallel()
 	store := &damagedStore{Store: newStore(t), without: map[string]error{}}
@@ -60,8 +61,8 @@ func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 	require.Equal(t, []string{"t", "u"}, reloadAfter(reloadAllInterval+time.Second), "a corrupt checkpoint affects no other")
 }
 
-// An operator reset a partition while its reload waited for the store. The checkpoint of the old lane was then compared
-// with the new epoch, and the partition was restarted a second time.
+// Regression test: an operator reset a partition while a reload of its checkpoint was waiting for the store. The
+// checkpoint from before the reset was then compared with the new one, and the partition was restarted a second time.
 func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

@@ -12,12 +12,13 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// claims records the owning worker in each checkpoint. A claim is informational and does not fence other workers;
-// sequence numbers do that. Claims are batched: one caller reads and writes for all waiting callers.
+// claims records the owning worker in each checkpoint. That record is informational and does not fence other workers;
+// sequence numbers prevent duplicates. The updates are batched: one caller reads and writes the checkpoints for all
+// waiting callers.
 type claims struct {
 	store  offsets.Store
 	worker string
-	writer chan struct{} // a semaphore, held by the caller that writes the batch
+	writer chan struct{} // a semaphore, held by the caller that writes the pending updates
 
 	mu      sync.Mutex
 	waiting []*claim // guarded by mu
@@ -38,7 +39,8 @@ const (
 	claimLimit = 2 * time.Second
 )
 
-// claim returns when the partition is claimed or has no checkpoint. It waits for an unavailable store.
+// claim records this worker as the owner in a partition's checkpoint, if the partition has one. It waits while the
+// store is unavailable.
 func (c *claims) claim(ctx context.Context, p route.Partition) error {
 	own := &claim{partition: p, done: make(chan struct{})}
 	c.put(own)
@@ -52,7 +54,7 @@ func (c *claims) claim(ctx context.Context, p route.Partition) error {
 		case c.writer <- struct{}{}:
 		}
 		if !c.serve(ctx) { // the other callers wait too, because they would get the same error
-			_ = pause.Wait(ctx) // the select above notices the end of ctx
+			_ = pause.Wait(ctx) // the select above handles a canceled ctx
 		}
 		<-c.writer
 	}
@@ -64,7 +66,8 @@ func (c *claims) put(all ...*claim) {
 	c.waiting = append(c.waiting, all...)
 }
 
-// serve writes all waiting claims. If the store is unavailable or ctx has ended, it queues them again and returns false.
+// serve writes all pending owner updates to the store. If the store is unavailable or ctx has ended, it queues the
+// updates again and returns false.
 func (c *claims) serve(ctx context.Context) bool {
 	c.mu.Lock()
 	all := c.waiting
@@ -89,7 +92,8 @@ func (c *claims) serve(ctx context.Context) bool {
 	return true
 }
 
-// write claims partitions. It ignores the errors of single checkpoints, which the start of the partition reports.
+// write records this worker as the owner in the checkpoints of the partitions. It ignores errors that affect a single
+// checkpoint, because they are reported when that partition starts.
 func (c *claims) write(ctx context.Context, parts []route.Partition) error {
 	known, err := c.store.Load(ctx, parts)
 	var storeFailure *offsets.StorageError
@@ -106,8 +110,9 @@ func (c *claims) write(ctx context.Context, parts []route.Partition) error {
 	return c.save(ctx, own)
 }
 
-// markInUse stores checkpoints as not clean and as written by this worker. It must precede the first batch: after a
-// crash, the next owner must not assume that nothing was in flight. Only the writer can mark a checkpoint clean again.
+// markInUse clears the Clean flag of the checkpoints and stores this worker as their Writer. It must be called before
+// the first batch is sent, so that after a crash the next owner knows that batches may have been in flight. Only the
+// worker named in Writer can set Clean again.
 func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
 	var changed []offsets.Checkpoint
 	for _, at := range checkpoints {
@@ -122,7 +127,8 @@ func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]
 	return nil
 }
 
-// save ignores a conflict. It means that another owner has stored a newer checkpoint, which the lane will notice.
+// save stores checkpoints and ignores write conflicts. A conflict means that another owner has stored a newer
+// checkpoint, which the running partition detects later.
 func (c *claims) save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
 	if len(checkpoints) == 0 {
 		return nil

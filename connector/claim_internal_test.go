@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// betweenStore calls between once, after a load.
+// betweenStore is a store that calls its between function once, after a Load.
 type betweenStore struct {
 	offsets.Store
 
@@ -27,8 +27,8 @@ func (s *betweenStore) Load(ctx context.Context, ps []route.Partition) (map[rout
 	return found, err
 }
 
-// A slow claim must not restore Clean after another worker has marked the checkpoint as in use. If that worker then
-// crashed, the next owner would wrongly assume that nothing was in flight.
+// A delayed write of a checkpoint's owner must not restore the Clean flag after another worker has cleared it. If that
+// worker then crashed, the next owner would wrongly assume that no batches were in flight.
 func TestSlowClaimDoesNotRestoreCleanFlag(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
@@ -47,7 +47,8 @@ func TestSlowClaimDoesNotRestoreCleanFlag(t *testing.T) {
 	require.False(t, known[part.source].Clean)
 }
 
-// Only the stored writer can mark a checkpoint as clean, so the writer must be stored before anything is sent.
+// Only the worker named in a checkpoint's Writer field can mark the checkpoint as clean, so that field must be stored
+// before any batch is sent.
 func TestWriterIsStoredBeforeTheLaneRuns(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

@@ -56,7 +56,7 @@ func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) 
 	case <-ctx.Done():
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if current := c.parts[source]; current != nil { // a successor may have replaced p
+		if current := c.parts[source]; current != nil { // a restart may have replaced p with a new value
 			current.resume.Reset.CompareAndSwap(request, nil)
 		}
 		return fmt.Errorf("reset %s: %w", source, ctx.Err())
@@ -109,15 +109,16 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 	}
 }
 
-// Reconfigure applies a reloaded configuration: the selection, for loop markers and merged topics, and the topic limits
-// that the Handler has now. Calls must not overlap.
+// Reconfigure applies a reloaded configuration. It updates the topic selection, which is used for loop detection and
+// for merged topics, and applies the Handler's current topic rate limits. Calls must not overlap.
 func (c *Connector) Reconfigure(selection loops.Selection) {
 	c.loops.SetSelection(&selection)
 	c.topics.SetSelection(&selection)
 	c.limitConfiguredTopics()
 }
 
-// limitConfiguredTopics applies the Handler's topic limits, and lifts those that it no longer has.
+// limitConfiguredTopics applies the topic rate limits from the configuration, and removes the limits that are no longer
+// configured.
 func (c *Connector) limitConfiguredTopics() {
 	before := c.configuredLimits
 	c.configuredLimits = slices.Collect(maps.Keys(c.deps.Handler.Limits()))

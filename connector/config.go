@@ -29,50 +29,54 @@ const (
 
 // Config configures a route on one worker.
 type Config struct {
-	Streams     int   // mirror loops
+	Streams     int   // number of goroutines that prepare batches for sending
 	Fetchers    int   // fetchers per source broker
-	MemoryBytes int64 // for the whole process; buffers get 60 %
+	MemoryBytes int64 // memory limit for the whole process; 60 % of it is used for buffers
 	// MaxRequestBytes limits the size of Produce requests, except for a single larger record; 0 = only the broker's limit.
 	MaxRequestBytes int
-	// InFlightBytes limits the bytes in flight to each target broker; 0 = measured.
+	// InFlightBytes limits the bytes in flight to each target broker; 0 means that the limit is tuned automatically.
 	InFlightBytes   int64
-	AckWindow       int // batches per acknowledgement window; 1 = off
+	AckWindow       int // only every Nth batch is sent with acks=all; 1 = every batch
 	CommitInterval  time.Duration
 	ShutdownTimeout time.Duration // how long to drain partitions at shutdown
 	Isolation       string        // read_committed or read_uncommitted
-	// Start is where the partitions of the route's first discovery start: earliest, latest, or a time (RFC 3339). With
-	// target, every partition without a checkpoint resumes after the last record of its target partition.
+	// Start is the start position for the partitions that exist when the route first runs: earliest, latest, or a time
+	// (RFC 3339). With the value target, every partition without a checkpoint resumes after the last record of its
+	// target partition.
 	Start        string
 	CreateTopics bool // create missing topics on the target
 	// ReplicationFactor applies to created topics; 0 means the target's default.
 	ReplicationFactor int16
-	// TopicConfigs decides which configs created topics get, and which differences of existing topics are intended.
+	// TopicConfigs decides which configs are set on created topics, and which config differences between source and
+	// target topics are intended.
 	TopicConfigs topicconfig.Policy
-	// On has the policies for partitions that cannot continue.
+	// On holds the route.on policies, which define how a partition handles errors such as data loss on the target.
 	On mirror.Policies
 	// DeadLetter is the topic on the target for records that it rejects; {topic} in it stands for the source topic.
 	DeadLetter string
 	// Merge allows merging the small batches of a lagging partition.
 	Merge bool
-	// Share is set if other workers run the partitions that this one does not.
+	// Share is set if the route's partitions are distributed across several workers.
 	Share bool
-	// Ownership returns which other worker may intentionally run a partition of a topic at the same time; nil means none.
+	// Ownership reports whether another worker may intentionally run a topic's partitions at the same time, for example
+	// as a hot standby. If it is nil, no other worker does.
 	Ownership func(topic string) takeover.Ownership
 	// Selection has the patterns that select source topics, for the loop markers. It is empty if topics are added by name.
 	Selection loops.Selection
 	// DropLoops omits batches that another route has copied from this route's target, instead of rejecting the topic.
 	DropLoops bool
-	// LoopInterval is how often the markers of both clusters, and the target's topics, are checked.
+	// LoopInterval is how often the loop markers on both clusters are read, and the target topics are checked for
+	// changes.
 	LoopInterval time.Duration
 	// LoopWait is how long a partition without a checkpoint waits for loop detection before it starts unchecked.
 	LoopWait time.Duration
 	// DataLossGracePeriod is how long a target must appear to have lost records before the target_lost policy applies.
 	DataLossGracePeriod time.Duration
-	// TargetRecheckAfter is the idle time after which a partition checks its target before it sends the next batch. It
-	// applies unless the target_lost policy is halt.
+	// TargetRecheckAfter is the idle time after which a partition verifies that the target still has its records before
+	// it sends the next batch. It applies unless the target_lost policy is halt.
 	TargetRecheckAfter time.Duration
-	// TransactionStallTimeout is how long the last stable offset may stay below the log end offset without moving before
-	// the partition is at risk.
+	// TransactionStallTimeout is how long the source's last stable offset may stay unchanged below the log end offset
+	// before the partition is reported as at risk.
 	TransactionStallTimeout time.Duration
 	// Limits are the rate limits for all partitions of this worker together.
 	Limits mirror.Limits
@@ -101,7 +105,7 @@ const (
 	mergeBytes   = 512 << 10
 	maxAckWindow = 10_000
 
-	minLaneBytes    = 2 << 20 // a lane must hold one whole fetch
+	minLaneBytes    = 2 << 20 // a partition's buffer must fit the data of one whole fetch
 	requestOverhead = 1 << 10 // bytes reserved for the headers of a Produce request with one batch
 )
 
@@ -165,7 +169,7 @@ var errStart = errors.New("must be earliest, latest, target, or a time such as 2
 // ParseStart returns the ListOffsets timestamp: -2 earliest, -1 latest, else milliseconds since 1970.
 func ParseStart(start string) (int64, error) {
 	switch start {
-	case StartEarliest, StartTarget, "": // with target, this applies to partitions whose target is empty
+	case StartEarliest, StartTarget, "": // with StartTarget, a partition starts at the earliest offset if its target is empty
 		return -2, nil
 	case StartLatest:
 		return -1, nil
@@ -195,12 +199,12 @@ func (c Config) mirror() mirror.Config {
 	m.DataLossGracePeriod, m.RetryInterval = c.DataLossGracePeriod, c.Timers.HaltRetryInterval
 	m.ReadUncommitted = !c.readCommitted()
 	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
-	if l := c.Spill.Limits; c.spills() { // the lane is the memory tier of the spill
+	if l := c.Spill.Limits; c.spills() { // the spill's memory limits apply to the lane's buffer
 		m.LaneBatches = l.MemoryCapacity
 		if l.ByteCapacity > 0 {
 			free := l.ByteCapacity * int64(100-l.ByteCapacityBufferPercentage) / 100
 			m.LaneBytes = max(min(m.LaneBytes, free), minLaneBytes)
-			m.LaneBatches = min(m.LaneBatches, max(1, int(free/l.AvgItemSize))) // a batch takes at least one slot
+			m.LaneBatches = min(m.LaneBatches, max(1, int(free/l.AvgItemSize))) // each batch counts as at least AvgItemSize bytes
 		}
 	}
 	return m

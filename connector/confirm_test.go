@@ -43,7 +43,7 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 	t.Parallel()
 	const day, hour = "86400000", "3600000"
 	for name, test := range map[string]struct {
-		retention string // of the source, whose record is two hours old
+		retention string // retention of the source topic, whose record is two hours old
 		policy    topicconfig.Policy
 		ok        bool
 	}{

@@ -45,8 +45,9 @@ type Deps struct {
 	Admit          AdmitFunc // nil admits every topic
 }
 
-// AdmitFunc decides which topics may start, before their target topics are created or written. It gets the IDs of both
-// clusters and the target of each source topic. A rejected topic halts. After an error, all topics are tried again.
+// AdmitFunc decides which topics may start, before their target topics are created or written to. Its arguments are the
+// IDs of both clusters and the target topic of each source topic. The partitions of a rejected topic halt. If the
+// function returns an error, it is called again later for all topics.
 type AdmitFunc func(ctx context.Context, sourceID, targetID string, targets map[string]string) (rejected map[string]error, err error)
 
 // Connector is one route on one worker.
@@ -65,7 +66,7 @@ type Connector struct {
 	mirror         *mirror.Mirror
 	producer       *producer.Producer
 
-	// The components that make the decisions.
+	// The components that decide when and from which offset partitions start.
 	claims       *claims
 	recovery     *recovery.Resolver
 	topics       *topics.Manager
@@ -85,14 +86,15 @@ type Connector struct {
 	mu        sync.Mutex
 	parts     map[route.Partition]*partition
 	suspended bool
-	settings  map[string]control.Topic // only of the topics that have settings
+	settings  map[string]control.Topic // pauses and rate limits that operators have set, by topic
 	health    health
 
 	limiting         sync.Mutex // makes limitTopic atomic; taken before mu
 	configuredLimits []string   // the topics that had limits in the Handler at the last Reconfigure
 }
 
-// requestTimeout applies to requests that need no replication. A dead broker must be noticed within half a minute.
+// requestTimeout applies to requests that do not wait for replication. It is short enough to detect a dead broker
+// within 30 seconds.
 const requestTimeout = 10 * time.Second
 
 // New builds a Connector. It does no I/O.
@@ -189,13 +191,13 @@ func (c *Connector) Run(ctx context.Context) error {
 		g.Go(func() error { return c.spill.Run(work) })
 	}
 	background, endBackground := context.WithCancel(ctx)
-	context.AfterFunc(work, endBackground) // when the data path fails
+	context.AfterFunc(work, endBackground) // stop the background checks if the fetcher, mirror or producer fails
 	monitors := c.startMonitors(background)
 	err := c.startLoop(background)
 	endBackground()
 	monitors.Wait()
 	err = errors.Join(err, c.drainAll(work))
-	c.drains.Wait() // each has its own deadline
+	c.drains.Wait() // each drain has its own deadline
 	c.recovery.Wait()
 	stop()
 	err = errors.Join(g.Wait(), err)
@@ -221,11 +223,11 @@ func (c *Connector) reportStoreFailure(err error) error {
 		kind, message = events.RouteDegraded, "stopped because the checkpoint store denies access"
 	}
 	c.deps.Events.Emit(events.Event{Type: kind, Severity: events.Error, Message: message, Reason: storeFailure.Error()})
-	return storeFailure // err repeats it for every component that uses the store
+	return storeFailure // err repeats this error once for every component that uses the store
 }
 
-// startMonitors starts the background checks, which run until ctx ends. Each has its own goroutine, so that a check
-// that waits for an unreachable cluster delays no other.
+// startMonitors starts the background checks, which run until ctx ends. Each check has its own goroutine, so that a
+// check that waits for an unreachable cluster does not delay the others.
 func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	var monitors sync.WaitGroup
 	every := func(interval time.Duration, check func(context.Context)) {

@@ -44,7 +44,7 @@ func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 	operator := connectZooKeeper(t, server)
 	for name, tc := range map[string]struct {
 		topic   string
-		deleted []string // relative to the group's node
+		deleted []string // znodes to delete, relative to the consumer group's znode
 		reset   bool     // the operator resets the partition instead of writing its offset
 	}{
 		"the partition's nodes":               {"deleted", []string{"offsets/deleted/0", "causeway/deleted/0"}, false},
@@ -114,7 +114,7 @@ func TestRemovedTopicIsCopiedWhenAddedAgain(t *testing.T) {
 	cfg := zk.DefaultConfig()
 	cfg.Address, cfg.Group = server+"/"+topic, "g"
 	copied := func(first int) {
-		require.Eventually(t, func() bool { // fails while the brokers are still deleting it
+		require.Eventually(t, func() bool { // creating the topic fails while the brokers are still deleting the old one
 			made, err := admin.CreateTopic(t.Context(), 1, 1, nil, topic)
 			return err == nil && made.Err == nil
 		}, 20*time.Second, 50*time.Millisecond)

@@ -1,12 +1,12 @@
 // Package connector runs the partitions of one route on one worker. It builds the fetcher, the mirror loops and the
-// producer, and joins them with one lane for each partition.
+// producer, and connects them with one lane (an in-memory send queue) for each partition.
 //
-// A partition starts from its checkpoint, and its target exists before anything is sent. Run returns after every
-// partition has been drained and committed. An error of a cluster or a topic, or an unavailable store, never ends Run:
-// it is retried and shown in Status. A store that has failed ends Run.
+// A partition starts from its checkpoint, and its target topic exists before anything is sent. Run returns after every
+// partition has been drained and committed. A cluster error, a topic error or an unavailable checkpoint store never
+// ends Run: the operation is retried, and the error is shown in Status. A permanent failure of the store ends Run.
 //
-// Online and Offline assign partitions. They wait for the store and for batches in flight, but never for an
-// unreachable Kafka cluster. Configure, Retry and Reset carry out an operator's commands.
+// Online and Offline assign and unassign partitions. They wait for the store and for batches in flight, but never for
+// an unreachable Kafka cluster. Configure, Retry and Reset carry out an operator's commands.
 //
 // The decisions are made in the subpackages:
 //

@@ -204,7 +204,7 @@ func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, tar
 		return &kgo.Record{Topic: topic, Value: value}
 	}
 	produce(t, client, random(batches, 300_000), random(batches, 300_000), random(batches, 300_000))
-	produce(t, client, random(batches, 499_000)) // just fits
+	produce(t, client, random(batches, 499_000)) // the batch is just below the size limit
 	produce(t, client, random(record, 10))
 	produce(t, client, random(record, 900_000))
 

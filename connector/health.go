@@ -13,12 +13,14 @@ import (
 const (
 	// sourceErrorAfter is how long fetches of a partition may fail before it is degraded. A leader change takes less time.
 	sourceErrorAfter = 5 * time.Second
-	// failedStartAfter is how long the start of a partition may fail before that is a problem of the route.
+	// failedStartAfter is how long a partition may fail to start before the failure counts against the route's health.
 	failedStartAfter = 10 * time.Second
-	// slowStartAfter replaces failedStartAfter for a partition whose start is slow but has not failed.
+	// slowStartAfter is how long a partition may take to start, without an error, before the delay counts against the
+	// route's health.
 	slowStartAfter = time.Minute
-	// slowTakeoverAfter replaces Timers.NoProgressAfter for a lane whose takeover is slow although its target responds.
-	// It is longer than the data loss grace period, which ends in a halt with its own event.
+	// slowTakeoverAfter is used instead of Timers.NoProgressAfter while a partition is still finding out which records
+	// a responsive target already has. It is longer than the data loss grace period, because a partition that exceeds
+	// that period halts and emits its own event.
 	slowTakeoverAfter = 90 * time.Second
 )
 
@@ -53,7 +55,7 @@ func (h *health) update(problem string, now time.Time, degradedAfter time.Durati
 	return nil
 }
 
-// checkHealth updates the route's health and its rate.
+// checkHealth updates the route's health and its throughput.
 func (c *Connector) checkHealth() {
 	side, problem := c.unreachable()
 	if _, err := c.producer.Reachable(); err != nil && side != "source" {
@@ -77,8 +79,8 @@ func (c *Connector) checkHealth() {
 	}
 }
 
-// startProblemLocked returns why a partition has not started for too long, or "". A halted partition and a missing source
-// topic are not problems of the route.
+// startProblemLocked returns the reason why a partition has been waiting too long to start, or "". Halted partitions
+// and missing source topics are ignored, because they do not degrade the route.
 func (c *Connector) startProblemLocked(now time.Time) (problem string) {
 	for _, p := range c.parts {
 		switch waited := now.Sub(p.since); {

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The target kept rejecting the requests of most partitions. Only the partition list showed that; the route was not
-// degraded.
+// Regression test: the target kept rejecting the requests of most partitions. The errors appeared only in the partition
+// list, and the route was not reported as degraded.
 func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 3)
@@ -42,8 +42,8 @@ func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "partition t2-0 is not making progress")
 }
 
-// A takeover that reads a long log, or waits to confirm a suspicious response, is not failing. It used to degrade the
-// route, which then recovered when the lane halted.
+// A takeover is not failing while it reads a long log, or while it waits to check again for suspected data loss. Such a
+// takeover used to degrade the route, which was then reported as recovered when the partition halted.
 func TestSlowTakeoverHasMoreTime(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 1)

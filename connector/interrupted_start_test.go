@@ -31,8 +31,8 @@ func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.BeginRequ
 	return errors.Join(s.Store.BeginAll(ctx, all[:1]), errors.New("cut"))
 }
 
-// With `start: latest`, the existing records of a topic in the first discovery are skipped, even if the process stopped
-// after storing the first checkpoint of only one of its partitions.
+// With `start: latest`, the existing records of a topic that exists when the route first runs are skipped, even if the
+// process stopped after it had stored the first checkpoint of only one partition.
 func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "later"))

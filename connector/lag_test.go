@@ -40,7 +40,7 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			default:
 				target.Close()
 			}
-			for end := int64(2); end <= 5; end++ { // a fetch in flight may report the first few
+			for end := int64(2); end <= 5; end++ { // a fetch that is already in flight may report the first few end offsets
 				produce(t, cl, kgo.StringRecord("y"))
 				require.Eventually(t, func() bool {
 					p := c.Status().Partitions[0]

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// plan returns how a partition's lane copies into a target topic.
+// plan returns the settings with which a partition's lane copies records to the target topic.
 func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition, at offsets.Checkpoint) mirror.Plan {
 	plan := mirror.Plan{
 		Source: p.source, Target: pair.TargetOf(p.source), Shared: pair.SharesTarget(p.source), Records: pair.Mapping.Records,
@@ -36,7 +36,7 @@ func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition
 	return plan
 }
 
-// startLane joins the fetcher and the producer with a new lane that starts at a checkpoint.
+// startLane creates a partition's lane at a checkpoint, and connects it to the fetcher and the producer.
 func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partition, at offsets.Checkpoint) {
 	target := c.topics.Track(pair)
 	plan := c.plan(pair, target, p, at)
@@ -51,7 +51,7 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	}
 	lane := c.mirror.Add(plan, at, mirror.Wakers{Source: wake, Sink: slot.Wake})
 	c.mu.Lock()
-	if c.parts[p.source] != p { // Offline removed it while it was being started
+	if c.parts[p.source] != p { // Offline removed the partition while it was being started
 		c.mu.Unlock()
 		slot.Detach()
 		c.mirror.Close(lane)
@@ -85,8 +85,9 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	}
 }
 
-// logIdentity returns the identity of a partition's source log, or nil if the checkpoint has a topic ID. A partition that
-// is already spilling keeps the identity that its fetcher uses.
+// logIdentity returns the state with which the fetcher detects a recreated source topic that has no topic ID. It
+// returns nil if the checkpoint has a topic ID. A partition that is already spilling keeps the state that its fetcher
+// uses.
 func (c *Connector) logIdentity(p *partition, at offsets.Checkpoint) *fetcher.LogIdentity {
 	if !at.SourceTopicID.IsZero() {
 		return nil

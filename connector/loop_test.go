@@ -18,8 +18,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// Three routes form a loop that none of them sees at its start, because upstream hops propagate only with reviews. The
-// newest route drains and halts the topic. The other routes, and its other topic, continue.
+// Three routes form a replication loop. No route detects the loop at startup, because each learns of the routes further
+// upstream only in its periodic loop check. The newest route must then halt the topic. The other routes, and the newest
+// route's other topic, continue.
 func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	t.Parallel()
 	clusters := map[string]*kfake.Cluster{}
@@ -80,7 +81,7 @@ func startDropping(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
 	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
 	c, _, _ := startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
-		cfg.DropLoops, cfg.LoopInterval, hc.Rename = true, time.Hour, "{topic}" // no review runs, so new IDs are found only by lookups
+		cfg.DropLoops, cfg.LoopInterval, hc.Rename = true, time.Hour, "{topic}" // disables the periodic loop check, so new producer IDs are only looked up on demand
 	})
 	return c
 }
@@ -139,8 +140,8 @@ func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 	}
 }
 
-// Batches whose producer ID is not in a marker would be copied back. Nothing is sent until the marker is written, and
-// the status shows why.
+// A batch whose producer ID is not in a loop marker would be copied back to its origin. Nothing is sent until the loop
+// marker is written, and the status shows why.
 func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 	t.Parallel()
 	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")

@@ -17,7 +17,8 @@ func (c *Connector) registerMetrics() {
 	c.deps.Registerer.MustRegister(buffers, atRisk, heldBack)
 }
 
-// scrapedGauge is a gauge with two labels that is computed at each scrape, so that a solved problem leaves no series.
+// scrapedGauge is a gauge with two labels that is computed at each scrape, so that a series disappears when its problem
+// is solved.
 type scrapedGauge struct {
 	desc   *prometheus.Desc
 	values func() map[[2]string]int64

@@ -28,7 +28,7 @@ type recoveryFixture struct {
 	state   string
 	writer  *kgo.Client
 	started time.Time
-	step    time.Duration // between the timestamps of two records
+	step    time.Duration // time between the timestamps of consecutive records
 
 	c      *connector.Connector
 	events *events.Log
@@ -117,8 +117,8 @@ func (r *recoveryFixture) requireTarget(want []string) {
 	require.Equal(r.t, want, values(r.t, r.k, r.part.Topic, len(want)))
 }
 
-// The reset of a restored checkpoint reused an epoch that the target had already seen. As many records were skipped as
-// had been written in that epoch.
+// Regression test: resetting a checkpoint that was restored from a backup reused a producer epoch that the target had
+// already seen. The partition then skipped as many records as had been written in that epoch.
 func TestResetOfARestoredCheckpointLosesNothing(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{"200", "target"} {
@@ -142,7 +142,7 @@ func TestResetOfARestoredCheckpointLosesNothing(t *testing.T) {
 	}
 }
 
-// After the loss of the state directory, everything was copied a second time.
+// Regression test: after the state directory was lost, all records were copied a second time.
 func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -162,7 +162,7 @@ func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
 			r.write(100, 150)
 
 			r.state = t.TempDir()
-			for _, start := range []string{connector.StartEarliest, connector.StartLatest} { // the second one is a restart
+			for _, start := range []string{connector.StartEarliest, connector.StartLatest} { // the second iteration tests that the partition is still halted after a restart
 				r.start(start)
 				r.requireCheckpointMissing(100)
 				r.stop()
@@ -171,7 +171,7 @@ func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
 			r.requireTarget(numbers(0, 150))
 			r.stop()
 
-			r.state = backup // the resumed partition has fenced the old checkpoint
+			r.state = backup // the old checkpoint is fenced, because the partition resumed in a newer producer epoch
 			r.start(connector.StartEarliest)
 			awaitState(t, r.c, r.part, mirror.Degraded)
 			require.Equal(t, 150, r.targetEnd())
@@ -202,7 +202,8 @@ func TestLostStateHaltsAfterTheSourceHasDeletedTheCopiedRecords(t *testing.T) {
 	r.requireTarget(append(numbers(0, 100), numbers(120, 150)...))
 }
 
-// With start: latest, a partition that had been idle skipped what arrived after the loss of the state.
+// Regression test: with start: latest, an idle partition skipped the records that arrived after its checkpoint was
+// lost.
 func TestLostStateHaltsAnIdlePartitionThatWouldSkipRecords(t *testing.T) {
 	t.Parallel()
 	r := newRecovery(t, "lost-idle", nil)
@@ -232,7 +233,7 @@ func TestStartTargetHaltsIfTheMatchIsAmbiguous(t *testing.T) {
 	t.Run("only a newer equal record", func(t *testing.T) {
 		t.Parallel()
 		r := newRecovery(t, "ambiguous-newer", appendTime())
-		r.writeTo(r.part.Topic+"-copy", 0, 10) // the source has deleted these
+		r.writeTo(r.part.Topic+"-copy", 0, 10) // the source no longer has these records
 		r.write(10, 20)
 		r.write(9, 10)
 		r.start(connector.StartTarget)
@@ -263,7 +264,8 @@ func TestUnrelatedRecordsOnTheTargetDoNotHaltANewPartition(t *testing.T) {
 	require.True(t, slices.ContainsFunc(r.events.Since(0), func(e events.Event) bool { return e.Type == events.DuplicatesPossible }))
 }
 
-// The search ended at the target's last stable offset, so the records after an open transaction were copied again.
+// Regression test: the search for the target's last record ended at the last stable offset, so the records after an
+// open transaction were copied again.
 func TestStartTargetSeesRecordsAfterAnOpenTransactionOnTheTarget(t *testing.T) {
 	t.Parallel()
 	r := newRecovery(t, "open-on-target", nil)

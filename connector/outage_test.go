@@ -113,7 +113,7 @@ func TestFailingLeaderIsReportedQuickly(t *testing.T) {
 	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
 }
 
-// The tests above use short timers. This test checks the promise for the default timers.
+// The tests above use short timers. This test checks that the default timers report a stalled route within 30 seconds.
 func TestDefaultTimersReportAStalledRouteWithin30Seconds(t *testing.T) {
 	t.Parallel()
 	timers := connector.DefaultTimers()

@@ -16,13 +16,14 @@ import (
 //
 //	starting, halted, stopped ──► running ──► draining ──► removed, or replaced by a new starting partition
 //
-// The first three states have no lane. The start is retried in each of them, and its result selects the next state.
+// In the states starting, halted and stopped, the partition has no lane. The worker keeps trying to start the partition
+// in each of these states, and the result of the attempt selects the next state.
 type state int8
 
 const (
 	starting state = iota // the last start attempt, if any, failed with a retriable error
-	halted                // the start needs an operator
-	stopped               // the source topic was deleted, which the policy does not treat as an error
+	halted                // the partition cannot start until an operator acts
+	stopped               // the source topic was deleted, and the configured policy does not treat that as an error
 	running
 	draining
 )
@@ -33,24 +34,26 @@ const (
 	reasonLoopCheck = "waiting for loop detection, which needs the group coordinators of the source and target clusters"
 )
 
-// partition is a source partition that is assigned to this worker. It has at most one lane in its life.
+// partition is a source partition that is assigned to this worker. Each value gets at most one lane; a restart creates
+// a new value.
 type partition struct {
 	source, target route.Partition // the target topic is empty until a start attempt has found it
-	sourceID       route.TopicID   // of the source topic at the latest start attempt
+	sourceID       route.TopicID   // ID of the source topic at the latest start attempt
 	state          state
 	unassigned     bool          // Offline was called, so the partition is removed after its drain
 	removed        chan struct{} // closed when the partition has left this worker
 
-	// Used until the partition runs.
+	// These fields are used only until the partition is running.
 	resume       recovery.Partition
-	since        time.Time // when it started to wait
-	reason       string    // why it has not started
+	since        time.Time // when the partition began waiting to start
+	reason       string    // why the partition has not started
 	haltReported bool      // a halt event was emitted, so a recovery event must follow
 	missingSince time.Time // since when the source reports its topic as unknown; otherwise zero
 
-	// The data path. A spilling partition can have a spill and a log identity before it has a lane.
+	// The components that move the partition's records. If the target is unreachable, spill and identity can be set
+	// before lane.
 	lane     *mirror.Lane
-	planned  topics.Snapshot // the target topic as it was when the lane was planned
+	planned  topics.Snapshot // the target topic's metadata and configs when the lane was created
 	slot     *producer.Slot
 	spill    *spill.Partition     // between the fetcher and the lane; nil if spill is off
 	identity *fetcher.LogIdentity // nil if the source topic has an ID
@@ -63,7 +66,7 @@ func newPartition(source route.Partition, removed chan struct{}) *partition {
 	}
 }
 
-// successor returns the partition that replaces a drained one for a restart.
+// successor returns the new partition value that replaces p when the partition is restarted.
 func (p *partition) successor() *partition {
 	next := newPartition(p.source, p.removed)
 	next.target, next.reason, next.haltReported = p.target, "restarting", p.lane.Halted()

@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
-// probe checks that a cluster responds. The data path cannot detect that: an idle route sends nothing to the target,
-// and a paused route fetches nothing from the source.
+// probe checks that a cluster responds. Fetch and Produce requests are not enough for that: an idle route sends nothing
+// to the target, and a paused route fetches nothing from the source.
 type probe struct {
 	failure atomic.Pointer[error] // the error of the latest request
 }
@@ -48,7 +48,8 @@ func (c *Connector) unreachable() (side, reason string) {
 	return "", ""
 }
 
-// withSide returns the message of err, prefixed with the side unless it already starts with it, as connection errors do.
+// withSide returns the message of err, prefixed with "source" or "target". Connection errors already have that prefix,
+// and it is not added twice.
 func withSide(side string, err error) string {
 	if strings.HasPrefix(err.Error(), side) {
 		return err.Error()

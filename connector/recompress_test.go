@@ -47,8 +47,8 @@ func recompresses(topic, codec string) string {
 	return "[WARN]  target topic sets compression.type; the broker recompresses batches that use another codec: topic=" + topic + " compression_type=" + codec
 }
 
-// If a target topic sets compression.type, its brokers spend the CPU time that raw batches would save. That deserves a
-// warning.
+// If a target topic sets compression.type, its brokers recompress the batches, which cancels the CPU savings of
+// forwarding them compressed. The worker must log one warning.
 func TestRecompressingTargetLogsOneWarning(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders", "plain"))

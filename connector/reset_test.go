@@ -36,8 +36,8 @@ func values(t *testing.T, k *kafkatest.Cluster, topic string, n int) (vs []strin
 	return vs
 }
 
-// write produces the numbers from first up to but excluding end, one per batch. Their timestamps are one second apart,
-// and number 0 is one hour old.
+// write produces records whose values are the numbers from first up to but excluding end, one per batch. Their
+// timestamps are one second apart, and record 0 is one hour old.
 func write(t *testing.T, cl *kgo.Client, first, end int) (started time.Time) {
 	t.Helper()
 	started = time.Now().Add(-time.Hour).Truncate(time.Second)

@@ -8,10 +8,11 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// risk is a reason why the data of a partition is not safe on the target although the partition may run.
+// risk is a reason why a running partition's records may be missing from the target, such as a hanging source
+// transaction or a shorter retention on the target.
 //
 // A partition with a risk keeps copying. Its status is degraded with the risk as the reason, the API does not report it
-// as caught up, and readiness counts it like a halted partition.
+// as caught up, and the readiness check counts it like a halted partition.
 type risk struct {
 	kind   string // the label of causeway_partitions_at_risk
 	reason string
@@ -25,8 +26,8 @@ func (c *Connector) risksOf(p route.Partition) []risk {
 	}, func(r risk) bool { return r.reason == "" })
 }
 
-// addRisks adds risks to a status, after the one that its lane may have reported. A state other than mirroring keeps
-// its own reason.
+// addRisks appends risks to a partition's status, after any risk that the lane has already reported. The risks replace
+// the status reason only if the partition's state is mirroring.
 func addRisks(s *PartitionStatus, risks []risk) {
 	for _, r := range risks {
 		s.Risk = strings.TrimPrefix(s.Risk+"; "+r.reason, "; ")

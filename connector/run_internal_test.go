@@ -89,7 +89,7 @@ func assignTopic(t *testing.T, c *Connector, topic string, change func(*offsets.
 	return &topicStart{Pair: pair, parts: []*partition{part}}, part
 }
 
-// hook is a log writer that calls then once, when a line contains text.
+// hook is a log writer that calls a function once, when a log line contains the given text.
 type hook struct {
 	text string
 	then func()

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// A search can read a whole log. It used to continue after its partition went offline, and held one of the worker's few
-// search slots.
+// A search for the resume offset can read a whole log. It used to continue after its partition went offline, and
+// counted against the worker's small limit of concurrent searches.
 func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 	t.Parallel()
 	c, broker := idleWithBroker(t)

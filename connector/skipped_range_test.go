@@ -53,7 +53,7 @@ func (s *orderedStore) Begin(ctx context.Context, old *offsets.Checkpoint, next 
 func (s *orderedStore) record(what string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := len(s.order); n == 0 || s.order[n-1] != what { // the same offset is stored again as clean
+	if n := len(s.order); n == 0 || s.order[n-1] != what { // ignore repeats, because a clean stop stores the same offset again
 		s.order = append(s.order, what)
 	}
 }

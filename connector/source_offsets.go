@@ -10,11 +10,12 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// laneSet has lanes by source partition.
+// laneSet maps source partitions to their lanes.
 type laneSet map[route.Partition]*mirror.Lane
 
-// checkTruncation lists the source's end offsets for lanes whose source seems to end before their position. The fetch
-// responses of an idle partition do not repeat the end offset (KIP-227), so such a lane cannot confirm that by itself.
+// checkTruncation sends ListOffsets for the partitions whose source log seems to end before their fetch position. The
+// fetch responses of an idle partition do not repeat the end offset (KIP-227), so they cannot show whether the log was
+// really truncated.
 func (c *Connector) checkTruncation(ctx context.Context) {
 	lanes := laneSet{}
 	c.mu.Lock()
@@ -30,7 +31,8 @@ func (c *Connector) checkTruncation(ctx context.Context) {
 	}
 }
 
-// refreshLag lists the source's end offsets for lanes that do not fetch. Their lag would otherwise not grow.
+// refreshLag sends ListOffsets for the partitions that are not being fetched. Their reported lag would otherwise not
+// grow.
 func (c *Connector) refreshLag(ctx context.Context) {
 	lanes := c.lanesNotFetching()
 	ends, meta := c.listSourceEnds(ctx, lanes, c.cfg.readCommitted())
@@ -59,8 +61,9 @@ func (c *Connector) lanesNotFetching() laneSet {
 	return lanes
 }
 
-// listSourceEnds lists the last stable offsets if stable is true, and otherwise the log end offsets. The metadata has
-// their topic IDs. Partitions with an error are omitted; checkHealth reports an unreachable source.
+// listSourceEnds lists the source's last stable offsets if stable is true, and otherwise its log end offsets. It also
+// returns the metadata, which has the topic IDs. Partitions with an error are omitted; checkHealth reports an
+// unreachable source.
 func (c *Connector) listSourceEnds(ctx context.Context, lanes laneSet, stable bool) (map[route.Partition]route.Offset, *wire.Metadata) {
 	if len(lanes) == 0 {
 		return nil, nil
@@ -86,8 +89,9 @@ func (c *Connector) listSourceEnds(ctx context.Context, lanes laneSet, stable bo
 	return ends, meta
 }
 
-// sourceLogOffsets returns the offsets of the source partitions that run. Fetch responses contain both end offsets, also
-// for idle partitions. For a lane that does not fetch, they are listed.
+// sourceLogOffsets returns the source log offsets of the running partitions. Fetch responses contain the last stable
+// offset and the log end offset, even for idle partitions. For a partition that is not being fetched, both are
+// requested with ListOffsets.
 func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]route.LogOffsets {
 	lanes := laneSet{}
 	c.mu.Lock()
@@ -101,7 +105,8 @@ func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]ro
 	for p, lane := range lanes {
 		extents[p] = lane.Status().Extent
 	}
-	// In the other order, records produced between the two requests would look held back.
+	// List the log end offsets before the last stable offsets. Otherwise, records produced between the two requests
+	// would appear to be blocked by an open transaction.
 	notFetching, known := c.lanesNotFetching(), c.transactions.all()
 	ends, _ := c.listSourceEnds(ctx, notFetching, false)
 	stable, _ := c.listSourceEnds(ctx, notFetching, true)
@@ -110,7 +115,7 @@ func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]ro
 		if last, hasStable := stable[p]; hasEnd && hasStable {
 			extents[p] = route.LogOffsets{Start: extents[p].Start, LastStable: last, End: end}
 		} else if t, ok := known[p]; ok {
-			extents[p] = t.extent // a failed request does not end a stall
+			extents[p] = t.extent // keep the last known offsets, so that a failed request does not hide a hanging transaction
 		}
 	}
 	return extents

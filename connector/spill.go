@@ -26,7 +26,7 @@ func (c *Connector) openSpill() error {
 	return err
 }
 
-// openSpills opens the spills of the starting partitions. A partition that fails is removed from t.parts.
+// openSpills opens the on-disk spill queues of the starting partitions. A partition that fails is removed from t.parts.
 func (c *Connector) openSpills(ctx context.Context, t *topicStart, at map[route.Partition]offsets.Checkpoint) error {
 	if c.spill == nil {
 		return nil
@@ -45,12 +45,12 @@ func (c *Connector) openSpills(ctx context.Context, t *topicStart, at map[route.
 	return nil
 }
 
-// openPartitionSpill opens the spill of a partition that starts at a checkpoint. It keeps an open spill of the same
-// source log.
+// openPartitionSpill opens the spill queue of a partition that starts at a checkpoint. If a queue is already open for
+// the same source log, it is reused.
 func (c *Connector) openPartitionSpill(p *partition, clusterID string, at offsets.Checkpoint) error {
 	origin := clusterID + "/" + at.SourceTopicID.String()
 	if !c.cfg.readCommitted() {
-		origin += "/uncommitted" // the spill does not record which transactions were aborted
+		origin += "/uncommitted" // spill files do not record which transactions were aborted
 	}
 	if partSpill := c.spillOf(p); partSpill != nil && partSpill.Origin() == origin {
 		return nil
@@ -66,7 +66,7 @@ func (c *Connector) openPartitionSpill(p *partition, clusterID string, at offset
 		p.spill = partSpill
 	}
 	c.mu.Unlock()
-	if !assigned { // Offline has removed it in the meantime
+	if !assigned { // Offline has removed the partition in the meantime
 		return partSpill.Close()
 	}
 	return nil
@@ -78,7 +78,8 @@ func (c *Connector) spillOf(p *partition) *spill.Partition {
 	return p.spill
 }
 
-// closeSpill closes a partition's spill and drops its log identity. The files stay on disk.
+// closeSpill closes a partition's spill queue, and discards the state that detects a recreated source log. The files
+// stay on disk.
 func (c *Connector) closeSpill(p *partition) {
 	c.mu.Lock()
 	partSpill := p.spill
@@ -93,7 +94,8 @@ func (c *Connector) closeSpill(p *partition) {
 	}
 }
 
-// discardSource drops the log identity and quarantines the spill of a partition that has no lane.
+// discardSource moves the spill files of a partition that is not running to the set-aside directory, and discards the
+// state that detects a recreated source log.
 func (c *Connector) discardSource(source route.Partition, reason string) error {
 	c.mu.Lock()
 	p := c.parts[source]
@@ -110,8 +112,9 @@ func (c *Connector) discardSource(source route.Partition, reason string) error {
 	return nil
 }
 
-// spillWithoutLanes fetches partitions to disk that cannot start because the target is unreachable. The source may
-// delete their records before the target is back. A partition without a checkpoint has no offset yet, and waits.
+// spillWithoutLanes starts spilling to disk for partitions that cannot start because the target is unreachable. The
+// source could otherwise delete their records before the target is back. A partition without a checkpoint has no offset
+// to fetch from, and is not spilled.
 func (c *Connector) spillWithoutLanes(ctx context.Context, parts []*partition, source *wire.Metadata) {
 	if c.spill == nil {
 		return
@@ -127,7 +130,7 @@ func (c *Connector) spillWithoutLanes(ctx context.Context, parts []*partition, s
 	stored, err := c.deps.Store.Load(ctx, sourcesOf(due))
 	r, routeErr := c.deps.Store.Route(ctx)
 	if err != nil || routeErr != nil || source.ClusterID != r.SourceCluster {
-		return // the start of the partitions reports these errors
+		return // these errors are reported when the partitions start
 	}
 	for _, p := range due {
 		at, ok := stored[p.source]
@@ -147,7 +150,7 @@ func (c *Connector) spillWithoutLane(p *partition, clusterID string, at offsets.
 	}
 	partSpill := c.spillOf(p)
 	if partSpill == nil {
-		return nil // Offline has removed it in the meantime
+		return nil // Offline has removed the partition in the meantime
 	}
 	if err := partSpill.StartSpilling(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch}); err != nil {
 		c.closeSpill(p)
@@ -168,7 +171,8 @@ func (c *Connector) heldLocked(p *partition) bool {
 	return c.suspended || p.state == halted || c.pausedLocked(p.source)
 }
 
-// updateSpillHoldLocked applies heldLocked to a partition's spill. Call it whenever that result may have changed.
+// updateSpillHoldLocked pauses or resumes a partition's fetching to disk, according to heldLocked. Call it whenever the
+// result of heldLocked may have changed.
 func (c *Connector) updateSpillHoldLocked(p *partition) {
 	if p.spill != nil {
 		p.spill.Hold(c.heldLocked(p))

@@ -158,7 +158,7 @@ func (o *outage) requireExactCopy() {
 	}
 }
 
-// Without a spill, records that the source deletes during a target outage would be lost.
+// Without spilling, records that the source deletes during a target outage would be lost.
 func TestSpillSurvivesSourceRetention(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -196,7 +196,7 @@ func TestSpillSurvivesSourceRetentionAndRestart(t *testing.T) {
 	stop()
 }
 
-// A new process can start from a copy of the files taken at any time, as it must after a kill.
+// A new process can start from a copy of the spill and state files taken at any time, which simulates kill -9.
 func TestSpillSurvivesSourceRetentionAndKill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -260,8 +260,8 @@ func diskOnly(cfg *connector.Config) {
 	cfg.Spill.Limits.MemoryCapacity = 0
 }
 
-// When all records pass through the spill, source errors did not reach the lane. It stalled forever but was reported as
-// mirroring.
+// Regression test: when all records were passed through the disk, source errors did not reach the lane. The partition
+// stalled forever but was reported as mirroring.
 func TestRecreatedTopicIsCopiedWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -334,8 +334,8 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	stop()
 }
 
-// The controller does not move a partition that has spilled bytes. That number used to be 0 until the files were
-// opened.
+// The controller does not move a partition that has spilled data on disk. The spilled size used to be reported as 0
+// until the spill files were opened.
 func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, nil)
@@ -347,7 +347,7 @@ func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
 	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes == 0 }, time.Minute, 20*time.Millisecond)
 }
 
-// A spill that was fetched with read_uncommitted may contain aborted records, which cannot be identified on disk.
+// Spill files that were written with read_uncommitted may contain aborted records, which cannot be identified on disk.
 func TestSpillOfAnotherIsolationIsNotSent(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, func(cfg *connector.Config) { cfg.Isolation = connector.ReadUncommitted })
@@ -373,8 +373,8 @@ func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt)
 	return o
 }
 
-// A lane acknowledges nothing during its takeover. The spill withheld a source change until the next acknowledgement,
-// so the partition stalled forever without an event.
+// Regression test: no batch is acknowledged during a takeover. A change of the source log was reported only after the
+// next acknowledgement, so a spilling partition stalled forever without an event.
 func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 	t.Parallel()
 	for name, capacity := range map[string]int{"memory and disk": 100, "disk only": 0} {
@@ -444,7 +444,8 @@ func (o *outage) deny() *kfake.FaultHandle {
 	return o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
 }
 
-// The spill retried on its own and consumed the source's response. The lane then stayed halted until a record arrived.
+// Regression test: the fetch for spilling was retried first, and consumed the only response for an idle partition. The
+// partition then stayed halted until a record arrived.
 func TestIdlePartitionRecoversWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -458,8 +459,8 @@ func TestIdlePartitionRecoversWithDiskOnlySpill(t *testing.T) {
 	o.awaitState(c, mirror.Mirroring)
 }
 
-// When the pause ended, the spill fetched before the lane retried. An idle partition stayed halted until a record
-// arrived.
+// Regression test: when a pause ended, fetching to disk resumed before the halted partition was retried. An idle
+// partition stayed halted until a record arrived.
 func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)

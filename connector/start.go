@@ -29,7 +29,8 @@ func (c *Connector) requestStart() {
 	}
 }
 
-// startLoop starts the partitions that have no lane, and retries with backoff. It returns an error if the store fails.
+// startLoop starts the assigned partitions that are not running, and retries with backoff. It returns an error if the
+// store fails.
 func (c *Connector) startLoop(ctx context.Context) error {
 	const minBackoff = 200 * time.Millisecond
 	delay := minBackoff
@@ -48,7 +49,7 @@ func (c *Connector) startLoop(ctx context.Context) error {
 		if _, failed := errors.AsType[*offsets.StorageError](err); failed {
 			return err
 		}
-		// Only this goroutine's attempts set a lane, so reading it needs no lock.
+		// Only the start attempts of this goroutine set p.lane, so reading the field needs no lock.
 		if slices.ContainsFunc(attempt.parts, func(p *partition) bool { return p.lane == nil }) {
 			retry.Reset(delay)
 			delay = min(2*delay, c.cfg.Timers.RetryBackoffMax)
@@ -58,7 +59,8 @@ func (c *Connector) startLoop(ctx context.Context) error {
 	}
 }
 
-// startAttempt is one attempt to start all partitions that have no lane. Requests are batched across its topics.
+// startAttempt is one attempt to start all assigned partitions that are not running. Requests are batched across its
+// topics.
 type startAttempt struct {
 	c      *Connector
 	parts  []*partition           // sorted
@@ -69,8 +71,8 @@ type startAttempt struct {
 type topicStart struct {
 	topics.Pair
 
-	parts      []*partition // those that can still start
-	loopExempt bool         // parts has only partitions that do not wait for the loop check
+	parts      []*partition // the partitions that have not failed in this attempt
+	loopExempt bool         // parts was reduced to the partitions that need not wait for the loop check
 }
 
 func (c *Connector) newStartAttempt() *startAttempt {
@@ -109,10 +111,12 @@ func (a *startAttempt) exclude(name string, err error) {
 	delete(a.topics, name)
 }
 
-// concurrentTopics is how many topics start at the same time. Each waits several times for the store and for brokers.
+// concurrentTopics is how many topics start at the same time. Starting a topic takes several round trips to the store
+// and the brokers.
 const concurrentTopics = 16
 
-// run starts the partitions that can start. The others get a reason. The errors are also returned.
+// run starts the partitions that can start. For the other partitions, it records the error as their status reason, and
+// also returns the errors.
 func (a *startAttempt) run(ctx context.Context) error {
 	if len(a.parts) == 0 {
 		return nil
@@ -165,7 +169,7 @@ func (a *startAttempt) mapTopics(source *wire.Metadata) {
 		case t.Source.Err != nil || len(t.Source.Partitions) == 0:
 			a.c.markSourceMissing(t.parts, t.Source.Err, time.Now())
 			delete(a.topics, name)
-		default: // until the partitions are aligned, Status shows each with its own number
+		default: // until the partition mapping is known, Status shows the source's partition number for the target
 			a.c.setTargets(t, func(p route.Partition) route.Partition {
 				return route.Partition{Topic: mapping.Target, Partition: p.Partition}
 			})
@@ -259,8 +263,8 @@ func (a *startAttempt) targets() map[string]string {
 	return targets
 }
 
-// checkLoops requests a step of the loop check. It excludes the topics that would be copied in a loop, and the
-// partitions that must wait for the step.
+// checkLoops requests one phase of the loop check. It removes from the attempt the topics that would be copied in a
+// loop, and the partitions that must wait for the result.
 func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Identity) {
 	waiting := map[string][]route.Partition{}
 	for _, name := range a.c.loopCheck.Request(step, ends, a.targets()) {
@@ -301,7 +305,7 @@ func sourcesOf(parts []*partition) []route.Partition {
 }
 
 // startTopic starts the partitions of one topic from their checkpoints. A partition that fails is removed from t.parts
-// and delays no other. The error applies to those that remain.
+// and does not delay the others. The returned error applies to the partitions that remain in t.parts.
 func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	c.setTargets(t, t.TargetOf)
 	bySource, inputs := map[route.Partition]*partition{}, make([]*recovery.Partition, len(t.parts))
@@ -321,7 +325,7 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	if err != nil {
 		return err
 	}
-	// This follows Resolve, whose events depend on whether the last owner stopped cleanly.
+	// Clear the Clean flag only after Resolve, whose events depend on whether the previous owner stopped cleanly.
 	if err := c.claims.markInUse(ctx, result.Checkpoints); err != nil {
 		return err
 	}

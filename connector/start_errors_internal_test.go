@@ -19,7 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// A partition that failed to start was missing from the state counts, and its target was shown as "-0".
+// Regression test: a partition that failed to start was missing from the partition counts by state, and its target
+// partition was shown as "-0".
 func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
@@ -52,7 +53,8 @@ func TestUnknownTargetShowsSourcePartitionNumber(t *testing.T) {
 	require.Equal(t, route.Partition{Partition: 3}, c.Status().Partitions[0].Target)
 }
 
-// Six new partitions of which one had no leader logged six warnings, most of them with another partition's error.
+// Regression test: when one of six new partitions had no leader, six warnings were logged, most of them with another
+// partition's error.
 func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var logged bytes.Buffer
@@ -72,7 +74,7 @@ func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	require.NotContains(t, logged.String(), "[WARN]", "the event of a halt is logged, so a warning would repeat it")
 }
 
-// An interrupt while partitions start is not a problem of a cluster.
+// A shutdown while partitions are starting must not be logged as a cluster error.
 func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 	t.Parallel()
 	var logged bytes.Buffer
@@ -84,7 +86,8 @@ func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 	require.Contains(t, logged.String(), "[WARN]")
 }
 
-// A worker that started after a topic had been deleted from the source was degraded for as long as it had the topic.
+// Regression test: a worker that started after a topic was deleted from the source stayed degraded for as long as the
+// topic was assigned to it.
 func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

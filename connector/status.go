@@ -22,7 +22,8 @@ type Status struct {
 	Unreachable string
 }
 
-// PartitionStatus is one partition. Offsets are route.NoOffset when not known, LagRecords and LagBytes -1.
+// PartitionStatus is the status of one partition. Unknown offsets are route.NoOffset. LagRecords and LagBytes are -1 if
+// they are unknown.
 type PartitionStatus struct {
 	Source, Target                               route.Partition
 	State, Reason                                string
@@ -34,21 +35,22 @@ type PartitionStatus struct {
 	RecordsTotal, BytesTotal                     int64
 	SpilledBytes                                 int64 // on disk, waiting for the target
 
-	// Risk is the reason why the data is not safe on the target although the partition may run, or empty.
+	// Risk is the reason why records may be missing from the target even though the partition is running, or "".
 	Risk string
 	// HeldBack is the number of records that open transactions on the source hold back. They are not part of the lag.
 	HeldBack int64
-	// SourceTopicID is the ID of the topic that the lane reads or, without a lane, that the latest start attempt found.
+	// SourceTopicID is the ID of the source topic that is being read. If the partition is not running, it is the ID
+	// that the latest start attempt found.
 	SourceTopicID route.TopicID
 }
 
-// Status describes the route and its partitions, in order.
+// Status returns the status of the route, and of its partitions sorted by topic and partition.
 func (c *Connector) Status() Status {
 	s := Status{State: "mirroring", Uptime: time.Since(c.created)}
 	c.mu.Lock()
 	parts := slices.Collect(maps.Values(c.parts))
 	c.mu.Unlock()
-	slices.SortFunc(parts, compareSources) // sorting ten thousand statuses would cost more than building them
+	slices.SortFunc(parts, compareSources) // sort the partitions first, because sorting the larger status values is slower
 	s.Partitions = make([]PartitionStatus, len(parts))
 	c.mu.Lock()
 	if c.health.degraded {
@@ -81,8 +83,8 @@ func (c *Connector) Status() Status {
 	return s
 }
 
-// addSpill adds a partition's spill to its status. line may be nil. Files that are not open yet count too, because the
-// controller does not move a partition that has spilled bytes.
+// addSpill adds the state of a partition's spill files to its status. The spill.Partition may be nil. Files that are
+// not open yet count too, because the controller must not move a partition that has spilled data.
 func addSpill(s *PartitionStatus, disk *spill.Manager, line *spill.Partition) {
 	s.SpilledBytes = disk.ClosedBytes(s.Source)
 	if line == nil {
@@ -109,7 +111,7 @@ func (c *Connector) addSourceError(s *PartitionStatus) {
 	}
 }
 
-// countWaiting counts the partitions that have no lane, by state.
+// countWaiting counts the assigned partitions that have not started, by state.
 func (c *Connector) countWaiting() map[mirror.State]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

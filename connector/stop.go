@@ -19,7 +19,7 @@ func (c *Connector) drainLocked(ctx context.Context, p *partition) {
 	c.drains.Go(func() {
 		drain, commit, cancel := c.drainDeadlines(context.WithoutCancel(ctx))
 		defer cancel()
-		_ = c.release(drain, commit, p) // the next commit reports a store that has failed
+		_ = c.release(drain, commit, p) // a store failure is reported by the next checkpoint commit
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if p.unassigned {
@@ -44,7 +44,8 @@ func (c *Connector) restartStale(ctx context.Context) {
 	}
 }
 
-// stopLooping drains the partitions of topics that would be copied in a loop. The loop check then halts their restart.
+// stopLooping stops the partitions of topics that would be copied in a replication loop. When they try to restart, the
+// loop check halts them.
 func (c *Connector) stopLooping(ctx context.Context) {
 	rejected := c.loops.Rejected()
 	if len(rejected) == 0 {

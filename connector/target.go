@@ -24,7 +24,7 @@ func (c *Connector) checkTargets(ctx context.Context) {
 			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
 		}
 	}
-	// Without the lock, this could remove the topic of a partition that is just starting.
+	// Hold the lock, or this call could remove the cached topic of a partition that is just starting.
 	c.topics.Retain(func(target string) bool { return byTarget[target] != nil })
 	c.mu.Unlock()
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(byTarget)), topics.MaxPerRequest) {
@@ -32,11 +32,12 @@ func (c *Connector) checkTargets(ctx context.Context) {
 		if err != nil {
 			return // checkHealth reports an unreachable target
 		}
-		c.checkTargetLoss(ctx, target, byTarget) // last, because it waits for every partition leader
+		c.checkTargetLoss(ctx, target, byTarget) // this check runs last, because it waits for every partition leader
 	}
 }
 
-// checkTargetChanges reports changed target topics and restarts the partitions whose plans are out of date.
+// checkTargetChanges reports changed target topics, and restarts the partitions that were started with settings that no
+// longer match.
 func (c *Connector) checkTargetChanges(ctx context.Context, names []string, byTarget map[string][]*partition) (*wire.Metadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -46,7 +47,7 @@ func (c *Connector) checkTargetChanges(ctx context.Context, names []string, byTa
 	}
 	configs := c.topics.WatchedConfigs(ctx, names) // configs that cannot be read count as unchanged
 	for _, name := range names {
-		if now := topics.NewSnapshot(target.Topics[name], configs[name]); now.Partitions > 0 { // otherwise it is a target loss
+		if now := topics.NewSnapshot(target.Topics[name], configs[name]); now.Partitions > 0 { // a missing topic is handled by checkTargetLoss
 			sources := topicsOf(slices.Values(sourcesOf(byTarget[name])))
 			c.restartOutdated(ctx, byTarget[name], sources, now)
 			c.topics.ReportChanges(ctx, name, sources, now)
@@ -64,7 +65,8 @@ func topicsOf(parts iter.Seq[route.Partition]) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// restartOutdated restarts those partitions of one target topic that would get another plan now, and can run with it.
+// restartOutdated restarts the partitions of one target topic whose settings no longer match that topic, unless the
+// restart would fail.
 func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sources []string, now topics.Snapshot) {
 	c.mu.Lock()
 	some := slices.ContainsFunc(parts, func(p *partition) bool { return c.outdatedLocked(p, now) })
@@ -79,9 +81,9 @@ func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sou
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range parts {
-		// A restart would halt if the source topic was deleted or has more partitions than the target. If the source
-		// topic was recreated, a restart would quarantine the spill, which still has undelivered records of the old
-		// topic.
+		// Skip the restart in two cases. If the source topic was deleted or has more partitions than the target, a
+		// restart would halt the partition. If the source topic was recreated, a restart would set aside the spill
+		// files, which still have undelivered records of the old topic.
 		t := source.Topics[p.source.Topic]
 		_, err := c.deps.Handler.Align(p.source.Topic, int32(len(t.Partitions)), now.Partitions)
 		if err == nil && !p.sourceID.Differs(t.ID) && c.outdatedLocked(p, now) {
@@ -90,15 +92,16 @@ func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sou
 	}
 }
 
-// outdatedLocked reports whether a partition's plan no longer matches its target topic. A halted lane is not restarted,
-// because a changed config must not end a halt that needs an operator's decision.
+// outdatedLocked reports whether the settings that a partition started with no longer match its target topic. It
+// returns false for a halted partition, because a config change must not end a halt that needs an operator's decision.
 func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	was := p.planned
 	if c.suspended || p.state != running || was.ID.Differs(now.ID) || p.lane.Halted() {
 		return false
 	}
 	if now.Partitions > was.Partitions && p.source.Partition%now.Partitions != p.target.Partition {
-		// Records that an earlier or concurrent owner has sent after the checkpoint would be copied to both partitions.
+		// Move to the new target partition only if no other owner can have sent records after the checkpoint. Such
+		// records would end up in both the old and the new target partition.
 		return c.cfg.ownership(p.source.Topic) == takeover.Exclusive && p.lane.InSyncWithTarget()
 	}
 	return now.Configs != nil && (now.KeepsTimestamps() != was.KeepsTimestamps() || now.BatchLimit() != was.BatchLimit())
@@ -106,8 +109,9 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 
 // checkTargetLoss finds the partitions whose target topic was deleted, recreated or truncated.
 //
-// A partition whose target has another topic ID is restarted, which applies the target_lost policy at once. A missing
-// topic or a short log can also be the stale view of one broker, so the lane's takeover decides these cases.
+// A partition whose target has a different topic ID is restarted, which applies the target_lost policy immediately. A
+// missing topic or a short log can also be caused by a broker with stale metadata. In those cases the partition repeats
+// its takeover, which determines whether records were really lost.
 func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, byTarget map[string][]*partition) {
 	var positions []targetloss.Position
 	checked := map[route.Partition]*partition{}
@@ -133,7 +137,7 @@ func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, 
 	}
 }
 
-// position returns what the target has acknowledged of a partition that has a lane.
+// position returns the acknowledged source and target offsets of a running partition.
 func (p *partition) position() targetloss.Position {
 	s := p.lane.Status()
 	return targetloss.Position{
@@ -171,7 +175,7 @@ func (c *Connector) checkSizeLimits(ctx context.Context) {
 			}
 		}
 		c.mu.Unlock()
-		if c.cfg.On.Oversized == mirror.Raise { // the next check restarts the partitions
+		if c.cfg.On.Oversized == mirror.Raise { // after the limit is raised, the next periodic check restarts the partitions
 			c.topics.RaiseLimit(ctx, target, now, source, largest)
 		}
 	}

@@ -25,7 +25,8 @@ type Timers struct {
 	RecreatedTopicAfter time.Duration
 	// UnresponsiveAfter is how long a target broker may not respond, or reject connections, before it is unreachable.
 	UnresponsiveAfter time.Duration
-	// NoProgressAfter is how long the requests of a running partition may fail before that is a problem of the route.
+	// NoProgressAfter is how long the requests of a running partition may fail before the failures count against the
+	// route's health.
 	NoProgressAfter time.Duration
 	// DegradedAfter is how long a problem must last before the route is degraded. A leader election takes less time.
 	// Together with NoProgressAfter, it must stay below the 30 s within which a stalled route is reported.

@@ -18,7 +18,7 @@ func TestOnlyALastStableOffsetThatDoesNotMoveIsStalled(t *testing.T) {
 	for second := range route.Offset(60) {
 		idleEnd := route.Offset(7)
 		if second >= 50 {
-			idleEnd++ // the time without a transaction does not count
+			idleEnd++ // time without an open transaction does not count towards the stall timeout
 		}
 		transactions.update(map[route.Partition]route.LogOffsets{
 			busy: {LastStable: second, End: second + 5}, hanging: {LastStable: 100, End: 101 + second}, quiet: {LastStable: 7, End: idleEnd},

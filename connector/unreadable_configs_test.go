@@ -37,7 +37,8 @@ func TestDescribeConfigsErrorsAtStart(t *testing.T) {
 			kc.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
 				kc.KeepControl()
 				req, ok := r.(*kmsg.DescribeConfigsRequest)
-				// The comparison with the source's configs names its keys. It is not under test here.
+				// Ignore the DescribeConfigs requests that list specific keys. They compare source and target configs,
+				// which is not tested here.
 				if !ok || req.Resources[0].ResourceType != tc.resource || req.Resources[0].ConfigNames != nil || requests.Add(1) > 1 {
 					return nil, nil, false
 				}

@@ -16,9 +16,9 @@ import (
 
 var errNoLocalPartition = errors.New("none of its partitions is assigned to this worker")
 
-// WaitCaughtUp lists the log end offsets of a source topic once. It then waits until at most lag records before those
-// offsets are unacknowledged, or until ctx ends. remainingLag is the number of such records on return. In a cluster,
-// only this worker's partitions count.
+// WaitCaughtUp lists the log end offsets of a source topic once. It then waits until the number of unacknowledged
+// records before those offsets is at most the lag argument, or until ctx ends. remainingLag is the number of such
+// records on return. In a cluster, only this worker's partitions count.
 func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
 	meta, err := c.source.Metadata(ctx, topic)
 	if err != nil {
@@ -40,7 +40,8 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	if len(leaders) == 0 {
 		return 0, false, fmt.Errorf("source topic %s: %w", topic, errNoLocalPartition)
 	}
-	// The log end offset, not the last stable offset: an open transaction also holds back committed records after it.
+	// Wait for the log end offset, not the last stable offset, because an open transaction also blocks the committed
+	// records after it.
 	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, false)
 	if err != nil {
 		return 0, false, fmt.Errorf("source: %w", err)
@@ -58,7 +59,8 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	if remainingLag = b.count(math.MaxInt64); remainingLag > lag {
 		return remainingLag, false, nil
 	}
-	// An idle partition notices a target loss only at the next periodic check. A wait must not succeed in the meantime.
+	// An idle partition detects data loss on the target only at the next periodic check. Check now, so that lost
+	// records are not reported as copied.
 	err = c.targetLoss.Confirm(ctx, c.acknowledgedPositions(leaders), leaders)
 	return remainingLag, err == nil, err
 }
@@ -93,8 +95,9 @@ type backlog struct {
 	slowest route.Partition // the partition whose lag exceeded the limit at the last count
 }
 
-// count returns the number of records, or any number above limit if there are more than that. It runs at every
-// acknowledgement and a topic may have thousands of partitions, so it first tries the one that exceeded the limit last.
+// count returns the number of unacknowledged records, or any number above limit if there are more than that. It runs at
+// every acknowledgement, and a topic may have thousands of partitions. It therefore first checks the partition that
+// exceeded the limit in the previous call.
 func (b *backlog) count(limit int64) (total int64) {
 	b.c.mu.Lock()
 	defer b.c.mu.Unlock()

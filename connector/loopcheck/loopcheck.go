@@ -1,12 +1,15 @@
-// Package loopcheck decides when a topic may start with respect to replication loops. Package loops finds the loops.
+// Package loopcheck decides whether a topic may start or must wait for replication loop detection. Package loops
+// detects the loops.
 //
-// Loop markers are consumer group offsets, so they depend on the group coordinators, which copying does not need. The
-// checks therefore run in Checker.Run. The goroutine that starts partitions only queues them and reads their results:
+// Loop markers are stored as consumer group offsets, so reading them depends on the group coordinators, which copying
+// records does not need. The checks therefore run in the background, in Checker.Run. The goroutine that starts
+// partitions only queues the checks and reads their results:
 //
 //   - A partition with a checkpoint starts at once. If its topic's check then finds a loop, the partition is stopped.
-//   - A new partition waits for the check, for at most Config.Wait. So does every partition of a topic that an
-//     earlier check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
-//   - With Config.Drop every topic waits without a limit. The markers then decide which records are copied.
+//   - A new partition waits for the check, for at most Config.Wait. So does every partition of a topic that an earlier
+//     check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
+//   - With Config.Drop every topic waits without a time limit, because the loop markers decide which records are
+//     copied.
 package loopcheck
 
 import (
@@ -25,12 +28,12 @@ import (
 
 // Config configures a Checker.
 type Config struct {
-	Interval time.Duration // between reviews, which detect loops that other routes have created or removed
+	Interval time.Duration // time between periodic checks for loops that other routes have created or removed
 	Wait     time.Duration // how long a new partition waits for its check before it starts unchecked
 	Drop     bool          // omit looping batches instead of rejecting the topic
 }
 
-// Deps connect a Checker to its worker.
+// Deps are the dependencies that the worker provides to a Checker.
 type Deps struct {
 	Watch *loops.Watch
 	Store offsets.Store
@@ -40,17 +43,18 @@ type Deps struct {
 	Assigned func() map[string]bool
 	// StopRejected stops the running partitions of the topics in Watch.Rejected.
 	StopRejected func(context.Context)
-	// Wake requests another start attempt, because a step has finished or a wait has expired. It must not block.
+	// Wake requests another attempt to start partitions, because a loop check has made progress or a topic's wait has
+	// timed out. It must not block.
 	Wake func()
 }
 
-// Step is one step of a topic's loop check.
+// Step is one of the two phases of a topic's loop check.
 type Step int8
 
-// The steps, in order.
+// These are the phases of a loop check, in order.
 const (
-	Admit   Step = iota + 1 // read the markers, before the target topic is created
-	Declare                 // write this route's marker, after the target topic exists
+	Admit   Step = iota + 1 // read the loop markers, before the target topic is created
+	Declare                 // write this route's loop marker, after the target topic exists
 )
 
 // progress is the state of one topic's loop check.
@@ -65,7 +69,7 @@ type Checker struct {
 	cfg    Config
 	deps   Deps
 	queued chan struct{}
-	newIDs chan struct{} // requests a review, which adds new producer IDs to the markers
+	newIDs chan struct{} // triggers the periodic check early, to add new producer IDs to the loop markers
 
 	mu     sync.Mutex // guards the fields below
 	ends   loops.Identity
@@ -79,8 +83,8 @@ func New(cfg Config, deps Deps) *Checker {
 	}
 }
 
-// Request queues a step for topics, given as source topic → target topic. It returns the source topics that must wait
-// for the step. It does not block.
+// Request queues one phase of the loop check for topics, given as source topic → target topic. It returns the source
+// topics that must wait until that phase has finished. It does not block.
 func (c *Checker) Request(step Step, ends loops.Identity, topics map[string]string) (waiting []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,8 +121,8 @@ func signal(ch chan<- struct{}) {
 	}
 }
 
-// Exempt returns the checkpoints of those partitions that may start although their topic is waiting. The partitions are
-// given by source topic. If the store fails, they wait as if they were new.
+// Exempt returns the checkpoints of the partitions that may start before their topic's loop check has finished. The
+// partitions are given by source topic. If their checkpoints cannot be loaded, they wait like new partitions.
 func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partition) map[route.Partition]offsets.Checkpoint {
 	if c.cfg.Drop || len(waiting) == 0 {
 		return nil
@@ -137,15 +141,16 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 	if err != nil && !errors.Is(err, offsets.ErrUnavailable) { // one unreadable checkpoint must not delay other topics
 		exempt = map[route.Partition]offsets.Checkpoint{}
 		for _, parts := range byTopic {
-			stored, _ := c.deps.Store.Load(ctx, parts) // the start of the partitions reports the error
+			stored, _ := c.deps.Store.Load(ctx, parts) // an error is reported later, when the partitions start
 			maps.Copy(exempt, stored)
 		}
 	}
 	return exempt
 }
 
-// Announce passes the producer IDs of a topic to the routes that read its target. Call it before anything is sent with
-// these IDs. newIDs means that one of them was just allocated. The error is a *halt.Error if the topic must not start.
+// Announce publishes a topic's producer IDs, so that routes that read the target topic can recognize mirrored batches.
+// Call it before anything is sent with these IDs. newIDs means that one of the IDs was just allocated. The error is a
+// *halt.Error if the topic must not start.
 func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newIDs bool) error {
 	err := c.deps.Watch.Announce(ctx, topic, ids...)
 	if _, rejected := errors.AsType[*loops.LoopError](err); rejected || errors.Is(err, loops.ErrUnannounced) {
@@ -157,7 +162,7 @@ func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newID
 	return err
 }
 
-// Run runs the requested steps and the periodic reviews until ctx ends.
+// Run runs the requested loop checks, and repeats the checks of all topics periodically, until ctx ends.
 func (c *Checker) Run(ctx context.Context) {
 	tick := time.NewTicker(c.cfg.Interval)
 	defer tick.Stop()
@@ -193,7 +198,7 @@ func (c *Checker) runStep(ctx context.Context, step Step) {
 	c.deps.Wake()
 }
 
-// due returns the topics for which step is the next requested step.
+// due returns the topics whose loop check is waiting for the given phase to run.
 func (c *Checker) due(step Step) (loops.Identity, map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -206,7 +211,7 @@ func (c *Checker) due(step Step) (loops.Identity, map[string]string) {
 	return c.ends, topics
 }
 
-// finish marks a step as done.
+// finish marks a phase of the loop check as done for the given topics.
 func (c *Checker) finish(step Step, topics map[string]string, rejected map[string]*loops.LoopError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,19 +219,19 @@ func (c *Checker) finish(step Step, topics map[string]string, rejected map[strin
 		if check := c.topics[topic]; check != nil && check.target == target {
 			check.done = step
 			if rejected[topic] != nil {
-				check.deadline = time.Time{} // its next step may come much later, and needs its own wait
+				check.deadline = time.Time{} // the next phase may be requested much later, and gets its own timeout
 			}
 		}
 	}
 }
 
-// review checks the assigned topics again, and forgets the others.
+// review repeats the loop check for the assigned topics, and discards the state of all other topics.
 func (c *Checker) review(ctx context.Context) {
 	r, err := c.deps.Store.Route(ctx)
-	if err != nil { // the next commit reports a store that has failed
+	if err != nil { // a store failure is reported by the next checkpoint commit
 		return
 	}
-	var checked []string // the topics whose markers have been read
+	var checked []string // the topics whose loop markers have been read
 	c.deps.Watch.Review(ctx, r.ProducerID, func() map[string]bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -244,7 +249,7 @@ func (c *Checker) review(ctx context.Context) {
 	c.storeRejected(ctx, checked)
 }
 
-// withProducerID allocates the route's producer ID if there is none yet, so that a topic's first marker has the ID
+// withProducerID allocates the route's producer ID if there is none yet, so that a topic's first loop marker has the ID
 // before the first record is written. If the checkpoints are lost later, the ID identifies the route's records.
 func (c *Checker) withProducerID(ctx context.Context, ends loops.Identity) loops.Identity {
 	if ends.Producer >= 0 {
@@ -252,13 +257,14 @@ func (c *Checker) withProducerID(ctx context.Context, ends loops.Identity) loops
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Wait)
 	defer cancel()
-	if r, err := c.deps.ProducerID(ctx); err == nil { // the start of the partitions reports an error
+	if r, err := c.deps.ProducerID(ctx); err == nil { // an error is reported later, when the partitions start
 		ends.Producer = r.ProducerID
 	}
 	return ends
 }
 
-// storeRejected records in the store which of the checked topics are rejected. The next review repeats a failed write.
+// storeRejected records in the store which of the checked topics would form a loop. A failed write is retried by the
+// next periodic check.
 func (c *Checker) storeRejected(ctx context.Context, checked []string) {
 	rejected := slices.DeleteFunc(slices.Collect(maps.Keys(c.deps.Watch.Rejected())), func(topic string) bool {
 		return !slices.Contains(checked, topic)

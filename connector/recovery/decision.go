@@ -17,7 +17,7 @@ type decision struct {
 	part           *Partition
 	source, target route.Partition
 	at             offsets.Checkpoint // the stored checkpoint; never changed
-	next           offsets.Checkpoint // the result, which the rules change; meaningless after an error
+	next           offsets.Checkpoint // the checkpoint that is being computed; not valid after an error
 	onStored       []func()           // run after next has been stored in a new epoch
 }
 
@@ -28,7 +28,7 @@ func (a *attempt) newDecision(p *Partition, at offsets.Checkpoint) *decision {
 // seek moves d.next to a source offset whose leader epoch is unknown.
 func (d *decision) seek(offset route.Offset) { d.next.SourceOffset, d.next.LeaderEpoch = offset, -1 }
 
-// rebase makes d.next refer to the source topic, the target topic and the mapping as they are now.
+// rebase updates d.next with the current IDs of the source and target topics, and with the current mapping fingerprint.
 func (d *decision) rebase() {
 	d.next.SourceTopicID, d.next.TargetTopicID, d.next.Fingerprint = d.pair.Source.ID, d.pair.Target.ID, d.fingerprint(d.source)
 }
@@ -72,14 +72,15 @@ func (d *decision) emitWhenStored(e events.Event) {
 	d.onStored = append(d.onStored, func() { d.deps.Events.Emit(e) })
 }
 
-// warnIfUnclean emits the inFlightEvent with the checkpoint, unless the last owner stopped with nothing in flight.
+// warnIfUnclean warns of possible duplicates once the new checkpoint is stored, unless the previous owner stopped with
+// no batches in flight.
 func (d *decision) warnIfUnclean(reason string) {
 	if !d.at.Clean {
 		d.emitWhenStored(d.inFlightEvent(reason))
 	}
 }
 
-// emitOnce emits events now, unless an earlier attempt has emitted those with the same key.
+// emitOnce emits events immediately, unless an earlier start attempt has already emitted events with the same key.
 func (d *decision) emitOnce(key string, all ...events.Event) {
 	if h := d.history(); h.eventKey != key {
 		h.eventKey = key
@@ -89,7 +90,7 @@ func (d *decision) emitOnce(key string, all ...events.Event) {
 	}
 }
 
-// flushEvents stores the emitted events. It must precede a checkpoint that skips or resends records.
+// flushEvents stores the emitted events. It must be called before storing a checkpoint that skips or resends records.
 func (d *decision) flushEvents(ctx context.Context) error {
 	if err := d.deps.Events.Flush(ctx); err != nil {
 		return halt.StoreError("store events", err)
@@ -103,8 +104,8 @@ func (d *decision) haltWithEvent(key string, kind events.Type, message string, c
 	return halt.Wrap(cause)
 }
 
-// epochKey identifies the stored producer epoch in the key of an event. The same offset can cause another event in a
-// later epoch, for example after a reset.
+// epochKey returns the stored producer ID and epoch as a string, for the keys that deduplicate events. The same offset
+// can cause another event in a later epoch, for example after a reset.
 func (d *decision) epochKey() string {
 	return fmt.Sprintf("%d/%d", d.at.ProducerID, d.at.ProducerEpoch)
 }

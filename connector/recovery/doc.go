@@ -7,7 +7,7 @@
 //  2. An operator has requested a reset (reset.go).
 //  3. Its checkpoint was lost: it halts, or resumes after the target's last record (missing_checkpoint.go).
 //  4. Another program wrote the checkpoint, a topic was recreated, or the mapping or filter has changed (resume.go).
-//  5. Its last lane could not continue from the checkpoint (restart.go, resend.go).
+//  5. It was stopped because it could not continue in its producer epoch (restart.go, resend.go).
 //  6. Otherwise it resumes from the checkpoint.
 //
 // Sequence numbers count records from the checkpoint, so every rule that moves a checkpoint starts a new producer epoch

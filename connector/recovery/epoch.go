@@ -10,15 +10,16 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// A new producer epoch must be one that the target partition has never seen. The epoch after the stored one is not
-// enough: a checkpoint from a backup can be several epochs old. In a reused epoch, takeover would count the target's
-// records of the earlier use as records of the new one, and skip as many source records.
+// A new producer epoch must be one that the target partition has never seen. Adding 1 to the stored epoch is not
+// enough, because a checkpoint from a backup can be several epochs old. If an epoch were reused, the worker would
+// mistake the records that were written in it earlier for its own, and skip that many source records.
 //
 // The producer ID is kept wherever possible, because a higher epoch of the same ID fences the workers that still use
-// the old checkpoint (KIP-98). A fresh ID would not.
+// the old checkpoint (KIP-98). A new producer ID would not fence them.
 
 // bumpEpoch stores d.next in a new producer epoch. It halts the partition if the target has a newer epoch than the
-// stored checkpoint, because its source offset is then out of date and resuming there would duplicate records.
+// stored checkpoint, because the checkpoint's source offset is then out of date and resuming there would duplicate
+// records.
 func (d *decision) bumpEpoch(ctx context.Context) error {
 	if err := d.chooseEpoch(ctx); err != nil {
 		return err
@@ -38,8 +39,8 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1)
 }
 
-// overrideEpoch is bumpEpoch for a source offset that was not derived from the stored checkpoint, such as that of a
-// reset. It does not matter whether the checkpoint is out of date.
+// overrideEpoch is like bumpEpoch, but does not halt if the stored checkpoint is out of date. It is used when the new
+// source offset does not depend on that checkpoint, as in a reset.
 func (d *decision) overrideEpoch(ctx context.Context) error {
 	if err := d.chooseEpoch(ctx); err != nil {
 		return err
@@ -62,12 +63,12 @@ func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 		return nil
 	}
 	d.next.ProducerID, err = d.allocateProducerID(ctx)
-	d.next.ProducerEpoch = 1 // epoch 0 means a first start, at which the lane does not report records that precede its own
+	d.next.ProducerEpoch = 1 // not 0: epoch 0 marks a first start, where existing records on the target are not reported
 	return err
 }
 
-// newestEpoch returns the newest epoch that the target partition has seen of a checkpoint's producer ID, or -1 if it has
-// none. known is false if the target cannot show that.
+// newestEpoch returns the newest epoch of a checkpoint's producer ID that the target partition has seen, or -1 if there
+// is none. known is false if the epoch cannot be determined from the target.
 func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoch int16, known bool, err error) {
 	state, err := d.producerState(ctx, of.ProducerID)
 	if !cannotDescribe(err) {

@@ -43,7 +43,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 		return err
 	}
 	var firsts []offsets.BeginRequest
-	var written []route.Partition // those whose target already has records
+	var written []route.Partition // the partitions whose target already has records
 	for _, p := range parts {
 		if a.missing[p.Source] != nil {
 			continue
@@ -78,8 +78,8 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 }
 
 // locateNewPartitions finds the start offsets of the new partitions and the log end offsets of their targets. It
-// succeeds for all or for none: once one partition has a checkpoint, the others may count as added later (see
-// startOffsets), and would start at a different position.
+// succeeds for all partitions or for none. Once one partition has a checkpoint, the others could be mistaken for
+// partitions that were added later (see startOffsets), and would start at a different position.
 func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartition, err error) {
 	parts := a.newPartitions()
 	if len(parts) == 0 {
@@ -118,11 +118,12 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 	return located, nil
 }
 
-// startOffsets lists the start offsets of new partitions. Config.StartAt applies only to the partitions of the route's
-// first discovery. A partition that appears later starts at its log start offset, or its first records would be lost.
+// startOffsets lists the start offsets of new partitions. Config.StartAt applies only to the partitions that exist when
+// the route first runs. A partition that appears later starts at its log start offset, or its first records would be
+// lost.
 func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, leaders map[route.Partition]int32) (listed, error) {
 	grown := false
-	if !r.Discovered { // without a stored discovery, any checkpoint of the topic shows that it was mirrored before
+	if !r.Discovered { // the initial topic list is not stored, so look for a checkpoint of this topic instead
 		stored, err := a.deps.Store.Load(ctx, a.allSourcePartitions())
 		if err != nil && !errors.Is(err, offsets.ErrMissing) {
 			return nil, halt.StoreError("load checkpoints", err)
@@ -150,10 +151,11 @@ func (a *attempt) allSourcePartitions() []route.Partition {
 	return all
 }
 
-// firstProducerID returns the producer ID of a partition that has none and whose target ends at targetEnd.
+// firstProducerID returns the producer ID for a new partition whose target has the log end offset targetEnd.
 //
-// The route's own ID is used only for a log that was never written to. Any other log may know that ID from a checkpoint
-// that has since been deleted. The broker would then reject sequence 0 forever, or drop a new batch as a duplicate.
+// The route's shared producer ID is used only for a target partition that was never written to. Any other partition may
+// still have producer state for that ID, from before a checkpoint was deleted. The broker would then reject sequence 0
+// forever, or drop a new batch as a duplicate.
 func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, targetEnd route.Offset) (int64, error) {
 	switch {
 	case a.pair.SharesTarget(p): // a target partition tracks only one sequence for each producer ID
@@ -178,7 +180,8 @@ func (a *attempt) allocateProducerID(ctx context.Context) (int64, error) {
 	return id, wrap("target: allocate a producer ID", err)
 }
 
-// ProducerID returns the stored route with its producer ID. The first worker that needs the ID allocates it for all.
+// ProducerID returns the stored route with its producer ID. The first worker that needs the ID allocates it, and all
+// workers share it.
 func (r *Resolver) ProducerID(ctx context.Context) (offsets.Route, error) {
 	for {
 		stored, err := r.deps.Store.Route(ctx)

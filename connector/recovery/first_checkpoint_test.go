@@ -32,7 +32,7 @@ func TestStartAtATimeSkipsNoRecordThatIsAppendedMeanwhile(t *testing.T) {
 			}
 			found[p] = one
 		}
-		times[p] = append(times[p], now) // after each response
+		times[p] = append(times[p], now) // a record is appended after each response
 		return found, nil
 	}
 	found, err := offsetsAt(t.Context(), list, map[route.Partition]int32{p: 0, old: 0}, now-1, true)

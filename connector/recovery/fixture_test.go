@@ -91,7 +91,7 @@ func (f *fixture) store(change func(*offsets.Checkpoint)) offsets.Checkpoint {
 	return f.load()
 }
 
-// decision starts a decision as if at had been loaded.
+// decision returns a decision value that uses the given checkpoint as the stored one.
 func (f *fixture) decision(at offsets.Checkpoint, restart mirror.EpochBump) *decision {
 	a := &attempt{Resolver: f.Resolver, pair: f.pair}
 	return a.newDecision(&Partition{Source: at.Partition, Restart: restart}, at)

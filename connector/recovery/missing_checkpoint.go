@@ -11,11 +11,13 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// A partition without a checkpoint is new, or its checkpoint was lost. Starting a lost one as if it were new would copy
-// the whole partition again, or skip records with `start: latest`. The evidence for a loss is read from the target at
-// every start, so a restart does not lift the halt (docs/adr/019).
+// A partition without a checkpoint is either new, or its checkpoint was lost. Treating a lost checkpoint as a new
+// partition would copy the whole partition again, or skip records with `start: latest`, so the partition halts instead.
+// The target is checked for previously copied records at every start, so a restart does not end that halt
+// (docs/adr/019).
 
-// markMissing records that a partition must not start as a new one, and why. Its placeholder checkpoint is never stored.
+// markMissing records that a partition's checkpoint was lost, and the evidence for that. The partition gets a
+// placeholder checkpoint, which is never stored.
 func (a *attempt) markMissing(p route.Partition, evidence error) {
 	a.missing[p] = evidence
 	a.stored[p] = offsets.Checkpoint{
@@ -32,8 +34,8 @@ func (e *targetHasCopyError) Error() string { return e.text }
 // Is makes errors.Is(err, offsets.ErrMissing) true.
 func (*targetHasCopyError) Is(target error) bool { return target == offsets.ErrMissing }
 
-// findLostCheckpoints marks those partitions as missing that have no checkpoint but are not new. It returns errSearching
-// until all searches have finished.
+// findLostCheckpoints marks the partitions that have no checkpoint but were mirrored before. It returns errSearching
+// until all searches of the target logs have finished.
 func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition) error {
 	lost := func(p newPartition, evidence string) {
 		a.markMissing(p.Source, &targetHasCopyError{fmt.Sprintf("%s has no checkpoint, but %s", p.Source, evidence)})
@@ -43,10 +45,10 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 		switch {
 		case p.targetEnd > 0 && a.cfg.StartAtTarget:
 			lost(p, "its target partition is not empty")
-		case p.targetEnd > 0: // all searches run at the same time
+		case p.targetEnd > 0: // start all log searches first, so that they run concurrently
 			searched = append(searched, p)
 			a.startSearch(ctx, p.Partition, searchEvidence, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
-				return s.evidence(ctx, !p.skips) // an operator who skips records may be taking over from another mirror
+				return s.evidence(ctx, !p.skips) // if start skips records, matching records may come from a previous mirroring tool
 			})
 		}
 	}
@@ -59,7 +61,8 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 			lost(p, result.evidence)
 		}
 	}
-	// A partition that was idle has left no records on the target, but it would skip those that arrived after the loss.
+	// A partition that was idle has no records on the target that would reveal a lost checkpoint. Starting it as a new
+	// partition would still skip the records that arrived after the checkpoint was lost.
 	for _, p := range parts {
 		if !p.skips || a.missing[p.Source] != nil {
 			continue
@@ -102,7 +105,7 @@ func (d *decision) seekAfterTarget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.part.searches[searchResume] = nil // the target may change, so a position is used only once
+	d.part.searches[searchResume] = nil // the target may change, so a search result is used only once
 	d.reposition(result.resume)
 	d.next.TargetOffset = result.targetEnd
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
@@ -115,7 +118,8 @@ func (d *decision) seekAfterTarget(ctx context.Context) error {
 	return err
 }
 
-// startResumeSearch starts the search of seekAfterTarget. producerID is that of the stored checkpoint, or -1.
+// startResumeSearch starts the background search for the source offset that follows the target's last record.
+// producerID is the producer ID of the stored checkpoint, or -1.
 func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerID int64) {
 	a.startSearch(ctx, p, searchResume, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
 		if producerID >= 0 {

@@ -27,8 +27,9 @@ type (
 	lister func(ctx context.Context, leaders map[route.Partition]int32, at int64, committed bool) (listed, error)
 )
 
-// offsetsAt lists source offsets for a ListOffsets timestamp. A partition without such a recent record gets its end
-// offset. The end offsets are listed first, because a record that is appended between the requests must not be skipped.
+// offsetsAt lists source offsets for a ListOffsets timestamp. A partition with no record at or after the timestamp gets
+// its end offset. The end offsets are listed first, because a record that is appended between the requests must not be
+// skipped.
 func offsetsAt(ctx context.Context, list lister, leaders map[route.Partition]int32, at int64, committed bool) (listed, error) {
 	var ends listed
 	if at >= 0 {
@@ -67,7 +68,7 @@ func (d *decision) moveToTargetEnd(ctx context.Context) error {
 	return wrap("target", cmp.Or(err, ends[d.target].Err))
 }
 
-// openSource opens a source partition's log as the route reads it.
+// openSource opens a source partition's log with the route's isolation level and record filter.
 func (a *attempt) openSource(ctx context.Context, p route.Partition) (*logscan.Source, error) {
 	log, err := logscan.Open(ctx, a.deps.Source, p, a.cfg.ReadCommitted)
 	return &logscan.Source{Log: log, Records: a.pair.Mapping.Records}, wrap("source", err)

@@ -15,8 +15,8 @@ import (
 
 // resend moves d.next back to the first record that the target has lost (route.on.target_lost: resend).
 //
-// The route's last batch on the target shows how many records are lost: the difference between its sequence and the
-// checkpoint's. firstLost counts that many records back on the source.
+// The number of lost records is the difference between the checkpoint's sequence number and that of the route's last
+// batch on the target. firstLost counts back that many records in the source log.
 func (d *decision) resend(ctx context.Context, reason string) error {
 	misplaced, err := d.removeMisplaced(ctx)
 	if err != nil {
@@ -62,10 +62,11 @@ func (d *decision) resend(ctx context.Context, reason string) error {
 	return d.flushEvents(ctx)
 }
 
-// rewind moves d.next back to an offset, but never forward. If the source now starts after the checkpoint, the records
-// in between were never copied. They may be in the spill; otherwise the lane reports the gap.
+// rewind moves d.next back to an offset, but never forward. If the source's log start offset is now after the
+// checkpoint, the records in between were never copied. They may be in the spill files; otherwise the lane reports the
+// gap.
 func (d *decision) rewind(offset route.Offset) {
-	if d.at.SourceOffset >= 0 { // otherwise the start offset was not known yet
+	if d.at.SourceOffset >= 0 { // a negative offset means that the start offset was not known yet
 		offset = min(offset, d.at.SourceOffset)
 	}
 	d.seek(offset)
@@ -86,9 +87,9 @@ func (d *decision) resendEvent(reason string) events.Event {
 	return d.event(events.TargetChanged, events.Error, message, reason).Range(first, last)
 }
 
-// checkReplicated fails while the leader has batches of the route that consumers cannot read yet. They would count as
-// lost and be sent twice. It also fails if DescribeProducers fails, so that the start is retried. Only if the broker does
-// not support or allow that request is the readable log accepted as the only evidence.
+// checkReplicated returns an error while the target's leader has batches from this route that are not replicated yet.
+// Those batches would count as lost and be sent twice. It also returns an error if DescribeProducers fails, so that the
+// start is retried. If the broker does not support or allow DescribeProducers, the check is skipped.
 func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error {
 	state, err := d.producerState(ctx, d.at.ProducerID)
 	if err != nil && !cannotDescribe(err) {
@@ -107,8 +108,9 @@ func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error
 // firstLost returns the source offset of the first of n lost records. If the source has deleted that record, the result
 // is at most its offset.
 //
-// Compaction or a skipped record makes the count wrong, and too many or too few records would be resent. The record
-// before the lost ones is therefore compared with the target's last record, and a mismatch halts the partition.
+// firstLost counts back n records from the checkpoint. Compaction or a skipped record makes that count wrong, and too
+// many or too few records would be resent. The source record before the lost ones is therefore compared with the
+// target's last record, and a mismatch halts the partition.
 func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (route.Offset, error) {
 	source, err := d.openSource(ctx, d.source)
 	if err != nil || !last.Known { // the target has no record of this route
@@ -119,7 +121,7 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 		return 0, fmt.Errorf("source: %w", err)
 	}
 	confirmed := last.Digest != 0 && back.Before == last.Digest
-	if back.Before == 0 && last.Digest != 0 { // by the count, the source has deleted that record, so it must be nowhere
+	if back.Before == 0 && last.Digest != 0 { // the source should have deleted the target's last record; verify that it has
 		has, err := source.Has(ctx, last.Digest, source.Start, d.at.SourceOffset)
 		if err != nil {
 			return 0, fmt.Errorf("source: %w", err)
@@ -133,14 +135,16 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 	return max(0, back.First-route.Offset(back.Missing)), nil
 }
 
-// removeMisplaced prepares a resend to a target partition that has lost all acknowledged records. It reports whether the
-// partition holds misplaced batches: batches that follow the checkpoint and were stored before the loss was noticed.
+// removeMisplaced prepares a resend to a target partition that has lost all acknowledged records. It reports whether
+// the partition holds misplaced batches: batches that follow the checkpoint and were appended before the loss was
+// noticed.
 //
-// The resend copies these records again, in order. They are deleted first if they are the first records of the log and
-// the source still has them. The deletion needs the Delete ACL and fails on a compacted topic. The resend does not
-// depend on it, and the caller reports duplicates_possible in both cases, because a consumer may have read the records.
+// The resend copies the misplaced records again, in order. They are first deleted from the target if they are the first
+// records of its log and the source still has them. The deletion needs the Delete ACL and fails on a compacted topic.
+// The resend continues even if the deletion fails. The caller reports duplicates_possible in both cases, because a
+// consumer may have read the records.
 func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
-	if d.at.Sequence == 0 { // sequence 0 is also how the copy of any other topic starts, under the same producer ID
+	if d.at.Sequence == 0 { // inconclusive: the copies of other topics also start at sequence 0 with this producer ID
 		return false, nil
 	}
 	log, err := d.openTarget(ctx)
@@ -174,7 +178,8 @@ func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// resendAll moves d.next back to the source's log start offset, for a target that held only misplaced batches.
+// resendAll moves d.next back to the source's log start offset. It is used when the target has lost all acknowledged
+// records, and held only batches that were appended after the loss.
 func (d *decision) resendAll(ctx context.Context, reason string) error {
 	if err := d.rewindToLogStart(ctx); err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// A new filter resumes after the records that the old filter has left on the target. If the target has lost acknowledged
-// records, the checkpoint must keep its target offset, or the lane would not notice the loss.
+// After a filter change, the partition resumes after the records that were already copied with the old filter. If the
+// target has lost acknowledged records, the checkpoint must keep its target offset, or the loss would not be detected.
 func TestChangedFilterHidesNoTargetLoss(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -29,7 +29,8 @@ func TestChangedFilterHidesNoTargetLoss(t *testing.T) {
 	}
 }
 
-// The search for the first lost record may read the whole source. Records of other producers must not repeat it.
+// The search for the first lost record may read the whole source log. It must not be repeated just because other
+// producers append records to the target.
 func TestUnresolvedLossIsNotSearchedAgain(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -14,7 +14,7 @@ import (
 // Reset is an operator's request to move a partition's checkpoint.
 type Reset struct {
 	To control.OffsetSpec
-	// From is the producer epoch in which an earlier attempt of the same reset found the partition. If the partition is in
+	// From is the partition's producer epoch when an earlier attempt of the same reset began. If the partition is in
 	// another epoch now, that attempt has succeeded.
 	From *control.Epoch
 	// SaveFrom, if set, persists From before anything is changed, so that an interrupted reset is not applied twice. An
@@ -26,8 +26,8 @@ type Reset struct {
 type ResetRequest struct {
 	Reset
 
-	// Result receives nil when the new checkpoint is stored, an error that ResetRejected accepts, or the error of
-	// SaveFrom. Other errors are retried. It needs a buffer of 1.
+	// Result receives nil when the new checkpoint is stored, an error for which ResetRejected returns true, or the
+	// error of SaveFrom. Other errors are retried. The channel needs a buffer of 1.
 	Result chan error
 }
 
@@ -49,7 +49,8 @@ func ResetRejected(err error) bool {
 	return outside || unmatched
 }
 
-// decide sets d.next. A pending reset has priority. If it is rejected, the partition resumes as if there were none.
+// decide computes the checkpoint from which the partition starts (d.next). A pending reset has priority. If the reset
+// is rejected, the partition resumes as if no reset had been requested.
 func (d *decision) decide(ctx context.Context) error {
 	request := d.part.Reset.Load()
 	if request == nil {

@@ -26,7 +26,7 @@ import (
 type Config struct {
 	Worker        string
 	SourceCluster string // the cluster name, for the headers of dead letters
-	// StartAt is the ListOffsets timestamp at which the partitions of the route's first discovery start.
+	// StartAt is the ListOffsets timestamp at which partitions start if they exist when the route first runs.
 	StartAt int64
 	// StartAtTarget lets a partition without a checkpoint resume after the last record of its target partition.
 	StartAtTarget bool
@@ -48,18 +48,21 @@ type Deps struct {
 	Topics         *topics.Manager // writes dead letters
 	// MarkedProducers returns the producer IDs in the route's loop marker for a source topic, without I/O.
 	MarkedProducers func(topic string) []int64
-	// DiscardSource drops everything that was read of a source partition: its spill and its log identity.
+	// DiscardSource discards a source partition's spill files, and the state that is used to detect a recreated source
+	// log.
 	DiscardSource func(p route.Partition, reason string) error
-	// Wake requests another call of Resolve, because a search has finished. It must not block.
+	// Wake requests another call of Resolve, because a background log search has finished. It must not block.
 	Wake func()
 }
 
 // Partition is a partition that is waiting to start. Pass the same value to each Resolve until the partition runs.
 type Partition struct {
 	Source route.Partition
-	// Removed is closed when the partition has left the worker. That cancels its searches.
+	// Removed is closed when the partition is removed from this worker. That cancels the partition's background log
+	// searches.
 	Removed <-chan struct{}
-	// Restart is why the previous lane could not continue from its checkpoint. Its Cause is 0 if it could.
+	// Restart is the reason why the partition had to be restarted in a new producer epoch. Its Cause is 0 if no new
+	// epoch is needed.
 	Restart mirror.EpochBump
 	// HasRun is set if the partition has run on this worker, so that it must have a checkpoint.
 	HasRun bool
@@ -73,7 +76,7 @@ type Partition struct {
 type Result struct {
 	// Checkpoints has the checkpoints of the partitions that can start.
 	Checkpoints map[route.Partition]offsets.Checkpoint
-	// Failures has the other partitions. A *halt.Error needs an operator.
+	// Failures has the partitions that cannot start, with their errors. A *halt.Error means that an operator must act.
 	Failures []Failure
 	// ProducerIDs are the producer IDs of the checkpoints, before and after Resolve.
 	ProducerIDs []int64
@@ -91,7 +94,7 @@ type Failure struct {
 type Resolver struct {
 	cfg         Config
 	deps        Deps
-	searchSlots chan struct{} // has one element for each running search
+	searchSlots chan struct{} // a semaphore that limits the number of concurrent log searches
 	searching   sync.WaitGroup
 
 	mu        sync.Mutex // guards the maps
@@ -102,9 +105,10 @@ type Resolver struct {
 // history records the side effects of earlier attempts that failed before they stored a partition's checkpoint. The
 // next attempt must not repeat them. Only the goroutine that resolves the partition's topic uses it.
 type history struct {
-	eventKey   string // identifies the last events
+	eventKey   string // identifies the events that were emitted last, so that they are not repeated
 	deadLetter string // identifies the last record that was written to the dead-letter topic
-	// unresolvedLoss identifies a target loss for which the first lost record cannot be found. That search is expensive.
+	// unresolvedLoss identifies a data loss on the target for which the first lost record could not be found, so that
+	// the expensive search is not repeated.
 	unresolvedLoss string
 	unresolvedErr  error
 }
@@ -117,7 +121,7 @@ func New(cfg Config, deps Deps) *Resolver {
 	}
 }
 
-// Wait waits for the searches, which end with the contexts that were passed to Resolve.
+// Wait waits for the background log searches, which end with the contexts that were passed to Resolve.
 func (r *Resolver) Wait() { r.searching.Wait() }
 
 // Replaced reports whether a topic ID belongs to a topic that has since been recreated. A topic never gets an old ID
@@ -128,20 +132,21 @@ func (r *Resolver) Replaced(id route.TopicID) bool {
 	return r.replaced[id]
 }
 
-// attempt is one call of Resolve.
+// attempt holds the state of one call of Resolve.
 type attempt struct {
 	*Resolver
 
 	pair   *topics.Pair
-	parts  []*Partition // those that have not failed
+	parts  []*Partition // the partitions that have not failed
 	stored map[route.Partition]offsets.Checkpoint
-	// missing has the partitions whose checkpoint is lost, with the evidence. Only a reset or StartAtTarget starts them.
+	// missing has the partitions whose checkpoint is lost, with the evidence. They start only after a reset, or with
+	// StartAtTarget.
 	missing map[route.Partition]error
 	result  Result
 
 	topicProducerID *int64                         // see firstProducerID
-	producers       func() (knownProducers, error) // loads them once
-	searchDeadline  time.Time                      // for waiting for searches; zero before the first wait
+	producers       func() (knownProducers, error) // loads the route's producer IDs on the first call
+	searchDeadline  time.Time                      // when Resolve stops waiting for log searches; zero before the first wait
 }
 
 // Resolve returns the checkpoints from which partitions of one topic start. The failure of one partition does not
@@ -170,7 +175,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 		a.result.Failures = append(a.result.Failures, Failure{sourcesOf(a.newPartitions()), err})
 		a.parts = slices.DeleteFunc(a.parts, a.isNew)
 	}
-	for _, p := range a.parts { // start all searches before the first wait
+	for _, p := range a.parts { // start all log searches before waiting for any of them
 		if a.cfg.StartAtTarget && a.missing[p.Source] != nil {
 			a.startResumeSearch(ctx, p, -1)
 		}
@@ -246,8 +251,9 @@ func (a *attempt) load(ctx context.Context) (err error) {
 	return nil
 }
 
-// CheckClusters halts if the checkpoints belong to other clusters, because a wrong bootstrap address would be mirrored
-// from meaningless offsets. It stores cluster IDs that are new, and returns the route. An empty ID is unknown.
+// CheckClusters returns a *halt.Error if the checkpoints belong to other clusters, because their offsets are
+// meaningless after a bootstrap address is changed to another cluster. It stores cluster IDs that are not stored yet,
+// and returns the route. An empty ID means that the ID is unknown.
 func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (offsets.Route, error) {
 	stored, err := r.deps.Store.Route(ctx)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// errKeepCheckpoint means that a restart needs no new epoch. If the problem persists, the next lane finds it again.
+// errKeepCheckpoint means that a restart needs no new producer epoch. If the problem persists, the restarted partition
+// detects it again.
 var errKeepCheckpoint = errors.New("keep the stored checkpoint")
 
 // applyRestart moves d.next to where a partition resumes after its lane could not continue from the checkpoint.
@@ -54,15 +55,15 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		}
 		d.next.SourceMarks = route.LogMarks{}
 		return d.discardSourceWithoutID("the source topic was recreated")
-	case mirror.Recreated, mirror.Uncounted: // resume handles a new topic ID before it gets here
+	case mirror.Recreated, mirror.Uncounted: // resume has already handled a changed topic ID
 	}
 	d.warnIfUnclean(restart.Reason)
 	return nil
 }
 
-// restartAtCheckpoint handles the causes for which the lane has established that the target has everything before
-// restart.At and nothing after it. If the lane's last commit failed, the checkpoint is older than that. A new epoch
-// would then skip or duplicate the records in between, so the next lane must repeat the takeover first.
+// restartAtCheckpoint handles restarts for which the target is known to have all records before restart.At and none
+// after it. If the last commit failed, the stored checkpoint is before restart.At. A new producer epoch would then skip
+// or duplicate the records in between, so the partition keeps its checkpoint and repeats the takeover first.
 func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.EpochBump) error {
 	switch {
 	case restart.At != d.at.SourceOffset:

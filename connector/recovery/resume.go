@@ -16,8 +16,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// resume decides for a partition that has no pending reset. It checks that the checkpoint still describes the same
-// logs and the same mapping. Otherwise its sequence and target offset have lost their meaning, and a new epoch starts.
+// resume computes the start checkpoint of a partition that has no pending reset. It checks that the stored checkpoint
+// still describes the same topics and the same mapping. If not, the checkpoint's sequence number and target offset are
+// no longer valid, and a new producer epoch starts.
 func (d *decision) resume(ctx context.Context) error {
 	if evidence := d.missing[d.source]; evidence != nil {
 		return d.resumeMissing(ctx, evidence)
@@ -31,7 +32,7 @@ func (d *decision) resume(ctx context.Context) error {
 	var err error
 	switch restart := d.part.Restart; {
 	case d.at.TargetTopicID.Differs(d.pair.Target.ID):
-		moved, err = false, d.targetRecreated(ctx) // it sets the target offset itself
+		moved, err = false, d.targetRecreated(ctx) // targetRecreated sets the target offset itself
 	case d.at.SourceTopicID.Differs(d.pair.Source.ID):
 		err = d.sourceRecreated(ctx)
 	case moved:
@@ -59,8 +60,8 @@ func (d *decision) resume(ctx context.Context) error {
 	return d.bumpEpoch(ctx)
 }
 
-// adoptForeign resumes from an offset that another program, such as uReplicator, has stored. It starts a new epoch,
-// because the old sequence does not count from that offset.
+// adoptForeign resumes from an offset that another program, such as uReplicator, has stored. It starts a new producer
+// epoch, because the stored sequence number does not correspond to that offset.
 func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
 		return halt.Errorf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s",
@@ -82,12 +83,13 @@ func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	return d.overrideEpoch(ctx)
 }
 
-// staleTopicIDError is retriable. Treating the old ID as one more recreation would copy the topic twice.
+// staleTopicIDError returns the retriable error for a broker that still reports a recreated topic's old ID. Treating
+// the old ID as another recreation would copy the topic twice.
 func staleTopicIDError(side, topic string, id route.TopicID) error {
 	return fmt.Errorf("%s: a broker still reports topic %s with the ID %s, which it had before it was recreated", side, topic, id)
 }
 
-// targetRecreated applies the target_lost policy to a target topic that has another ID than the checkpoint.
+// targetRecreated applies the target_lost policy to a target topic whose ID differs from the ID in the checkpoint.
 func (d *decision) targetRecreated(ctx context.Context) error {
 	id := d.pair.Target.ID
 	if d.cfg.On.TargetLost == mirror.Halt {
@@ -127,7 +129,8 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	return d.flushEvents(ctx)
 }
 
-// sourceRecreated applies the recreated policy to a source topic that has another ID than the checkpoint.
+// sourceRecreated applies the route.on.recreated policy to a source topic whose ID differs from the ID in the
+// checkpoint.
 func (d *decision) sourceRecreated(ctx context.Context) error {
 	id := d.pair.Source.ID
 	if d.Replaced(id) {
@@ -157,9 +160,9 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 	return err
 }
 
-// discardSourceWithoutID drops what was read of a source topic that has no topic ID. It must precede a checkpoint that
-// may refer to a recreated topic. Without an ID, both topics have the same spill origin, so the old records would be
-// sent in place of the new records at their offsets.
+// discardSourceWithoutID discards the spill files of a source topic that has no topic ID. It must be called before
+// storing a checkpoint that may refer to a recreated topic. Without an ID, the files of the old topic look like files
+// of the new topic, so the old records would be sent instead of the new records at the same offsets.
 func (d *decision) discardSourceWithoutID(reason string) error {
 	if !d.pair.Source.ID.IsZero() {
 		return nil
@@ -167,7 +170,7 @@ func (d *decision) discardSourceWithoutID(reason string) error {
 	return d.deps.DiscardSource(d.source, reason)
 }
 
-// Parts of a fingerprint, which is a stored format.
+// These strings are parts of the fingerprint that is stored in checkpoints, so they must not change.
 const (
 	uncommittedMark = "+read_uncommitted"
 	dropMark        = "+drop"
@@ -205,8 +208,8 @@ func parseFingerprint(fingerprint string) fingerprintParts {
 }
 
 // filterChanged resumes after a change of the filter, transform or isolation level. The target may have records after
-// the checkpoint that were sent with the old filter. The new filter forwards other records, so their sequences no longer
-// show where to resume. Their contents do.
+// the checkpoint that were sent with the old filter. The new filter forwards different records, so sequence numbers no
+// longer show where to resume. The contents of the source and target records are compared instead.
 func (d *decision) filterChanged(ctx context.Context) error {
 	const reason = "the filter, transform or isolation was changed"
 	sameIsolation := strings.Contains(d.at.Fingerprint, uncommittedMark) == strings.Contains(d.next.Fingerprint, uncommittedMark)
@@ -218,7 +221,7 @@ func (d *decision) filterChanged(ctx context.Context) error {
 	if err != nil && !cannotDescribe(err) {
 		return err
 	}
-	appended := int64(0) // the records after the checkpoint, according to the leader
+	appended := int64(0) // number of records after the checkpoint, according to the target's leader
 	if state.Epoch >= 0 && state.Epoch == d.at.ProducerEpoch {
 		appended = offsets.Ahead(d.at.Sequence, state.LastSequence) + 1
 	}
@@ -232,14 +235,16 @@ func (d *decision) filterChanged(ctx context.Context) error {
 	return err
 }
 
-// digestSearchBytes limits how much of the source matchByDigest reads while the topic's other partitions wait. If the
-// old transform changed the records, none of them matches.
+// digestSearchBytes limits how much of the source log matchByDigest reads while the topic's other partitions wait. The
+// limit is needed because no record matches if the old transform changed the records.
 const digestSearchBytes = 64 << 20
 
-// matchByDigest moves d.next past the source records that the target has after the checkpoint, if it can identify them.
+// matchByDigest finds the source records that were already copied after the checkpoint, by comparing record hashes, and
+// moves d.next past them.
 func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched bool, err error) {
 	target, err := d.openTarget(ctx)
-	// A target that ends before the checkpoint has lost records. The old target offset stays, so that the lane notices.
+	// A target that ends before the checkpoint has lost records. Keep the old target offset, so that the lane detects
+	// the loss.
 	if err != nil || target.End < d.at.TargetOffset {
 		return false, err
 	}
@@ -262,6 +267,6 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 		return false, wrap("source", err)
 	}
 	d.next.SourceOffset, d.next.LeaderEpoch, d.next.TargetOffset = after.Offset, after.LeaderEpoch, target.End
-	d.next.AckedAt = time.Time{} // the first batch of the new epoch detects old batches that arrive late
+	d.next.AckedAt = time.Time{} // so that the new epoch's first acknowledgement is checked for late batches of the old epoch
 	return true, nil
 }

@@ -70,7 +70,8 @@ func TestRecreatedTargetContinuesByPolicy(t *testing.T) {
 	require.Equal(t, events.TargetChanged, f.emitted()[0].Type)
 }
 
-// A changed mapping was reported as a recreated target. This test is about the wording.
+// Regression test: a changed topic mapping was reported as a recreated target topic. The message must name both
+// possible causes.
 func TestOtherTargetTopicIDNamesBothCauses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -108,7 +109,8 @@ func TestDivergedSourceResumesOnceWhereItDiverges(t *testing.T) {
 	require.Equal(t, route.Offset(40), again.SourceOffset, "records that are not acknowledged must not be skipped")
 }
 
-// A record is skipped only when the checkpoint has reached it. Its event is emitted once, before the new checkpoint.
+// A rejected record is skipped only when the checkpoint has reached it. The event about the skipped record is emitted
+// once, before the new checkpoint is stored.
 func TestSkippedRecordIsReportedBeforeTheCheckpointIsStored(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -174,7 +176,7 @@ func TestNewEpochStartsAfterDeletedRecords(t *testing.T) {
 	require.Equal(t, next, again, "the restart was already applied")
 }
 
-// The event of an attempt that failed was emitted again by the next attempt.
+// Regression test: when a new producer epoch could not be stored, its event was emitted anyway, and again on the retry.
 func TestFailedEpochBumpEmitsNothing(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -189,12 +191,13 @@ func TestFailedEpochBumpEmitsNothing(t *testing.T) {
 	require.Len(t, f.emitted(), 1)
 }
 
-// A checkpoint of a release that did not record the target partition resumes in the same epoch, and records it.
+// An older release did not record the target partition in the checkpoint. Such a checkpoint resumes in the same
+// producer epoch, and the target partition is added to it.
 func TestFingerprintRecordsTheTargetPartition(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for _, row := range []struct {
-		source, target int32 // partitions
+		source, target int32 // partition numbers
 		stored, next   string
 	}{
 		{8, 4, "1:ab", "1:ab>1"},
@@ -212,7 +215,7 @@ func TestFingerprintRecordsTheTargetPartition(t *testing.T) {
 	require.Equal(t, fingerprintParts{processing: "1:ab>x"}, parseFingerprint("1:ab>x"))
 }
 
-// A reset whose checkpoint could not be stored was reported again by the attempt that succeeded.
+// Regression test: a reset was reported twice if storing its checkpoint failed once and then succeeded.
 func TestRetriedResetIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -11,19 +11,23 @@ import (
 // partitions, and call Deps.Wake when they finish.
 
 const (
-	// concurrentSearches limits the searches of one worker. Each one holds a connection and one fetch response.
+	// concurrentSearches limits the concurrent log searches of one worker. Each search uses a connection and the memory
+	// for one fetch response.
 	concurrentSearches = 4
-	// searchWait is how long the start of a topic waits for its searches. Most finish sooner and need no second attempt.
+	// searchWait is how long a starting topic waits for its log searches. Most searches finish sooner, so the topic
+	// starts without a retry.
 	searchWait = time.Second
-	// searchBackoff limits the cost of repeated searches: a result stays valid for this multiple of the search time.
+	// searchBackoff limits the cost of repeated log searches: a result is reused for this multiple of the time that the
+	// search took.
 	searchBackoff = 10
 )
 
-// errSearching is the reason why a partition has not started while its search is running.
+// errSearching is the reason why a partition has not started while its source and target logs are being searched.
 var errSearching = errors.New("comparing the target partition with the source to find where to start")
 
-// searchKind is the purpose of a search. A partition keeps its latest search of each kind. A reset to the target needs
-// both: every attempt looks for evidence first, and must not replace the search for the position, which may still run.
+// searchKind is the purpose of a log search. A partition keeps its latest search of each kind, because a reset with
+// `--to target` needs both kinds. Every start attempt first searches for previously copied records, and that must not
+// replace the search for the resume offset, which may still be running.
 type searchKind int8
 
 const (
@@ -32,7 +36,8 @@ const (
 	searchKinds
 )
 
-// search is a running or finished search for one partition. Only the goroutine that starts the partition's topic uses it.
+// search is a running or finished log search for one partition. Only the goroutine that starts the partition's topic
+// uses it.
 type search struct {
 	waited bool          // Resolve waits only once for each search
 	done   chan struct{} // closed when the fields below are set
@@ -41,7 +46,7 @@ type search struct {
 	err     error
 	expires time.Time
 
-	previous *search // the expired search, whose result holds until this one finishes
+	previous *search // the expired search, whose result is used until this search finishes
 }
 
 func (s *search) finished() bool {
@@ -97,7 +102,7 @@ func (a *attempt) startSearch(ctx context.Context, p *Partition, kind searchKind
 	})
 }
 
-// halts reports whether a finished search keeps its partition halted.
+// halts reports whether the result of a finished log search requires the partition to stay halted.
 func (s *search) halts() bool {
 	_, unmatched := errors.AsType[*NoMatchError](s.err)
 	return unmatched || s.result.evidence != ""

@@ -10,13 +10,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A partition without a checkpoint looks for evidence at every start attempt, before it continues a reset to the target.
+// At every start attempt, a partition without a checkpoint searches the target for previously copied records. That must
+// not replace the running search of a reset with `--to target`.
 func TestSlowResetToTargetSurvivesTheNextStartAttempt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var finished atomic.Bool
 		r := New(Config{}, Deps{Wake: func() { finished.Store(true) }})
-		r.searchSlots = make(chan struct{}) // no search gets a slot
+		r.searchSlots = make(chan struct{}) // with a concurrency limit of 0, no search can run
 		a, p := &attempt{Resolver: r}, &Partition{Source: route.Partition{Topic: "orders"}}
 
 		a.startResumeSearch(t.Context(), p, -1)

@@ -12,7 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Limits of log searches, in bytes. The search for evidence runs at every first start on a target that is not empty.
+// These constants limit how many bytes a log search reads. A search for previously copied records runs whenever a new
+// partition has a target that is not empty.
 const (
 	producerSearchBytes  = 64 << 20
 	timestampSearchBytes = 4 << 20 // the search starts at the record's timestamp
@@ -23,23 +24,25 @@ const (
 type targetSearcher struct {
 	from, to route.Partition
 	source   *logscan.Source
-	// target includes the records after an open transaction. committed ends at the last stable offset and omits aborted
-	// records; it is searched for the records of another mirror, which may have used transactions.
+	// target and committed are two views of the target log. target includes the records after an open transaction.
+	// committed ends at the last stable offset and omits aborted records; it is searched for the records of another
+	// mirroring tool, which may have used transactions.
 	target, committed logscan.Log
-	// ours are the producer IDs with which this route may have written the source partition's records, and others those with
-	// which it writes other source partitions into the same target partition.
+	// ours holds the producer IDs with which this route may have written the source partition's records. others holds
+	// the IDs with which the route writes other source partitions into the same target partition.
 	ours, others map[int64]bool
 	// producerLimit is how many bytes of the target are searched for the IDs in ours.
 	producerLimit int64
-	// twoWay is set if another route copies the target's records to the source (loops: drop). Equal records then prove nothing.
+	// twoWay is set if another route copies the target's records to the source (loops: drop). A record that is on both
+	// clusters then does not prove that this route copied it.
 	twoWay bool
 }
 
 // searchResult is what a targetSearcher has found.
 type searchResult struct {
 	tail      logscan.Tail
-	ours      bool   // the tail has a producer ID of this route
-	evidence  string // why the target already has a copy of the source partition; empty if it has none
+	ours      bool   // the record that was found has a producer ID of this route
+	evidence  string // the evidence that the source partition was copied before; empty if there is none
 	resume    route.Offset
 	targetEnd route.Offset
 }
@@ -59,7 +62,7 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 	} else {
 		maps.Copy(s.ours, producers.stored)
 	}
-	for _, id := range producers.lost { // state was certainly lost, so the whole log is worth reading
+	for _, id := range producers.lost { // checkpoints were certainly lost, so search the whole target log
 		s.ours[id], s.producerLimit = true, logscan.Unlimited
 	}
 	if s.source, err = a.openSource(ctx, p); err != nil {
@@ -73,16 +76,18 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 
 // knownProducers are the producer IDs with which a route writes one topic.
 type knownProducers struct {
-	lost   []int64        // in the route's loop marker on the target, but not in stored
-	stored map[int64]bool // according to the store: the route's own ID and those of the topic's checkpoints
-	// predatesStore is set if the marker has a producer ID that was not allocated with the present state. Unlike lost, it
-	// stays set after another partition's checkpoint has been recovered: that checkpoint adopts the ID, but never in epoch 0.
+	lost   []int64        // IDs that are in the route's loop marker on the target, but not in the store
+	stored map[int64]bool // IDs in the store: the route's own ID and the IDs in the topic's checkpoints
+	// predatesStore is set if the loop marker has a producer ID that was allocated before the current checkpoints were
+	// created. Unlike lost, it still indicates the loss after another partition's checkpoint has been recovered. A
+	// recovered checkpoint reuses the old producer ID, but is recognized because its epoch is never 0.
 	predatesStore bool
 }
 
 func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
-	// A producer ID is stored in a checkpoint before it is added to the marker, so the marker must be read first. Markers are
-	// optional. Loop detection has read them before a new partition starts, or has reported why it could not.
+	// A producer ID is stored in a checkpoint before it is added to the loop marker, so the loop marker must be read
+	// first. There may be no loop marker. Before a new partition starts, loop detection has read the loop markers or
+	// has reported why it could not.
 	marked := a.deps.MarkedProducers(a.pair.Mapping.Source)
 	r, err := a.deps.Store.Route(ctx)
 	if err != nil {
@@ -116,8 +121,9 @@ func (s *targetSearcher) last(ctx context.Context) (result searchResult, err err
 	return result, wrap("target", err)
 }
 
-// evidence looks for records that this route wrote. The marker that names its producer IDs can expire or be unreadable, and
-// the route may have been renamed. With byContent, a last record that is also in the source therefore counts too.
+// evidence searches the target for records that this route wrote. The loop marker that lists the route's producer IDs
+// can expire or be unreadable, and the route may have been renamed. If byContent is true, it therefore also counts as
+// evidence if the target's last record exists in the source.
 func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchResult, error) {
 	result, err := s.last(ctx)
 	if err != nil || !result.tail.Found {

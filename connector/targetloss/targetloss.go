@@ -24,7 +24,7 @@ import (
 var (
 	// ErrLost means that the target appears to have lost records. The cause can also be a broker with stale metadata.
 	ErrLost = errors.New("the target no longer has all records that it acknowledged")
-	// ErrRecreated is the ErrLost of a topic that has a new topic ID.
+	// ErrRecreated means that the target topic has a new topic ID. It wraps ErrLost.
 	ErrRecreated = fmt.Errorf("was recreated: %w", ErrLost)
 )
 
@@ -36,7 +36,7 @@ type Position struct {
 	Copied               bool         // the current lane has copied records
 }
 
-// Checker compares positions with the clusters. It keeps no state.
+// Checker verifies acknowledged offsets against the source and target clusters. It keeps no state.
 type Checker struct {
 	Source, Target *wire.Client
 	Store          offsets.Store
@@ -48,10 +48,12 @@ type Checker struct {
 	DropLoops     bool // the route omits batches that another route has copied to the source
 }
 
-// Compare yields the positions that the target contradicts, with an error that wraps ErrLost, and those that it cannot
-// confirm, with another error. It yields what the metadata shows before it waits for the partition leaders.
+// Compare yields each position whose acknowledged records the target no longer has, with an error that wraps ErrLost.
+// It yields each position that cannot be verified with a different error. Problems that are visible in the metadata are
+// yielded first, before Compare waits for the partition leaders.
 //
-// The positions must be read before the call. A batch that is acknowledged in the meantime then causes no alarm.
+// The positions must be read before the call, so that a batch that is acknowledged in the meantime is not reported as
+// lost.
 func (c Checker) Compare(ctx context.Context, target *wire.Metadata, positions []Position) iter.Seq2[Position, error] {
 	return func(yield func(Position, error) bool) {
 		leaders := map[route.Partition]int32{}
@@ -108,7 +110,7 @@ func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeader
 	}
 	leaders := map[route.Partition]int32{}
 	for _, p := range positions {
-		leaders[p.Target], _ = topics.Leader(target.Topics[p.Target.Topic], p.Target) // Compare has checked it
+		leaders[p.Target], _ = topics.Leader(target.Topics[p.Target.Topic], p.Target) // Compare has already checked that the leader exists
 	}
 	starts, _ := c.Target.ListOffsets(ctx, leaders, wire.AtStart, false) // each partition has its own error
 	var emptied []Position
@@ -126,12 +128,13 @@ func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeader
 // retentionClockSkew is how far the clock of a target broker may be ahead of the worker's clock.
 const retentionClockSkew = time.Minute
 
-// confirmExpired checks that retention explains why the targets of these positions have deleted every acknowledged record.
+// confirmExpired verifies that retention explains why these target partitions no longer have any acknowledged record.
 func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceLeaders map[route.Partition]int32) error {
 	if len(emptied) == 0 || c.DropLoops { // with DropLoops, a record on the source may never have been copied
 		return nil
 	}
-	// The usual case is an idle topic that is empty on both clusters. It needs no configs.
+	// The usual case is an idle topic that is empty on both clusters. The retention configs are not needed for that
+	// case.
 	emptied, _, err := c.withRecordsSince(ctx, emptied, sourceLeaders, wire.AtStart)
 	if err != nil || len(emptied) == 0 {
 		return err
@@ -152,8 +155,8 @@ func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceL
 	return nil
 }
 
-// withRecordsSince keeps the partitions whose source has an acknowledged offset at or after a ListOffsets timestamp. It
-// also returns the first such offsets.
+// withRecordsSince returns the partitions whose source still has an acknowledged record at or after a ListOffsets
+// timestamp. It also returns the offset of the first such record in each partition.
 func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders map[route.Partition]int32, at int64) (
 	[]Position, map[route.Partition]wire.ListedOffset, error,
 ) {
@@ -170,8 +173,9 @@ func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders
 	}), firsts, nil
 }
 
-// confirmNotCopied fails if the source has a copied record at or after an offset. Transaction markers, aborted records
-// and filtered records are not copied. Nothing counts as copied until the first acknowledgement after a start or a reset.
+// confirmNotCopied returns an error if the source has a record at or after an offset that was copied to the target.
+// Transaction markers, aborted records and filtered records are not copied. After a first start or a reset, no record
+// counts as copied until the target has acknowledged a batch.
 func (c Checker) confirmNotCopied(ctx context.Context, p Position, from route.Offset) error {
 	if !p.Copied {
 		stored, err := c.Store.Load(ctx, []route.Partition{p.Source})

@@ -52,14 +52,15 @@ func (s Snapshot) BatchLimit() (limit int) {
 	return limit
 }
 
-// cachedTopic is the last known state of a target topic. It outlives the lanes, so that a change is reported once.
+// cachedTopic is the last known state of a target topic. It is kept when partitions restart, so that a change is
+// reported only once.
 type cachedTopic struct {
 	last     Snapshot
-	raisedTo string // the max.message.bytes that RaiseLimit has requested, which has its own event
+	raisedTo string // the max.message.bytes value that RaiseLimit set; that change is not reported again
 }
 
-// Track returns the snapshot of a pair's target topic, and caches it for ReportChanges. A cached snapshot of the same
-// topic is kept, because a partition that starts between two checks must not hide a change.
+// Track returns the snapshot of a pair's target topic, and caches it for ReportChanges. It does not replace a cached
+// snapshot of the same topic, because ReportChanges would then miss a change made since its last call.
 func (m *Manager) Track(p *Pair) Snapshot {
 	now := NewSnapshot(p.Target, p.Configs)
 	m.mu.Lock()
@@ -77,7 +78,7 @@ func (m *Manager) Retain(keep func(target string) bool) {
 	maps.DeleteFunc(m.cache, func(name string, _ *cachedTopic) bool { return !keep(name) })
 }
 
-// WatchedConfigs reads the configs for snapshots of target topics. It omits the topics that cannot be read.
+// WatchedConfigs reads the target topic configs that a Snapshot contains. It omits the topics that cannot be read.
 func (m *Manager) WatchedConfigs(ctx context.Context, targets []string) map[string]map[string]string {
 	configs, _ := m.deps.TargetAdmin.NamedTopicConfigs(ctx, watchedConfigs(), targets...)
 	return configs
@@ -102,7 +103,7 @@ func (m *Manager) updateCache(target string, now Snapshot) (changes []string, pa
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	cached := m.cache[target]
-	if cached == nil || cached.last.ID.Differs(now.ID) { // the partitions report a recreated topic as an error
+	if cached == nil || cached.last.ID.Differs(now.ID) { // a recreated topic is reported separately, as an error of its partitions
 		return nil, now.Partitions
 	}
 	was := cached.last
@@ -123,7 +124,8 @@ func (m *Manager) updateCache(target string, now Snapshot) (changes []string, pa
 	return changes, was.Partitions
 }
 
-// grewWithSource reports whether the route itself, on any worker, would give a target topic this many partitions.
+// grewWithSource reports whether a target topic's new partition count is explained by this route adding partitions to
+// match the source.
 func (m *Manager) grewWithSource(ctx context.Context, sources []string, partitions int32) bool {
 	if !m.cfg.Create {
 		return false
@@ -132,15 +134,15 @@ func (m *Manager) grewWithSource(ctx context.Context, sources []string, partitio
 	return err == nil && slices.ContainsFunc(sources, func(s string) bool { return len(meta.Topics[s].Partitions) >= int(partitions) })
 }
 
-// limitFor returns the max.message.bytes for a batch. It rounds up to whole MiB, so that slowly growing records do not
-// raise the limit one by one.
+// limitFor returns the max.message.bytes that a batch needs. It rounds up to whole MiB, so that the limit is not raised
+// again for each slightly larger record.
 func limitFor(batchBytes int) string {
 	const step = 1 << 20
 	return strconv.Itoa((batchBytes + step - 1) / step * step)
 }
 
-// RaiseLimit raises the max.message.bytes of a target topic that has rejected a batch of source. It does nothing if the
-// current limit is unknown or is not the reason for the rejection.
+// RaiseLimit raises the max.message.bytes of a target topic that has rejected a batch from the given source partition.
+// It does nothing if the current limit is unknown or is not the reason for the rejection.
 func (m *Manager) RaiseLimit(ctx context.Context, target string, now Snapshot, source route.Partition, batchBytes int) {
 	limit, err := strconv.Atoi(now.Configs[maxMessageBytes])
 	if err != nil || batchBytes <= limit {

@@ -12,11 +12,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// Assignment is the topics of one worker.
+// Assignment lists the topics that are assigned to one worker.
 type Assignment struct {
-	Groups Groups // with sorted source topics
-	// Reports has the target topics whose conflicts this worker emits as events. In a cluster, every worker compares its
-	// own topics, but only the owner of partition 0 emits the event.
+	Groups Groups // the source topics of each target topic, sorted
+	// Reports has the target topics for which this worker emits config conflict events. In a cluster, every worker
+	// compares the configs of its own topics, but only the owner of partition 0 emits the event.
 	Reports map[string]bool
 }
 
@@ -42,21 +42,21 @@ func (w *ConflictMonitor) Risk(source string) string {
 	return w.risks[source]
 }
 
-// configState is the result of the comparisons of one target topic.
+// configState is the result of comparing one target topic's configs with those of its source topics.
 type configState struct {
 	readAt    time.Time
 	sources   []string // the source topics on this worker
 	reporter  bool     // this worker emits the topic's events
 	compared  bool     // a comparison has succeeded
 	conflicts []topicconfig.Conflict
-	err       error  // why the latest comparison failed; conflicts is then from an earlier one
+	err       error  // why the latest comparison failed; if set, conflicts holds an earlier result
 	reported  string // the reason of the latest event, or "" after a comparison without conflicts
 }
 
-// pending reports whether the first comparison has failed with a retriable error.
+// pending reports whether the topic's configs have not been compared yet because of a retriable error.
 func (s configState) pending() bool { return !s.compared && !rejected(s.err) }
 
-// risk returns why the data is not safe in the target topic, or "".
+// risk returns why the target topic might delete records earlier than the source, or "".
 func (s configState) risk(target string) string {
 	if s.pending() {
 		return fmt.Sprintf("the configs of target topic %s have not been compared with the source's yet: %v", target, s.err)
@@ -64,7 +64,8 @@ func (s configState) risk(target string) string {
 	return topicconfig.Describe(target, topicconfig.Deleting(s.conflicts))
 }
 
-// record stores a comparison and updates the risks. It returns the new state, and whether it must be reported.
+// record stores the result of a config comparison and updates the risks. It returns the new state, and whether an event
+// must be emitted.
 func (w *ConflictMonitor) record(target string, next configState) (state configState, report bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,7 +93,7 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 	return next, next.reporter && next.reported != last.reported
 }
 
-// forget removes the state of the topics that had left this worker when local was listed.
+// forget removes the state of the topics that were no longer assigned to this worker at the time listedAt.
 func (w *ConflictMonitor) forget(local Groups, listedAt time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -144,12 +145,12 @@ func (w *ConflictMonitor) Run(ctx context.Context, interval, retryInterval time.
 	}
 }
 
-// startComparisonTimeout limits how long comparisons delay the start of partitions. A topic that was not compared in
-// time is at risk until Run has compared it.
+// startComparisonTimeout limits how long comparing topic configs delays the start of partitions. A topic that was not
+// compared in time is reported as at risk until Run has compared it.
 const startComparisonTimeout = 2 * time.Second
 
-// CompareNew compares the topics that Run does not cover yet. Call it before their partitions start, so that a
-// partition never appears caught up before its topic has been compared.
+// CompareNew compares the source and target configs of newly assigned topics. Call it before their partitions start, so
+// that a partition never appears caught up before its topic's configs have been compared.
 func (w *ConflictMonitor) CompareNew(ctx context.Context, pairs []*Pair) {
 	local := w.assigned()
 	var targets []string
@@ -216,7 +217,7 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 	for _, target := range targets {
 		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, errs[target])}
 		switch {
-		case err == nil && len(meta.Topics[target].Partitions) == 0: // its partitions report the details
+		case err == nil && len(meta.Topics[target].Partitions) == 0: // the topic is missing; its partitions report the details
 			state.err = fmt.Errorf("target topic %s: %w", target, ErrUnknown)
 		case state.err == nil:
 			state.conflicts = m.cfg.Policy.Conflicts(sources[target].topics, topicconfig.Target{
@@ -232,8 +233,8 @@ func conflictEvent(source, message, reason string) events.Event {
 	return events.Event{Type: events.ConfigConflict, Severity: events.Warning, Topic: source, Message: message, Reason: reason}
 }
 
-// maxStoredConflicts limits the events that one comparison stores. The store keeps offsets.MaxEvents events, and a
-// wrong default on thousands of topics must not evict the errors.
+// maxStoredConflicts limits how many config conflict events are stored at once. The store keeps only offsets.MaxEvents
+// events, and a wrong broker default that affects thousands of topics must not evict the error events.
 const maxStoredConflicts = 100
 
 // reportConflicts emits events. In a cluster it also stores them, because the controller lists stored events only.
@@ -250,7 +251,7 @@ func (m *Manager) reportConflicts(ctx context.Context, reports []events.Event) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
 	defer cancel()
-	if err := m.deps.Events.Flush(ctx); err != nil { // an idle topic has no commit that would flush them
+	if err := m.deps.Events.Flush(ctx); err != nil { // flush now, because an idle topic has no checkpoint commit that would store the events
 		m.deps.Log.Warn("failed to store events; retrying with the next commit", "error", err)
 	}
 }

@@ -33,7 +33,7 @@ type Topic struct {
 
 // Result is the outcome for one topic.
 type Result struct {
-	// Err is set if the topic was not created. cluster.Classify accepts it.
+	// Err is set if the topic was not created. It can be passed to cluster.Classify.
 	Err error
 	// Configs are the configs of the topic, including the broker's defaults if they can be read.
 	Configs map[string]string
@@ -163,7 +163,8 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 	return attempts
 }
 
-// recordValidation applies the result of validating one more key. It returns false if the search cannot continue.
+// recordValidation applies the result of a validate-only request that added one more config key. It returns false if
+// the remaining keys cannot be tested.
 func (c Creator) recordValidation(a *attempt, key string, err error) bool {
 	switch {
 	case err == nil:
@@ -172,7 +173,8 @@ func (c Creator) recordValidation(a *attempt, key string, err error) bool {
 		a.Err = err
 		return false
 	}
-	// A broker that does not know a limit does not enforce it, so failing to lift that limit is not worth a report.
+	// Do not report a rejected config whose value only disables a limit. A broker that does not know the config does
+	// not enforce that limit.
 	if value := a.spec.Configs[key]; value != topicconfig.Unlimited || c.Policy.Overrides[key] != "" {
 		a.Rejected = append(a.Rejected, Rejection{Key: key, Value: value, Err: cluster.RejectionReason(err)})
 	}

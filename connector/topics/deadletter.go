@@ -17,7 +17,7 @@ import (
 // topic and raises its size limit if necessary. The error is a *halt.Error if the target rejects the batch.
 func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
 	err := m.writeDeadLetter(ctx, pair, topic, source, b)
-	if errors.Is(err, wire.ErrTooLarge) { // the topic exists for records that are too large elsewhere
+	if errors.Is(err, wire.ErrTooLarge) { // raise the limit, because the dead-letter topic must accept oversized records
 		if err = m.deps.TargetAdmin.SetTopicConfig(ctx, topic, maxMessageBytes, limitFor(len(b))); err == nil {
 			err = m.writeDeadLetter(ctx, pair, topic, source, b)
 		}

@@ -26,10 +26,11 @@ import (
 // Config configures a Manager.
 type Config struct {
 	Create            bool  // create missing topics and add missing partitions
-	ReplicationFactor int16 // of created topics; 0 means the target's default
+	ReplicationFactor int16 // replication factor of created topics; 0 means the target's default
 	Policy            topicconfig.Policy
 	Selection         loops.Selection // the source topics that the route selects by name
-	// Clustered is set if the route has other workers. Events are then stored, because the controller lists only those.
+	// Clustered is set if the route has other workers. Events are then written to the store, because the controller
+	// lists only stored events.
 	Clustered      bool
 	RequestTimeout time.Duration
 }
@@ -47,7 +48,7 @@ type Deps struct {
 type Manager struct {
 	cfg       Config
 	deps      Deps
-	selection atomic.Pointer[loops.Selection] // replaces cfg.Selection
+	selection atomic.Pointer[loops.Selection] // the current topic selection; used instead of cfg.Selection
 
 	mu    sync.Mutex
 	cache map[string]*cachedTopic // by target topic; guarded by mu
@@ -75,7 +76,7 @@ func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Met
 			failed[p.Mapping.Source] = halt.Errorf("target topic %s: does not exist, and create-topics is false", name)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
-		case m.cfg.Create: // if this fails, the alignment decides whether the topic can start
+		case m.cfg.Create: // if adding partitions fails, the topic can still start if its partition mapping allows that
 			if p.growErr = m.deps.TargetAdmin.CreatePartitions(ctx, name, want); p.growErr != nil {
 				m.deps.Log.Warn("failed to add partitions to the target topic", "topic", name, "partitions", want, "error", p.growErr)
 			}
@@ -123,7 +124,7 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 
 // create creates topics, reports the configs that the target rejected, and returns the errors by topic.
 func (m *Manager) create(ctx context.Context, policy topicconfig.Policy, specs []Topic, groups Groups) map[string]error {
-	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx) // the ACL is optional; the Creator allows for unknown defaults
+	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx) // the ACL for this request is optional; the Creator also works without the broker defaults
 	creator := Creator{
 		Admin: m.deps.TargetAdmin, Policy: policy, ReplicationFactor: m.cfg.ReplicationFactor,
 		Defaults: topicconfig.BrokerDefaults(broker),
@@ -165,13 +166,14 @@ func retriable(err error) bool {
 	return err != nil && (class == cluster.Unreachable || class == cluster.NotFound || class == cluster.Authentication)
 }
 
-// Describe completes pairs with their target's metadata and configs, and aligns their partitions. It returns the errors
-// of single pairs by source topic. The second error applies to all pairs.
+// Describe fills in each pair's target metadata and configs, and maps its source partitions to target partitions. It
+// returns the errors of single pairs by source topic. The second error applies to all pairs.
 //
-// If the target denies DescribeConfigs, a pair has no configs, and its lanes learn the limits from rejected batches. A
-// retriable error fails the pair instead, because its lanes would use a wrong plan until the next periodic check.
+// If the target denies DescribeConfigs, a pair has no configs, and its partitions learn the size limits from rejected
+// batches. A retriable error fails the pair instead, because its partitions would use wrong settings until the next
+// periodic check.
 func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Metadata) (map[string]error, error) {
-	var existing []string // the error for a missing topic would also fail the topics whose configs are denied
+	var existing []string // describe only existing topics: a missing topic's error would also fail topics whose configs are denied
 	for _, p := range pairs {
 		if p.Target = target.Topics[p.Mapping.Target]; len(p.Target.Partitions) > 0 {
 			existing = append(existing, p.Mapping.Target)

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
-// An interrupt while partitions start is not a problem of the cluster.
+// A shutdown while partitions are starting must not be logged as a cluster error.
 func TestCancelledRequestIsNotLogged(t *testing.T) {
 	t.Parallel()
 	var logged bytes.Buffer

@@ -46,7 +46,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 			if partitions == 0 && !slices.Contains(groups[target], name) {
 				continue // the mapping names a topic that does not exist
 			}
-			topic, _ := m.deps.Handler.Topic(name) // it maps to target, so there is no error
+			topic, _ := m.deps.Handler.Topic(name) // this cannot fail, because the topic is known to map to the target
 			set.err = cmp.Or(set.err, errs[name])
 			set.topics = append(set.topics, topicconfig.Source{
 				Name: name, Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil,
@@ -57,7 +57,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 	return sets
 }
 
-// mergedSources adds to the local source topics of a target topic the others that the route mirrors into it.
+// mergedSources returns all source topics that the route mirrors into a target topic, including those on other workers.
 func (m *Manager) mergedSources(target string, local []string) []string {
 	mapped, renamed := m.deps.Handler.Sources(target)
 	sources := slices.Clone(local)
@@ -83,9 +83,9 @@ func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) 
 	return configs, errs
 }
 
-// RetainedSince returns the ListOffsets timestamp from which the target should still have the records of a source
-// topic at the time now. known is false if the configs give no such time, or if the source denies DescribeConfigs,
-// which a config_conflict event reports.
+// RetainedSince returns the ListOffsets timestamp of the oldest records of a source topic that the target's retention
+// should still keep. known is false if the topic configs do not determine that timestamp. It is also false if the
+// source denies DescribeConfigs, which is reported separately by a config_conflict event.
 func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Time) (since int64, known bool, err error) {
 	configs, errs := describeConfigs(ctx, m.deps.SourceAdmin, []string{source})
 	if rejected(errs[source]) {

@@ -9,9 +9,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Every translation starts from the checkpoint's pair of source offset and target offset. The pair means nothing once
-// either log has been deleted, recreated or truncated. The lane may not have noticed that yet, because it can be idle,
-// paused or still starting. Each translation therefore checks the checkpoint against both logs.
+// Every translation starts from the source offset and target offset in the checkpoint. Those offsets are invalid once
+// either log has been deleted, recreated or truncated. The worker may not have noticed that yet, because the partition
+// can be idle, paused or still starting. Each translation therefore checks the checkpoint against both logs.
 
 // untranslatableError is the reason why the offsets of a partition cannot be translated. It becomes Translation.Why.
 type untranslatableError struct{ why string }
@@ -37,7 +37,7 @@ func checkOpened(side string, p route.Partition, id route.TopicID, log logscan.L
 }
 
 // check compares the checkpoint with both logs. confirmed is false if nothing contradicts the checkpoint, but neither a
-// topic ID nor a record proves that the target is the same log.
+// topic ID nor a record proves that the target log is the one that the checkpoint describes.
 func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	at := &l.from
 	if at.TargetOffset < 0 {
@@ -62,7 +62,7 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 		return false, fmt.Errorf("target: %w", err)
 	}
 	switch {
-	case last.Cleaned, !at.Opened && last.ProducerID != at.ProducerID: // before the first acknowledgement, the target ends with any record
+	case last.Cleaned, !at.Opened && last.ProducerID != at.ProducerID: // inconclusive: the record was compacted, or this route has not written any record yet
 		return !at.TargetTopicID.IsZero(), nil
 	case last.ProducerID != at.ProducerID:
 		return false, untranslatable("the target was truncated or recreated: the record at offset %d was not written by this route",
@@ -71,8 +71,8 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	return true, l.checkSource(ctx, last.Digest)
 }
 
-// locateCheckpoint finds the target offset of a checkpoint that has none. The log end offset is no substitute: the lane
-// may have copied further.
+// locateCheckpoint finds the target offset of a checkpoint that has none. The target's log end offset cannot be used
+// instead, because more records may have been copied since the checkpoint.
 func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 	last := logscan.Sent{ID: l.from.ProducerID, Epoch: l.from.ProducerEpoch, Sequence: offsets.Plus(l.from.Sequence, -1)}
 	at, _, err := l.target.Find(ctx, last, l.target.End)
@@ -99,10 +99,11 @@ func (l *lookup) checkExpired(ctx context.Context) error {
 	return nil
 }
 
-// checkSource recognizes a recreated source that has no topic ID: its last record before the checkpoint is not the
-// target's last copied record.
+// checkSource detects a recreated source topic that has no topic ID. In a recreated topic, the last record before the
+// checkpoint differs from the last record that was copied to the target.
 func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
-	// Records that loop prevention drops, and records before a reset, are not the ones that were copied last.
+	// Skip the comparison with `loops: drop` or right after a reset, because the source record before the checkpoint
+	// may never have been copied.
 	if !l.from.SourceTopicID.IsZero() || !l.from.Opened || l.dropsLoops {
 		return nil
 	}

@@ -1,9 +1,10 @@
 // Package translate finds the target offset that corresponds to a source offset.
 //
-// A source record is found on the target by its sequence number, which is the checkpoint's sequence minus the number
-// of records from that record to the checkpoint. The first guess counts offsets, which is exact for a log without gaps.
-// The second reads the source and counts records. Each guess is verified by comparing the two records. If both fail,
-// for example for a record of an earlier producer epoch, the first equal record on the target is used.
+// A source record is found on the target by its sequence number, which is the checkpoint's sequence minus the number of
+// records from that record to the checkpoint. That number is first estimated from the difference of the offsets, which
+// is exact for a log without gaps. If the estimate is wrong, the source log is read and its records are counted. Each
+// result is verified by comparing the source record with the target record. If both methods fail, for example for a
+// record of an earlier producer epoch, the first equal record on the target is used.
 package translate
 
 import (
@@ -23,7 +24,8 @@ type Translation struct {
 	Source route.Partition
 	Offset route.Offset // on the source
 	Target route.Partition
-	// TargetOffset never skips a copied record from Offset on. It is route.NoOffset if it is unknown.
+	// TargetOffset is chosen so that a consumer misses no copied record whose source offset is Offset or later. It is
+	// route.NoOffset if it is unknown.
 	TargetOffset route.Offset
 	// Exact is set if the first record from Offset on is at TargetOffset, or will be appended there next. Otherwise
 	// TargetOffset may be earlier.
@@ -81,7 +83,7 @@ func (t Translator) fill(ctx context.Context, out *Translation) error {
 	return l.find(ctx, out)
 }
 
-// lookup is one translation.
+// lookup holds the state of one offset translation.
 type lookup struct {
 	from       offsets.Checkpoint
 	source     logscan.Source
@@ -138,7 +140,8 @@ func (l *lookup) findBySequence(ctx context.Context, first route.Offset, digest 
 // maxDistance is the number of records that sequences can distinguish, because they wrap around.
 const maxDistance = 1 << 30
 
-// sentBefore finds the record that was sent n records before the checkpoint, or NoOffset if its digest differs.
+// sentBefore returns the target offset of the record that was sent n records before the checkpoint. It returns NoOffset
+// if that record's hash differs from digest.
 func (l *lookup) sentBefore(ctx context.Context, n int64, digest uint64) (route.Offset, error) {
 	latest := l.from.TargetOffset - route.Offset(n)
 	if n >= maxDistance || latest < l.target.Start {

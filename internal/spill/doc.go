@@ -5,14 +5,14 @@
 //	               └──► queue.Queue ── drained in order ──┘
 //
 // The package guarantees the following:
-//   - A lane receives batches from disk up to the end of the spill, and from the source after that, never from both at
-//     once.
+//   - A lane receives batches from disk up to the last spilled offset, and from the source after that, never from both
+//     at once.
 //   - Once a partition spills, everything from the lane's acknowledged offset on is written to disk. The partition
-//     returns to direct mode only when the lane has received all of it. Files are deleted only after a checkpoint past
-//     them is committed.
+//     stops spilling only when the lane has received all spilled batches. A file is deleted only after a checkpoint
+//     past its last offset is committed.
 //   - A lane that rewinds to its checkpoint, or a restarted process, reads the spilled batches from disk.
 //   - Batches that are corrupt on disk are fetched again. If the source has deleted them, the lane sees a gap with the
-//     exact offsets and applies its policy.
+//     exact offsets and handles it like any other gap in the source log.
 //   - A full disk causes backpressure: nothing is fetched until there is free space.
 //
 // By default only the lane buffers batches in memory, and the queue writes everything to disk. With MemoryFirst, the

@@ -27,10 +27,10 @@ type Config struct {
 // Deps holds the dependencies of a Manager.
 type Deps struct {
 	Events     *events.Log
-	Pool       *slab.Pool // batches read from disk are charged to its budget
+	Pool       *slab.Pool // batches read from disk count against this pool's memory budget
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
-	Route      string // label of all metrics
+	Route      string // value of the route label on all metrics
 }
 
 // Manager runs the spilling of all partitions of one route on one worker.
@@ -41,7 +41,7 @@ type Manager struct {
 	wake      chan struct{}
 	pollEvery time.Duration // time between two polls of all partitions
 
-	mu         sync.Mutex // guards the fields below and Partition.sched; nothing is called while it is held
+	mu         sync.Mutex // guards the fields below and Partition.sched; no callback runs while it is held
 	partitions map[route.Partition]*Partition
 	pending    []*Partition
 	full       bool // disk_full was emitted, and no write has succeeded since
@@ -82,8 +82,9 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 	return s, nil
 }
 
-// memoryShare limits the queues' memory: they take more only while at most 1/memoryShare of the worker's budget is in use.
-// They free nothing during an outage, and healthy partitions need the rest, as does the drain afterwards.
+// memoryShare limits the memory of the spill queues: they keep new batches in memory only while at most 1/memoryShare
+// of the worker's memory budget is in use. The queues free no memory during a target outage. The rest of the budget is
+// needed by healthy partitions, and for reading the spilled batches after the outage.
 const memoryShare = 4
 
 // minSegments is the minimum number of segments that must fit into MaxBytes.
@@ -113,12 +114,13 @@ func (s *Manager) Close() error {
 // or after a disk error. It does no I/O.
 func (s *Manager) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
 
-// SetAside moves the files of a partition to the set-aside directory. The Partition must be closed.
+// SetAside moves a partition's spill files to the set-aside directory, where they are kept but never read. The
+// Partition must be closed.
 func (s *Manager) SetAside(p route.Partition, reason string) error {
 	return s.store.SetAside(p, reason)
 }
 
-// poll periodically schedules a step for every partition.
+// poll periodically schedules every partition for processing by an I/O goroutine.
 func (s *Manager) poll(ctx context.Context) {
 	backoff.Every(ctx, s.pollEvery, func() {
 		for _, l := range s.list() {
@@ -127,7 +129,8 @@ func (s *Manager) poll(ctx context.Context) {
 	})
 }
 
-// work runs the steps of pending partitions. Two workers never run the same partition at once.
+// work is the loop of one I/O goroutine: it calls step for each scheduled partition. Two goroutines never process the
+// same partition at once.
 func (s *Manager) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
@@ -164,7 +167,7 @@ const (
 	runningAgain
 )
 
-// enqueue schedules a step for a partition. It does not block or make callbacks.
+// enqueue schedules a partition for processing by an I/O goroutine. It does not block or make callbacks.
 func (s *Manager) enqueue(l *Partition) {
 	s.mu.Lock()
 	switch l.sched {
@@ -203,7 +206,8 @@ func (s *Manager) commitCheckpoint(ctx context.Context, p route.Partition, at ro
 	return l.commitCheckpoint(ctx, at)
 }
 
-// setFull records whether the disk is full. It emits disk_full once, until a write succeeds again.
+// setFull records whether the disk is full. It emits the disk_full event once, and does not repeat the event until a
+// write has succeeded.
 func (s *Manager) setFull(full bool, why string) {
 	s.mu.Lock()
 	changed := s.full != full
@@ -221,7 +225,7 @@ func (s *Manager) setFull(full bool, why string) {
 // that are waiting for this worker to write them.
 const admitWait = 20 * time.Millisecond
 
-// admit reports whether there is enough memory to read this many bytes from disk. If not, a later step tries again.
+// admit reports whether there is enough memory to read this many bytes from disk. If not, the caller retries later.
 func (s *Manager) admit(ctx context.Context, bytes int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, admitWait)
 	defer cancel()
@@ -229,7 +233,7 @@ func (s *Manager) admit(ctx context.Context, bytes int64) bool {
 	if budget.Reserve(ctx, bytes) != nil {
 		return false
 	}
-	budget.Return(bytes) // the read charges the budget itself
+	budget.Return(bytes) // the disk read reserves this memory again when it allocates its buffers
 	return true
 }
 

@@ -27,7 +27,7 @@ func TestMemoryFirstWritesNothingUntilTheMemoryIsFull(t *testing.T) {
 	r.part.stepMu.Unlock()
 	require.Equal(t, batchAt(r.end-perBatch).LeaderEpoch(), epoch)
 
-	// The lane patches the batches, and then needs them again.
+	// The lane modifies the batch headers, and then rewinds and needs the original batches again.
 	r.lane.targetUp()
 	r.until("not all arrived", func() bool { return r.lane.position() == r.end })
 	r.spill(0)

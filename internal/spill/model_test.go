@@ -17,7 +17,7 @@ func (r *rig) expire() {
 	acked := r.lane.acked.Offset
 	r.lane.mu.Unlock()
 	r.start = max(r.start, acked)
-	if s := r.stats(); s.Fresh == 0 { // a restart loses what is only in memory
+	if s := r.stats(); s.Fresh == 0 { // a restart would lose the items that are only in memory
 		r.start = max(r.start, s.Next)
 	}
 }
@@ -43,8 +43,8 @@ func (r *rig) waitIdle() {
 	})
 }
 
-// The lane receives every record in order under any sequence of outages, even if the source deletes records as early as
-// it safely can.
+// The lane receives every record in order under any sequence of outages, even if the source deletes each record as soon
+// as it is acknowledged or on disk.
 func TestAnyOrderOfOutages(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(12) {

@@ -33,7 +33,7 @@ type RateLimiter interface {
 // Partition passes the batches of one source partition from the fetcher to the lane, directly or through the disk. It
 // implements fetcher.Lane, and is safe for concurrent use.
 type Partition struct {
-	outflow // guarded by stepping
+	outflow // guarded by stepMu
 	inflow  // guarded by mu
 
 	manager   *Manager
@@ -43,18 +43,18 @@ type Partition struct {
 	wake      func()     // notifies the fetcher that the result of Want has changed
 	sched     schedState // guarded by manager.mu
 
-	stepMu sync.Mutex // held during a step and while the queue is opened or closed; locked before mu
+	stepMu sync.Mutex // held during disk work and while the queue is opened or closed; locked before mu
 
 	mu      sync.Mutex // guards the fields below; locked before the lane's mutex
 	lane    Lane       // nil until Attach
-	held    bool       // while there is no lane: do not fetch for the disk
+	held    bool       // pauses fetching to disk; applies only while there is no lane
 	lastErr spillError
-	// spilling is true while fetched batches go to disk and the lane is served from there.
+	// spilling is true while fetched batches are written to disk and the lane receives its batches from disk.
 	spilling       bool
-	hole           route.Offset // the disk lacks the records before this offset, so the lane fetches them; 0 = no hole
-	holeGeneration uint32       // the lane generation to which hole applies; after a rewind, the lane reads from disk first
+	hole           route.Offset // end of an offset range that is missing on disk and is fetched from the source; 0 = none
+	holeGeneration uint32       // the lane's generation when hole was set; a rewind changes the generation, so hole is ignored
 	extent         route.LogOffsets
-	disk           Spilled // as of the last step
+	disk           Spilled // size and end offset of the spill files, updated by each call of step
 	closed         bool
 }
 
@@ -71,49 +71,49 @@ func (l *Partition) Spilled() Spilled {
 	return l.disk
 }
 
-// outflow is the state of reading from disk.
+// outflow holds the fields that track which spilled batches were read from disk and passed to the lane.
 type outflow struct {
 	queue  *queue.Queue // nil if the queue is not open
 	take   *queue.Take
-	served uint32         // the lane generation for which take was started
-	handed []route.Offset // end offset of each item that was taken and is not committed
+	served uint32         // the lane's generation (which changes on each rewind) when take was started
+	handed []route.Offset // end offset of each item that was read from the queue and is not acknowledged yet
 	from   route.Offset   // offset at which to reopen the queue while there is no lane
 }
 
-// inflow is the state of writing to disk.
+// inflow holds the fields that track which batches were fetched from the source and are waiting to be written to disk.
 type inflow struct {
-	generation uint32         // generation of the fetches for the disk
-	next       route.Position // end of the spill, including the batches that are not written yet
+	generation uint32         // incremented to invalidate in-flight fetches whose batches would go to disk
+	next       route.Position // next position to fetch: after all spilled batches, including those not written yet
 	waiting    []put          // fetched but not written yet
 	bytes      int64          // size of the batches in waiting
-	withheld   bool           // Want returned 0 bytes
+	withheld   bool           // Want told the fetcher not to fetch, so the fetcher must be woken later
 	retryAt    time.Time      // no fetch starts before this time
 	changedAt  route.Offset   // end of the spill when the lane was notified that the source log changed; 0 = never
 }
 
 // put holds the data of one fetch response.
 type put struct {
-	slab    *slab.Slab // the put holds one reference; nil if there are no batches
+	slab    *slab.Slab // buffer of the batches, with one reference held; nil if there are no batches
 	batches []batch.Batch
 	first   route.Offset
 	next    route.Position
 	gap     bool // the source has deleted these offsets
 }
 
-// The lowest bits of the generation that the fetcher receives encode the purpose of the fetch.
+// Each fetch is tagged with a generation number. Its lowest bits say whether the batches go to the lane or to disk.
 const (
-	forLane = 0 // direct mode
+	forLane = 0 // the batches go directly to the lane, because the partition is not spilling
 	forDisk = 1
-	forHole = 2 // directly to the lane, for a range that the disk lacks
-	kinds   = 2 // number of bits
+	forHole = 2 // the batches go directly to the lane, because their offsets are missing on disk
+	kinds   = 2 // number of bits that hold one of the values above
 )
 
-// maxUnwritten is the maximum number of bytes that are fetched for the disk but not yet written.
+// maxUnwritten is the maximum number of bytes per partition that are fetched but not yet written to disk.
 const maxUnwritten = 4 << 20
 
-// NewPartition creates the spill state of a source partition. origin identifies the source log; files of a different
-// log are set aside. wake is called when the result of Want has changed, and must not block. It returns queue.ErrBusy
-// if the source partition already has a Partition that is not closed.
+// NewPartition creates the spill state of a source partition. origin identifies the source log; spill files from a
+// different log are moved to the set-aside directory. wake is called when the result of Want has changed, and must not
+// block. NewPartition returns queue.ErrBusy if the source partition already has a Partition that is not closed.
 func (s *Manager) NewPartition(p route.Partition, origin string, pace RateLimiter, wake func()) (*Partition, error) {
 	l := &Partition{manager: s, partition: p, origin: origin, limiter: pace, wake: wake}
 	l.extent = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
@@ -138,7 +138,8 @@ func (l *Partition) StartSpilling(at route.Position) error {
 }
 
 // Hold stops or resumes fetching to disk while the partition has no lane. Use it when the partition is paused, or is
-// halted for a reason other than an unavailable target. Once a lane is attached, the lane's Flow decides instead.
+// halted for a reason other than an unavailable target. Once a lane is attached, Hold has no effect, and the state that
+// the lane reports in Flow decides whether fetching pauses.
 func (l *Partition) Hold(on bool) {
 	l.mu.Lock()
 	changed := l.held != on
@@ -213,7 +214,7 @@ func (l *Partition) spill(at route.Position) error {
 		at = route.Position{Offset: next, LeaderEpoch: l.lastEpoch()}
 	}
 	l.mu.Lock()
-	l.dropLocked() // the unwritten batches may not start at this position
+	l.dropLocked() // discard batches that are waiting to be written; they may not start at the new position
 	l.spilling, l.next, l.hole = true, at, 0
 	l.generation++
 	l.mu.Unlock()
@@ -252,7 +253,8 @@ func epochOf(data []byte) int32 {
 	return batch.Batch(data).LeaderEpoch()
 }
 
-// Wake schedules a step because the result of the lane's Want has changed. It does not block or call the lane.
+// Wake notifies the fetcher and schedules the partition's disk work. The lane calls it when the offset or the number of
+// bytes that it requests has changed. Wake does not block or call the lane.
 func (l *Partition) Wake() {
 	l.wake()
 	l.manager.enqueue(l)
@@ -274,7 +276,8 @@ func (l *Partition) commitCheckpoint(ctx context.Context, at route.Offset) error
 	return lane.CommitThrough(ctx, at)
 }
 
-// Want implements fetcher.Lane. The generation encodes whether the fetch is for the lane or for the disk.
+// Want implements fetcher.Lane. The lowest bits of the returned generation say whether the fetched batches go to the
+// lane or to disk.
 func (l *Partition) Want() (at route.Position, generation uint32, maxBytes int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -298,18 +301,18 @@ func (l *Partition) Want() (at route.Position, generation uint32, maxBytes int32
 	if l.heldLocked() || capacity > 0 && !l.limiter.Due() {
 		capacity = 0
 	}
-	if capacity < maxUnwritten/4 { // wait for more capacity, because small fetches are expensive
+	if capacity < maxUnwritten/4 { // wait until more bytes can be requested, because small fetches are expensive
 		capacity = 0
 	}
 	l.withheld = capacity == 0
 	return l.next, l.generation<<kinds | forDisk, int32(capacity)
 }
 
-// heldLocked reports whether fetching for the disk must pause.
+// heldLocked reports whether fetching to disk must pause.
 //
-// That includes a lane that is halted by a source error at the end of the spill. Such a lane must retry the source
-// itself. A response that arrived before the retry would not end the halt, and a fetch session sends no second response
-// for an idle partition (KIP-227).
+// Fetching also pauses if a source error has halted the lane after it read all spilled batches. The halt ends only with
+// a fetch response that arrives after the lane retries. A fetch session sends only one response for an idle partition
+// (KIP-227), so an earlier fetch must not consume that response.
 func (l *Partition) heldLocked() bool {
 	if l.lane == nil {
 		return l.held
@@ -329,7 +332,8 @@ func (l *Partition) spillAgainLocked() {
 	l.manager.enqueue(l)
 }
 
-// Append implements fetcher.Lane. It drops batches that were fetched for an earlier mode or generation.
+// Append implements fetcher.Lane. It drops batches that were fetched before the partition rewound, or before it started
+// or stopped spilling.
 func (l *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -353,7 +357,8 @@ func (l *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batc
 	}
 }
 
-// inHoleLocked reports whether a fetch with this lane generation is for the current hole.
+// inHoleLocked reports whether a fetch with this generation was sent for the offset range that is currently missing on
+// disk.
 func (l *Partition) inHoleLocked(generation uint32) bool {
 	return l.hole > 0 && generation == l.holeGeneration&(1<<(32-kinds)-1)
 }
@@ -382,7 +387,7 @@ func (l *Partition) bufferLocked(s *slab.Slab, batches []batch.Batch, next route
 	records, bytes := int64(0), l.bytes
 	for _, b := range batches {
 		if b.NextOffset() <= l.next.Offset {
-			continue // a fetch response can start before the position
+			continue // a fetch response can start before the requested offset
 		}
 		p.batches = append(p.batches, b)
 		records, l.bytes = records+int64(b.Records()), l.bytes+int64(len(b))
@@ -412,8 +417,9 @@ func (l *Partition) Extent(x route.LogOffsets) {
 	}
 }
 
-// Fail implements fetcher.Lane. If the lane has not yet reached the offset of the error, the fetch is retried until it
-// has, and the lane then applies its policy. A gap is recorded on disk, and fetching continues after it.
+// Fail implements fetcher.Lane. If the lane is still reading earlier batches from disk, the failed fetch is retried
+// until the lane reaches the failed offset, and the lane then handles the error. If the source has deleted the
+// requested offsets, the gap is recorded on disk, and fetching continues after the gap.
 func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -428,7 +434,7 @@ func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 		l.generation++
 		l.manager.enqueue(l)
 	case kind == forDisk:
-		if l.diskOnly() && l.lane != nil && !l.unsentLocked() { // in this mode the lane never fetches directly
+		if l.diskOnly() && l.lane != nil && !l.unsentLocked() { // with a MemoryCapacity of 0, only this path can report errors to the lane
 			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
 				l.failLaneLocked(current, f, changed)
 				return // the lane schedules the retry
@@ -438,11 +444,11 @@ func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 	case l.lane == nil:
 	case kind == forLane && changed && l.unsentLocked():
 		l.postponeLocked(f)
-	case kind == forHole && !l.inHoleLocked(generation): // a stale fetch for offsets that are on disk
+	case kind == forHole && !l.inHoleLocked(generation): // an outdated fetch; the requested offsets are on disk
 		l.wake()
 	case kind == forHole && f.LogOffsets.Start > l.hole:
 		g := *f
-		g.LogOffsets.Start = l.hole // the disk has the later offsets
+		g.LogOffsets.Start = l.hole // limit the reported gap, because the later offsets are on disk
 		l.lane.Fail(generation, &g)
 	default:
 		l.failLaneLocked(generation, f, kind == forLane && changed)
@@ -457,8 +463,9 @@ func (l *Partition) failLaneLocked(generation uint32, f *route.PartitionError, c
 	l.lane.Fail(generation, f)
 }
 
-// unsentLocked reports whether the disk has records that the target does not. The lane must not learn of a changed
-// source log before it has sent them, because it would restart on the new log and lose them.
+// unsentLocked reports whether the disk has records that are not on the target yet. Until those records are sent, the
+// lane must not be told that the source log was truncated or recreated, because it would restart on the new log and
+// lose them.
 func (l *Partition) unsentLocked() bool { return l.lane.Flow().Found < l.next.Offset }
 
 // postponeLocked retries a failed fetch after Config.Retry.

@@ -81,7 +81,7 @@ func TestPartitionSpillsWithoutALane(t *testing.T) {
 	r.requireComplete(0)
 }
 
-// Regression test: without a lane, a partition fetched to disk and ignored its rate limits.
+// Regression test: a partition that spilled before its lane was created ignored its rate limits.
 func TestRateLimitsApplyWithoutALane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -99,7 +99,7 @@ func TestRateLimitsApplyWithoutALane(t *testing.T) {
 	require.Equal(t, r.end/perBatch*batchBytes, route.Offset(r.lane.charged), "spilled batches were counted twice against the rate limits")
 }
 
-// Regression test: a paused partition without a lane kept fetching to disk.
+// Regression test: a partition that was paused before its lane was created kept fetching batches to disk.
 func TestHoldStopsSpillingWithoutALane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -252,8 +252,9 @@ func TestSourceDeletesRecordsBeforeTheyAreSpilled(t *testing.T) {
 	}
 }
 
-// Regression test: a lane rewound while it was fetching a hole from the source. Before an I/O worker had noticed the
-// rewind, the lane received OFFSET_OUT_OF_RANGE for the earlier offsets, and skipped records that were on disk.
+// Regression test: a lane rewound while it was fetching, from the source, offsets that were missing on disk. Before an
+// I/O goroutine had noticed the rewind, the lane received OFFSET_OUT_OF_RANGE for the earlier offsets, and skipped
+// records that were on disk.
 func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -266,7 +267,7 @@ func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	r.lane.targetUp()
 	require.Eventually(t, func() bool { return r.part.holeEnd() == gap+10*perBatch }, 20*time.Second, time.Millisecond, "the lane did not reach the gap")
 	_, stale, _ := r.part.Want()
-	r.part.stepMu.Lock() // all workers are busy
+	r.part.stepMu.Lock() // simulates that all I/O goroutines are busy
 	r.lane.targetDown()  // nothing was acknowledged
 	r.lane.targetUp()
 	r.fetch()
@@ -299,8 +300,8 @@ func TestZeroMemoryCapacitySpillsEverything(t *testing.T) {
 	require.Equal(t, r.end, r.onDisk())
 }
 
-// Regression test: each partition kept its last frame in memory while it waited for memory to read the next one. With
-// enough partitions, they all waited forever.
+// Regression test: each partition kept the last block (frame) that it had read from disk in memory, while it waited for
+// memory to read the next block. With enough partitions, they all waited forever.
 func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 	t.Parallel()
 	first := newRig(t, nil)
@@ -313,7 +314,7 @@ func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 		require.NoError(t, err)
 		r.lane.wake = r.part.Wake
 		r.join()
-		r.spill(3) // so that the lane's capacity ends inside a frame
+		r.spill(3) // the lane then becomes full in the middle of a group of batches that were written together
 		r.spill(40)
 		all = append(all, &r)
 	}
@@ -331,8 +332,9 @@ func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 	}
 }
 
-// Regression test: corrupt items are subtracted from the queue's count when they are first found. If they were at the
-// end of the spill, a second read never reached them, and they were not fetched from the source.
+// Regression test: corrupt items are subtracted from the queue's item count when they are first found. If they were the
+// last spilled items, reading the queue again after a rewind never reached them, so they were not fetched from the
+// source.
 func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -381,8 +383,8 @@ func TestChangedSourceIsReportedAfterTheSpillIsAcknowledged(t *testing.T) {
 	}
 }
 
-// Regression test: the next lane resumed before the end of the spill, and received the old log again instead of the new
-// one.
+// Regression test: after the source log diverged, the restarted partition resumed at an offset that was still on disk.
+// It received the spilled records of the old log again, instead of the records of the new log.
 func TestSpillIsSetAsideAfterTheSourceDiverges(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
@@ -401,7 +403,8 @@ func TestSpillIsSetAsideAfterTheSourceDiverges(t *testing.T) {
 	require.Len(t, r.eventsOf(events.SpillSetAside), 1)
 }
 
-// Regression test: the response to a fetch for the disk arrived before the lane's retry, so it did not end the halt.
+// Regression test: a halted partition stayed halted. A fetch for spilling had received the only response of the fetch
+// session before the lane retried.
 func TestNoSpillFetchWhileTheLaneIsHaltedAtTheSpillEnd(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	perBatch   = 3 // offsets
+	perBatch   = 3 // number of offsets in each batch
 	batchBytes = 1000
 )
 
@@ -50,7 +50,7 @@ type fakeLane struct {
 	capacity    int32 // 0 while the target is unavailable
 	stopAndWait bool  // accept no more batches until the earlier ones are acknowledged
 	acked       route.Position
-	found       route.Offset // on the target, though not acknowledged
+	found       route.Offset // offset up to which the target has the records, even if they are not acknowledged
 	stored      route.Offset
 	stalled     time.Time
 	faulted     bool
@@ -308,8 +308,9 @@ func (r *rig) spill(batches int) {
 	r.start = r.end
 }
 
-// drain lets the target accept batches again, until it has acknowledged the whole source log. The lane's position is
-// not enough: a worker can append the last batches right after ack, and the spill must keep them until the next ack.
+// drain lets the target accept batches again, until it has acknowledged the whole source log. Waiting for the lane's
+// position is not enough: an I/O goroutine can deliver the last batches right after a call of ack, and they stay on
+// disk until the next call.
 func (r *rig) drain() {
 	r.t.Helper()
 	r.lane.targetUp()

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 )
 
-// step does the pending work of a partition: it starts or stops spilling, writes fetched batches, serves the lane, and
-// deletes files that are no longer needed.
+// step does the pending disk work of a partition: it starts or stops spilling, writes fetched batches, passes spilled
+// batches to the lane, and deletes files that are no longer needed.
 func (l *Partition) step(ctx context.Context) {
 	l.stepMu.Lock()
 	defer l.stepMu.Unlock()
@@ -66,8 +66,9 @@ type spillError struct {
 // is not enough, because a disk can open files and then fail every write.
 const recoveredAfter = 10
 
-// failed closes the queue so that it is reopened later, because the contents of its files are unknown after an error.
-// Batches that were not written are fetched again. The event is emitted once, until the disk has recovered.
+// failed handles a disk error. It closes the queue, which is reopened later, because the contents of its files are
+// unknown after an error. Batches that were not written are fetched again. The SpillFailed event is not repeated until
+// the disk has recovered.
 func (l *Partition) failed(err error) {
 	_ = l.closeQueue()
 	now := time.Now()
@@ -117,8 +118,8 @@ func (l *Partition) closeTake() {
 	}
 }
 
-// direct is the step of a partition in direct mode. It deletes a spill that is no longer needed, and starts spilling if
-// the lane has stalled.
+// direct does the disk work of a partition that is not spilling. It deletes spill files that are no longer needed, and
+// starts spilling if the target has made no progress for OverflowTimeout.
 func (l *Partition) direct(lane Lane) error {
 	f := lane.Flow()
 	if l.take != nil {
@@ -143,7 +144,7 @@ func (l *Partition) direct(lane Lane) error {
 		return nil
 	}
 	if l.queue != nil && f.Acked.Offset >= l.queue.Stats().Next {
-		return nil // wait until the periodic commit has released the old spill, then start a new one
+		return nil // start spilling again only after a checkpoint commit allows the old files to be deleted
 	}
 	return l.spill(f.Acked)
 }
@@ -220,7 +221,7 @@ func (l *Partition) reopen() error {
 // put writes one fetch response, in transactions of about maxPutBytes.
 func (l *Partition) put(ctx context.Context, p *put) error {
 	if l.manager.cfg.Spill.MemoryFirst && p.slab != nil {
-		own := slab.Copy(p.slab, p.batches) // or the queue would keep the whole fetch response in memory
+		own := slab.Copy(p.slab, p.batches) // without a copy, the queue would keep the whole fetch response in memory
 		own.ChargeCapacity()
 		p.slab.Release()
 		p.slab = own
@@ -314,10 +315,12 @@ func (l *Partition) commitAcked(acked route.Offset) error {
 	return l.take.Commit(n)
 }
 
-// feed passes about capacity bytes to the lane, whose position is at. It reports whether the disk may have more.
+// feed reads about capacity bytes from disk and passes them to the lane. at is the next offset that the lane needs.
+// feed reports whether the disk may have more batches.
 //
-// It always finishes the frame that it has read. If partitions kept partial frames between steps, those frames could
-// use up the memory that all partitions need to continue.
+// A frame is a group of batches that is read from disk as a whole, and feed always passes on the whole frame. If each
+// partition kept a partly delivered frame in memory, those frames could use up the memory budget, and no partition
+// could read its next frame.
 func (l *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
 	var (
 		g    = drainedBatches{part: l, lane: lane, generation: generation}
@@ -329,7 +332,7 @@ func (l *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 		var corruption *queue.Corruption
 		switch {
 		case errors.Is(err, queue.ErrEmpty) && g.next.Offset == 0:
-			l.markHole(l.queue.Stats().Next, at) // corruption at the end of the spill is reported only to the first take
+			l.markHole(l.queue.Stats().Next, at) // corrupt items at the end are reported only on the first read, so check for missing offsets
 			l.caughtUp(lane)
 			return false, nil
 		case errors.Is(err, queue.ErrEmpty):
@@ -363,7 +366,7 @@ func (l *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 	return true, nil
 }
 
-// drainedBatches are batches from one slab that are passed to the lane in one call.
+// drainedBatches are batches that were read from disk into one buffer, and are passed to the lane in one call.
 type drainedBatches struct {
 	part       *Partition
 	lane       Lane
@@ -391,7 +394,7 @@ func (g *drainedBatches) deliver() {
 	if g.next.Offset == 0 {
 		return
 	}
-	g.part.limiter.Charge(-g.records, -g.bytes) // already counted when they were fetched
+	g.part.limiter.Charge(-g.records, -g.bytes) // the rate limit counted these records at fetch time, and the lane counts them again
 	if g.part.manager.cfg.Spill.MemoryFirst && g.in != nil {
 		// The lane patches batch headers in place, and the queue may still serve these batches again or write them to disk.
 		g.in = slab.Copy(g.in, g.batches)
@@ -420,7 +423,7 @@ func (l *Partition) markHole(next, at route.Offset) {
 	l.wake()
 }
 
-// caughtUp returns to direct mode if the lane has received all spilled batches and its target is accepting records.
+// caughtUp stops spilling if the lane has received all spilled batches and the target is accepting records.
 func (l *Partition) caughtUp(lane Lane) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

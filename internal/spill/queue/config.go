@@ -13,7 +13,7 @@ type Config struct {
 	SegmentBytes int64         // size at which a new segment file is started
 	SyncInterval time.Duration // time between two syncs of the written files
 	Limits       Limits        // initial limits of each queue
-	MemoryFirst  bool          // whether package spill uses the queues' memory; without it, the lanes are the only memory
+	MemoryFirst  bool          // makes package spill buffer batches in the queues' memory before it writes them to disk
 }
 
 // Limits defines how much a queue keeps in memory and when it overflows to disk. Queue.Reconfigure changes them.
@@ -23,8 +23,8 @@ type Limits struct {
 	ByteCapacityBufferPercentage  int           // percentage of ByteCapacity that is reserved for per-item overhead
 	AvgItemSize                   int64         // slot size in bytes: an item of n bytes uses ceil(n / AvgItemSize) slots, at least one
 	OverflowCapacity              int64         // maximum items on disk; 0 = nothing goes to disk
-	OverflowTimeout               time.Duration // how long a put waits for free memory; it does not wait during an overflow
-	OverflowDeactivationThreshold int           // percent of memory that must be free before an overflow ends
+	OverflowTimeout               time.Duration // how long Put.Commit waits for free memory, unless the queue is already writing to disk
+	OverflowDeactivationThreshold int           // percent of memory that must be free before the queue stops writing to disk
 }
 
 // DefaultConfig returns the defaults; Dir and MaxBytes have none.
@@ -89,10 +89,10 @@ func (l Limits) Validate() error {
 	return errors.Join(errs...)
 }
 
-// slots returns the number of slots that an item of n bytes uses.
+// slots returns the memory that an item of n bytes uses, in slots (units of AvgItemSize bytes).
 func (l Limits) slots(n int) int64 { return max(1, (int64(n)+l.AvgItemSize-1)/l.AvgItemSize) }
 
-// allSlots returns the number of slots in memory, or 0 if there is no byte limit.
+// allSlots returns the memory capacity in slots (units of AvgItemSize bytes), or 0 if there is no byte limit.
 func (l Limits) allSlots() int64 {
 	if l.ByteCapacity == 0 {
 		return 0
@@ -100,13 +100,13 @@ func (l Limits) allSlots() int64 {
 	return max(1, l.ByteCapacity*int64(100-l.ByteCapacityBufferPercentage)/100/l.AvgItemSize)
 }
 
-// fits reports whether this many items and slots are within the memory limits.
+// fits reports whether this many items, which use this many slots of AvgItemSize bytes, are within the memory limits.
 func (l Limits) fits(items int, slots int64) bool {
 	all := l.allSlots()
 	return items <= l.MemoryCapacity && (all == 0 || slots <= all)
 }
 
-// enoughFree reports whether an overflow may end while this many items and slots are in use.
+// enoughFree reports whether enough memory is free for the queue to stop writing to disk, given the current memory use.
 func (l Limits) enoughFree(items int, slots int64) bool {
 	free := func(used, all int64) bool {
 		return used == 0 || (all-used)*100 >= all*int64(l.OverflowDeactivationThreshold) && used < all

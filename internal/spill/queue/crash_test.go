@@ -40,9 +40,9 @@ func store(dir string, at route.Offset) error {
 	return replace.File(filepath.Join(dir, "checkpoint"), []byte(strconv.FormatInt(int64(at), 10)))
 }
 
-// A child process puts, takes and trims as fast as it can, and is killed repeatedly in the same directory. Every item
-// that it reported as spilled must be on disk, must equal the source's, and must follow the committed checkpoint
-// without a gap.
+// A child process adds, removes and trims queue items as fast as it can, and is repeatedly killed and restarted in the
+// same directory. Every item that it reported as spilled must be on disk, must equal the generated item, and must
+// follow the committed checkpoint without a gap.
 func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(childVariable) != "" {
@@ -66,7 +66,7 @@ func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 		require.GreaterOrEqual(t, end, spilled)
 		require.NotContains(t, r.kinds(), SetAside)
 		require.NotContains(t, r.kinds(), Corrupt)
-		if round%3 == 0 { // otherwise the next process reads the same items again
+		if round%3 == 0 { // remove items only every third time, so that other restarts read the same items again
 			require.NoError(t, store(dir, end))
 		}
 		r.crash()
@@ -102,8 +102,8 @@ func killAfter(t *testing.T, dir string, enough int) (spilled route.Offset, line
 	return spilled, lines
 }
 
-// spillUntilKilled is the child process. It uses its working directory, and its target is sometimes fast and sometimes
-// down.
+// spillUntilKilled is the body of the child process. It spills to its working directory, and simulates a target that is
+// sometimes fast and sometimes down.
 func spillUntilKilled(t *testing.T) {
 	t.Helper()
 	const dir = "."
@@ -115,7 +115,7 @@ func spillUntilKilled(t *testing.T) {
 	require.NoError(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = s.Run(t.Context()) })
-	running.Go(func() { // the target
+	running.Go(func() { // simulates the target, which consumes the items
 		for round := 0; ; round++ {
 			take, err := q.Take()
 			if err != nil {
@@ -168,8 +168,8 @@ type panics struct{}
 func (panics) Errorf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 func (panics) FailNow()                          { panic("FailNow") }
 
-// The test starts child processes concurrently. Between fork and exec, each has copies of all open files, including the
-// lock.
+// The test starts child processes concurrently. Between fork and exec, each child has copies of all open file
+// descriptors, including that of the lock file.
 func TestCloseUnlocksTheDirectoryImmediately(t *testing.T) {
 	t.Parallel()
 	var starting sync.WaitGroup

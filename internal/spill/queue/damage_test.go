@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// isOutOfSpace reports whether a put failed only for lack of space.
+// isOutOfSpace reports whether adding items failed only for lack of space.
 func isOutOfSpace(err error) bool { return errors.Is(err, ErrFull) || errors.Is(err, ErrTooLarge) }
 
 // written spills items from offset 0 in transactions of up to three. It returns the files and the offset after the
@@ -63,8 +63,8 @@ func names(files map[string][]byte) []string {
 	return all
 }
 
-// The test flips one bit at a time, in a sample of the bytes (all bytes in the long tier). Every intact item must be
-// returned, and the corruption must be reported with its offsets.
+// The test flips one bit at a time, in a sample of the file's bytes (all bytes in a long test run). Every intact item
+// must be returned, and the corruption must be reported with its offsets.
 func TestAnyFlippedBitIsFound(t *testing.T) {
 	t.Parallel()
 	files, next := written(t, 14)
@@ -195,7 +195,7 @@ func TestCorruptionWhileInUse(t *testing.T) {
 					base = bases[len(bases)-1]
 				}
 				require.NoError(t, tc.damage(filepath.Join(dir, segmentName(base))))
-				for range 3 { // rolled back each time
+				for range 3 { // each iteration reads the items and then rolls back
 					take, err := r.queue.Take()
 					require.NoError(t, err)
 					found := 0
@@ -258,7 +258,7 @@ func TestUnusableFilesAreSetAside(t *testing.T) {
 		files  map[string][]byte
 		origin string
 		from   route.Offset
-		items  int // -1: set aside
+		items  int // expected number of items; -1 if the files must be moved to the set-aside directory
 		reason string
 	}{
 		{"all of it", files, origin, 0, 14, ""},

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 )
 
-// disk is the state that all logs of a store share: the size limit, write buffers, the set-aside directory, and two
+// disk is the state that the queues of a Store share: the size limit, write buffers, the set-aside directory, and two
 // system calls that tests replace to inject errors.
 type disk struct {
 	max     int64
@@ -28,7 +28,8 @@ func newDisk(dir string, maxBytes int64) *disk {
 	}
 }
 
-// asideDir cannot collide with a partition's directory, because its name does not end with a number.
+// asideDir is the directory for files that are unusable but are kept for inspection. Its name cannot collide with a
+// partition's directory, because it does not end with a number.
 const asideDir = "set-aside"
 
 func (d *disk) reserve(n int64) bool {

@@ -4,9 +4,9 @@
 // The package guarantees the following:
 //   - Items are taken in the order in which they were put, whether they are in memory or on disk. A transaction is
 //     stored completely or not at all.
-//   - Once a queue overflows, every item from its committed offset on is on disk. New items are written too, until all
-//     of that has been taken and committed. Memory is then only a read cache of the oldest items, so a killed process
-//     loses none of them.
+//   - Once a queue overflows, every item from its committed offset on is on disk. New items are written too, until the
+//     items on disk have been read and removed. During that time, memory is only a read cache of the oldest items, so
+//     a killed process loses none of them.
 //   - Written data is synced every Config.SyncInterval (see Stats.Safe).
 //   - Corrupt data is never returned. It is reported as a Corruption with its exact offsets, and later items can still
 //     be read.

@@ -39,9 +39,9 @@ var (
 	ErrFull = errors.New("no space left")
 	// ErrTooLarge means that a transaction can never fit, even into an empty queue.
 	ErrTooLarge = errors.New("transaction too large for the queue")
-	// ErrEmpty means that there is no item to take.
+	// ErrEmpty means that the queue has no item to read.
 	ErrEmpty = errors.New("the queue is empty")
-	// ErrBusy means that the queue is already open, or already has an open take.
+	// ErrBusy means that the queue is already open, or already has an open read transaction (Take).
 	ErrBusy = errors.New("the queue is already in use")
 	// ErrEnded means that the transaction was already committed or rolled back.
 	ErrEnded = errors.New("the transaction has ended")
@@ -58,7 +58,7 @@ type Corruption struct { //nolint:errname // also used as a plain value
 	First, Next route.Offset
 	Reason      string
 
-	items int64 // number of counted items that are lost
+	items int64 // number of lost items that must be subtracted from the queue's item count
 }
 
 // Error returns the file, the offsets and the reason.
@@ -69,10 +69,10 @@ func (c *Corruption) Error() string {
 // Kind is the type of a Notice.
 type Kind string
 
-// The kinds.
+// These are the kinds of Notice.
 const (
 	Started  Kind = "started"   // the queue has started to write to disk
-	Drained  Kind = "drained"   // all items on disk were taken and committed
+	Drained  Kind = "drained"   // all items on disk were read and removed from the queue
 	SetAside Kind = "set_aside" // the files do not match the checkpoint or cannot be read
 	Corrupt  Kind = "corrupt"   // some items are corrupt
 )

@@ -21,10 +21,10 @@ type log struct {
 	mu          sync.Mutex
 	segments    []segment            // oldest first; appends go to the last one if file is open
 	file        *os.File             // the last segment's file; if nil, the next append starts a new segment
-	unsynced    []*os.File           // written since the last sync; the sync closes all except file
+	unsynced    []*os.File           // files written since the last sync, which closes all but the current one
 	newNames    bool                 // the directory has new entries since the last sync
 	written     route.Offset         // offset after the last append
-	safe        route.Offset         // value of written at the last sync
+	safe        route.Offset         // offset up to which the files are synced
 	syncing     sync.Mutex           // serializes syncs; locked before mu
 	corruptions map[location]segment // each corrupt location, with its segment at the time of detection
 	broken      error                // a write or sync failed and left the file contents unknown
@@ -339,9 +339,9 @@ func (l *log) itemsFrom(base route.Offset) int64 {
 	return n
 }
 
-// markCorrupt records corruption at a byte position of a segment. The segment gets no more appends, and trim sets it
-// aside instead of deleting it. It returns the segment as it was at the first detection, because frames appended since
-// then are not affected.
+// markCorrupt records corruption at a byte position of a segment. Nothing more is appended to the segment, and trim
+// moves it to the set-aside directory instead of deleting it. markCorrupt returns the segment's metadata from when this
+// corruption was first detected, because data appended since then is not affected.
 func (l *log) markCorrupt(s segment, off int64) segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -360,7 +360,8 @@ func (l *log) markCorrupt(s segment, off int64) segment {
 	return l.corruptions[key]
 }
 
-// extent returns the range of offsets that the log covers, including holes. Both are route.NoOffset if it is empty.
+// extent returns the range of offsets that the log covers, including any missing ranges. Both offsets are
+// route.NoOffset if the log is empty.
 func (l *log) extent() (first, next route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

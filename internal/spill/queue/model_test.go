@@ -19,7 +19,8 @@ type reference struct {
 	stored          route.Offset // the checkpoint
 }
 
-// The test runs random operations, including crashes, and compares the taken items with the source.
+// The test runs random operations, including crashes, and compares the items read from the queue with the generated
+// items.
 func TestQueueMatchesTheReferenceModel(t *testing.T) {
 	t.Parallel()
 	above, runs := t.TempDir(), 0
@@ -145,7 +146,7 @@ func (m *machine) rollBack() {
 	m.open, m.want.taken = nil, nil
 }
 
-// checkpoint stores the committed offset, as the owner does periodically.
+// checkpoint stores the committed offset, as a worker does periodically.
 func (m *machine) checkpoint() {
 	m.want.stored = m.want.committed
 	require.NoError(m.t, m.rig.queue.Trim(m.want.stored))
@@ -164,8 +165,8 @@ func (m *machine) reconfigure(t *rapid.T) {
 	require.NoError(t, m.rig.queue.Reconfigure(l))
 }
 
-// restart stops the store with end and reopens it at the stored checkpoint. Every item that was on disk must still
-// exist. Items that were only in memory are put again, starting at the end of the queue.
+// restart stops the store by calling end, and reopens it at the stored checkpoint. Every item that was on disk must
+// still exist. Items that were only in memory are added again, starting at the end of the queue.
 func (m *machine) restart(end func()) {
 	settled := m.rig.checkpoints
 	if len(settled) > 0 {

@@ -17,7 +17,8 @@ type Put struct {
 	ended bool
 }
 
-// Put starts a transaction. Any number may be open, and they are stored in the order of their commits.
+// Put starts a transaction that adds items. Any number of these transactions may be open, and their items are stored in
+// the order of the commits.
 func (q *Queue) Put() *Put { return &Put{q: q} }
 
 // Add adds an item. The transaction takes over one reference to i.Hold from the caller.
@@ -165,7 +166,7 @@ func (q *Queue) write(ctx context.Context, items []Item) error {
 	return nil
 }
 
-// maxChunkBytes is the target size of a frame when items from memory are written to disk.
+// maxChunkBytes is the approximate size of each write when items are moved from memory to disk.
 const maxChunkBytes = 1 << 20
 
 // writeFresh writes the items that are only in memory. They stay in memory as a cache, unless an older item is only on
@@ -206,11 +207,12 @@ func chunkOf(items []Item) []Item {
 	return slices.Clone(items[:n])
 }
 
-// writtenLocked updates the order after the fresh items in chunk were written to disk.
+// writtenLocked updates the counters in Queue.order after the items in chunk, which were only in memory, were written
+// to disk.
 func (q *Queue) writtenLocked(chunk []Item) {
 	n := 0
 	for _, i := range chunk {
-		if i.Next > q.committed { // skip items that were taken and committed during the write
+		if i.Next > q.committed { // skip items that were removed from the queue during the write
 			n++
 		}
 	}
@@ -224,7 +226,7 @@ func (q *Queue) writtenLocked(chunk []Item) {
 	q.dropLocked(at, n)
 }
 
-// append writes one frame, and starts an overflow if none is in progress.
+// append writes the items to disk as one transaction, and marks the queue as overflowing if it is not already.
 func (q *Queue) append(ctx context.Context, items []Item) error {
 	first := items[0].First
 	q.mu.Lock()
@@ -238,8 +240,9 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 		return fmt.Errorf("%w: the overflow_capacity limit was reached", ErrFull)
 	}
 	if _, next := q.log.extent(); next != first {
-		// The items between the end of the log and first were only in memory, and have been committed. A hole in the
-		// log would look like corruption, so commit a checkpoint and start a new log after it.
+		// The items between the end of the segment files and first were never written to disk, and have already been
+		// removed from the queue. A gap in the files would look like corruption, so commit a checkpoint, delete the old
+		// files, and start new files at first.
 		if err := q.commitCheckpoint(ctx, committed); err != nil {
 			return err
 		}
@@ -260,7 +263,7 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 	return nil
 }
 
-// commitCheckpoint asks the queue's owner to commit a checkpoint at or after an offset.
+// commitCheckpoint calls Deps.CommitCheckpoint to commit a checkpoint at or after an offset.
 func (q *Queue) commitCheckpoint(ctx context.Context, at route.Offset) error {
 	if q.store.deps.CommitCheckpoint == nil {
 		return nil

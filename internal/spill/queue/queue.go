@@ -11,35 +11,36 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Queue holds the items of one partition from their put until their take is committed. It is safe for concurrent use.
+// Queue holds the items of one partition in order. A Put transaction adds items, and a Take transaction reads and
+// removes them. Queue is safe for concurrent use.
 type Queue struct {
 	store     *Store
 	partition route.Partition
 	log       *log
 
-	putting sync.Mutex    // serializes the commits of puts; locked before mu
-	freed   chan struct{} // wakes a waiting put: memory was freed, or the queue was closed
-	filled  chan struct{} // wakes a waiting take: items were added, or the queue was closed
+	putting sync.Mutex    // serializes calls of Put.Commit; locked before mu
+	freed   chan struct{} // wakes a waiting Put.Commit: memory was freed, or the queue was closed
+	filled  chan struct{} // wakes a waiting Take.Next: items were added, or the queue was closed
 
 	mu     sync.Mutex
 	limits Limits
 	order  order
-	memory []Item // the cached and fresh items, oldest first
-	slots  int64  // slots used by memory
+	memory []Item // the items that are in memory, oldest first
+	slots  int64  // size of the items in memory, in units of AvgItemSize
 
-	overflowing bool // puts go directly to disk
-	started     bool // Started was reported, and Drained was not yet
+	overflowing bool // new items go directly to disk
+	started     bool // the Started notice was sent, and the matching Drained notice was not sent yet
 	closed      bool
-	committed   route.Offset          // offset after the last item whose take was committed
+	committed   route.Offset          // offset after the last item that Take.Commit removed
 	next        route.Offset          // offset after the last item
-	take        *Take                 // the open take, or nil
+	take        *Take                 // the open read transaction, or nil
 	lost        map[route.Offset]bool // corrupt ranges that were already counted, by first offset
 	count       counters
 }
 
-// order describes where the items are, as the lengths of three consecutive runs, oldest first. Cached items are in
-// memory and on disk, disk items are only on disk, and fresh items are only in memory. Three runs are enough, because
-// an overflow starts by writing the fresh items.
+// order describes where the items are stored, as the sizes of three consecutive groups, oldest first. Cached items are
+// in memory and on disk, disk items are only on disk, and fresh items are only in memory. Three groups are enough,
+// because the queue writes all fresh items to disk when it starts to overflow.
 type order struct {
 	cached, disk, fresh int
 }
@@ -80,13 +81,13 @@ type counters struct {
 
 // Stats is a snapshot of a queue.
 type Stats struct {
-	Items       int          // items in the queue, including those taken but not committed
+	Items       int          // items in the queue, including those that were read but not yet removed
 	Memory      int          // items in memory
 	Overflow    int          // items on disk; some may also be in memory
 	Fresh       int          // items only in memory
 	DiskBytes   int64        // size of the queue's files
-	Overflowing bool         // puts go to disk
-	Committed   route.Offset // offset after the last item whose take was committed
+	Overflowing bool         // new items go directly to disk
+	Committed   route.Offset // offset after the last item that Take.Commit removed
 	Next        route.Offset // offset after the last item
 	Safe        route.Offset // offset up to which the files are synced; route.NoOffset if nothing is
 
@@ -155,8 +156,8 @@ func (q *Queue) Reconfigure(l Limits) error {
 	return nil
 }
 
-// Trim deletes the files that contain only offsets before at. at must be a committed checkpoint, from which the owner
-// would resume after a crash.
+// Trim deletes the files that contain only offsets before the given offset. That offset must be a committed checkpoint,
+// from which the partition would resume after a crash.
 func (q *Queue) Trim(at route.Offset) error {
 	q.mu.Lock()
 	at = min(at, q.committed)
@@ -167,7 +168,8 @@ func (q *Queue) Trim(at route.Offset) error {
 	return nil
 }
 
-// Close rolls back the open take, frees the queue's memory, and syncs and closes its files. The files stay on disk.
+// Close rolls back the open read transaction, frees the queue's memory, and syncs and closes its files. The files stay
+// on disk.
 func (q *Queue) Close() error {
 	q.mu.Lock()
 	if q.closed {
@@ -196,16 +198,17 @@ func (q *Queue) Close() error {
 	return err
 }
 
-// maybeEndOverflowLocked ends the overflow if no item is only on disk and enough memory is free. If it ended earlier, a
-// crash would lose the new items in memory, and the source might have deleted them by the time the older items are
-// drained.
+// maybeEndOverflowLocked stops writing new items to disk if no item is only on disk and enough memory is free. If
+// writing stopped earlier, new items would wait in memory while the older items are read from disk. A crash would lose
+// the new items, and the source might have deleted them by then.
 func (q *Queue) maybeEndOverflowLocked() {
 	if q.overflowing && q.order.disk == 0 && q.limits.enoughFree(len(q.memory), q.slots) {
 		q.overflowing = false
 	}
 }
 
-// drainedLocked returns true once per overflow, when none of its items is left.
+// drainedLocked reports whether the last item on disk has been removed from the queue. It returns true only once for
+// each period of writing to disk.
 func (q *Queue) drainedLocked() bool {
 	if !q.started || q.overflowing || q.order.cached+q.order.disk > 0 {
 		return false

@@ -53,7 +53,7 @@ func TestPutContinuesWhenMemoryIsFreed(t *testing.T) {
 		r := newRig(t, cfg, 0)
 		next := r.fill(0, 4)
 		done := make(chan error)
-		go func() { done <- r.put(source{}.item(next)) }() // owned by the test, which waits
+		go func() { done <- r.put(source{}.item(next)) }() // the test waits for this goroutine
 		time.Sleep(time.Second)
 		take, err := r.queue.Take()
 		require.NoError(t, err)
@@ -270,7 +270,7 @@ func TestTakeWaitsForAnItem(t *testing.T) {
 		require.ErrorIs(t, err, ErrEmpty)
 		require.Equal(t, time.Second, time.Since(started))
 		done := make(chan error)
-		go func() { // owned by the test, which waits
+		go func() { // the test waits for this goroutine
 			_, err := take.Next(forever)
 			done <- errors.Join(err, take.End())
 		}()
@@ -279,7 +279,7 @@ func TestTakeWaitsForAnItem(t *testing.T) {
 		require.NoError(t, <-done)
 		take, err = r.queue.Take()
 		require.NoError(t, err)
-		go func() { _, err := take.Next(forever); done <- err }() // owned by the test, which waits
+		go func() { _, err := take.Next(forever); done <- err }() // the test waits for this goroutine
 		synctest.Wait()
 		require.NoError(t, r.queue.Close())
 		require.ErrorIs(t, <-done, ErrClosed)
@@ -294,7 +294,7 @@ func TestCloseEndsAPutThatWaits(t *testing.T) {
 		r := newRig(t, cfg, 0)
 		next := r.fill(0, 4)
 		done := make(chan error)
-		go func() { done <- r.put(source{}.item(next)) }() // owned by the test, which waits
+		go func() { done <- r.put(source{}.item(next)) }() // the test waits for this goroutine
 		synctest.Wait()
 		require.NoError(t, r.queue.Close())
 		require.ErrorIs(t, <-done, ErrClosed)
@@ -351,7 +351,7 @@ func TestOverflowWaitsForTheCheckpoint(t *testing.T) {
 	_, at := r.take()
 	require.Equal(t, next, at)
 	require.Equal(t, []route.Offset{0}, r.checkpoints)
-	next = r.fill(next, 4) // these stay in memory, so the log has a hole before the next items
+	next = r.fill(next, 4) // these items stay in memory, so their offsets are missing from the files
 	begins := next
 	r.take()
 	next = r.fill(next, 5)
@@ -405,7 +405,7 @@ func TestRunSyncsPeriodically(t *testing.T) {
 		r.store.disk.sync = func(f *os.File) error { synced++; return f.Sync() }
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- r.store.Run(ctx) }() // owned by the test, which waits
+		go func() { done <- r.store.Run(ctx) }() // the test waits for this goroutine
 		next := r.fill(0, 5)
 		require.Equal(t, route.NoOffset, r.queue.Stats().Safe)
 		time.Sleep(time.Second)

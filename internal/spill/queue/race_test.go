@@ -81,7 +81,7 @@ func putAll(t *testing.T, q *Queue, alloc func(int) ([]byte, Holder), items int)
 	}
 }
 
-// takeAll takes in one goroutine and commits in another, as a pipeline does, and sometimes rolls back.
+// takeAll reads items in one goroutine and commits them in another, and sometimes rolls back.
 func takeAll(t *testing.T, q *Queue, items int) {
 	t.Helper()
 	for q.Stats().TakenItems < uint64(items) {
@@ -108,7 +108,7 @@ func takeAll(t *testing.T, q *Queue, items int) {
 				t.Error(err)
 				break
 			}
-			source{}.same(t, item) // read it before a commit can free it
+			source{}.same(t, item) // verify the item before a commit can free its buffer
 			if rand.IntN(3) > 0 && len(acks) < cap(acks) {
 				acks <- 1
 			}

@@ -97,7 +97,7 @@ func (r *reader) read() (Item, error) {
 			item.Hold = r.hold
 			item.retain()
 			if len(r.items) == 0 {
-				r.drop() // the next read may need this memory
+				r.drop() // free the buffer first, because the next read may need that memory
 			}
 			return item, nil
 		}
@@ -115,7 +115,7 @@ func (r *reader) load() error {
 	}
 	s, following := r.log.from(r.base)
 	switch {
-	case s != nil && r.off < s.end: // a missing segment was trimmed, so all of its items were taken
+	case s != nil && r.off < s.end: // if s is nil, the segment was deleted because all of its items were already read
 	case following != nil:
 		return r.advance(*following)
 	default:
@@ -152,7 +152,8 @@ func (r *reader) load() error {
 	return nil
 }
 
-// advance moves from the end of a segment to the following one, and reports any hole between them.
+// advance moves from the end of a segment to the following segment, and reports any offsets that are missing between
+// them.
 func (r *reader) advance(following segment) error {
 	var hole *Corruption
 	if r.next < following.base {
@@ -204,7 +205,7 @@ func (r *reader) corruption(next route.Offset, items int64, reason error) *Corru
 	return &Corruption{Path: r.log.path(r.base), Bytes: r.off, First: max(r.next, r.skip), Next: next, Reason: reason.Error(), items: items}
 }
 
-// drop releases the last frame.
+// drop releases the buffer of the frame that was read last.
 func (r *reader) drop() {
 	Item{Hold: r.hold}.release()
 	r.items, r.hold = nil, nil

@@ -40,7 +40,7 @@ func (s source) items(first route.Offset, n int) []Item {
 	return items
 }
 
-// same fails unless an item equals the source's.
+// same fails the test unless an item equals the generated item for its offset.
 func (s source) same(t require.TestingT, got Item) {
 	want := s.item(got.First)
 	require.Equal(t, want.Next, got.Next)
@@ -150,7 +150,7 @@ func (r *rig) put(items ...Item) error {
 	return err
 }
 
-// fill puts n items, one per transaction, and returns the offset after them.
+// fill adds n items, one per transaction, and returns the offset after them.
 func (r *rig) fill(first route.Offset, n int) route.Offset {
 	r.t.Helper()
 	for _, i := range (source{}).items(first, n) {
@@ -160,7 +160,7 @@ func (r *rig) fill(first route.Offset, n int) route.Offset {
 	return first
 }
 
-// take takes, verifies and commits all items. It returns the corrupt ranges and the offset after the last item.
+// take reads, verifies and removes all items. It returns the corrupt ranges and the offset after the last item.
 func (r *rig) take() (lost []Corruption, next route.Offset) {
 	r.t.Helper()
 	take, err := r.queue.Take()

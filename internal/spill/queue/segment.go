@@ -23,7 +23,7 @@ const (
 	version     = 1
 	headerFixed = 20 // magic, version, origin length, base offset; followed by the origin and a checksum
 	frameFixed  = 32 // item count, body size, first offset, next offset, body checksum, header checksum
-	indexEntry  = 12 // offset after the item, item size
+	indexEntry  = 12 // size of one index entry, which holds the offset after an item and the item's size
 	maxFrame    = 1 << 30
 	suffix      = ".spill"
 )
@@ -39,7 +39,7 @@ type segment struct {
 	next    route.Offset // offset after the last readable item
 	items   int64        // number of readable items
 	end     int64        // byte position after the last readable frame
-	corrupt bool         // trim sets the file aside instead of deleting it
+	corrupt bool         // the file is moved to the set-aside directory instead of being deleted
 }
 
 // segmentName returns the file name of a segment. The names sort in offset order.

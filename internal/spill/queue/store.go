@@ -27,8 +27,9 @@ type Deps struct {
 	// Store.mu held.
 	Notify func(Notice)
 
-	// CommitCheckpoint commits a partition's checkpoint at or after an offset. It is called before the queue starts a
-	// log at that offset, so that the files always continue from the committed checkpoint. An error fails the put.
+	// CommitCheckpoint commits a partition's checkpoint at or after an offset. It is called before the queue creates
+	// its first segment file at that offset, so that the files always continue from the committed checkpoint. If it
+	// returns an error, Put.Commit fails.
 	CommitCheckpoint func(ctx context.Context, p route.Partition, at route.Offset) error
 
 	// Alloc returns a buffer of n bytes for reading items, with one reference that belongs to the caller.
@@ -92,7 +93,7 @@ func Open(cfg Config, d Deps) (*Store, error) {
 func (s *Store) Run(ctx context.Context) error {
 	backoff.Every(ctx, s.cfg.SyncInterval, func() {
 		for _, q := range s.all() {
-			_ = q.log.sync() // the log stores the error
+			_ = q.log.sync() // the error is stored, and the next write returns it
 		}
 	})
 	return nil

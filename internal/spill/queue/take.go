@@ -17,7 +17,7 @@ type Take struct {
 	reader reader     // guarded by moving
 
 	// Guarded by q.mu.
-	held  []Item       // taken and not committed, each with a reference
+	held  []Item       // items that were read and not committed; each holds a reference to its buffer
 	at    route.Offset // first offset of the next item
 	ended bool
 }
@@ -94,8 +94,8 @@ func (t *Take) takenLocked(item Item) {
 	t.at = item.Next
 }
 
-// nextOnDisk reads the item at an offset, without q.mu. Only a Commit can run concurrently, and that does not change
-// which item is next.
+// nextOnDisk reads the item at an offset from disk, without holding q.mu. Only Commit can run concurrently, and Commit
+// does not change which item is next.
 func (t *Take) nextOnDisk(at route.Offset) (Item, error) {
 	var item Item
 	var err error
@@ -140,8 +140,8 @@ func (t *Take) skipCorrupt(c *Corruption) {
 	}
 }
 
-// Drop frees the memory of the uncommitted items that were read from disk. They still count as taken. To read them
-// again, roll back.
+// Drop frees the memory of the uncommitted items that were read from disk. Those items stay part of the transaction. To
+// read them again, roll back.
 func (t *Take) Drop() {
 	t.q.mu.Lock()
 	defer t.q.mu.Unlock()
@@ -156,8 +156,8 @@ func (t *Take) Drop() {
 	}
 }
 
-// HasBuffered reports whether the last frame read from disk has items that are not taken yet. Drop cannot free the
-// frame's buffer until they are.
+// HasBuffered reports whether the last frame read from disk has items that Next has not returned yet. Drop cannot free
+// the frame's buffer until Next has returned all of them.
 func (t *Take) HasBuffered() bool {
 	t.moving.Lock()
 	defer t.moving.Unlock()
@@ -219,8 +219,8 @@ func (t *Take) End() error {
 	return nil
 }
 
-// Rollback ends the transaction. The next take returns the uncommitted items again, in the same order. It does nothing
-// if the transaction has ended.
+// Rollback ends the transaction. The next Take transaction returns the uncommitted items again, in the same order.
+// Rollback does nothing if the transaction has ended.
 func (t *Take) Rollback() {
 	t.moving.Lock()
 	defer t.moving.Unlock()
