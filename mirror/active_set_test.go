@@ -47,7 +47,7 @@ func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 	require.False(t, idle(), "the lane must query the target again")
 }
 
-// No external event ends throttling, so a throttled lane must stay in the active set.
+// Nothing notifies a throttled partition when its rate limit allows fetching again, so it must keep being polled.
 func TestThrottledLaneStaysActive(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -108,8 +108,8 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 	require.Equal(t, Degraded, state, "the lane is empty only because it freed its rejected batches")
 }
 
-// Regression test: the status showed the peak rate that sizes the buffer, which was five times too high for occasional
-// batches.
+// Regression test: the status showed the peak throughput instead of the mean, which was five times too high for a
+// partition with occasional batches.
 func TestReportedRateIsAMean(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

@@ -7,7 +7,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// BenchmarkSendAndAcknowledge measures what the lane costs the producer for each batch. It must not allocate.
+// BenchmarkSendAndAcknowledge measures the cost of taking one batch from a lane and acknowledging it. That path must
+// not allocate.
 func BenchmarkSendAndAcknowledge(b *testing.B) {
 	r := newRig(b, firstAt(0), 1, Plan{IDExpiration: 24 * time.Hour, RecheckAfter: time.Minute})
 	r.confirmFirst()

@@ -32,10 +32,10 @@ type stored struct {
 func (s *stored) last() int32       { return offsets.Plus(s.seq, int32(len(s.numbers))-1) }
 func (s *stored) end() route.Offset { return s.base + route.Offset(len(s.numbers)) }
 
-// replica is one broker's copy of the partition.
+// replica is one simulated broker's copy of the partition.
 type replica struct {
 	log      []*stored
-	leads    bool // the replica believes that it is the leader
+	leads    bool // the replica acts as the leader, even if another one has been elected
 	aligned  int  // leader epoch in which the log was last truncated to match the leader's
 	hw       int  // high watermark, in batches
 	memory   int  // index of the first batch in the duplicate cache; after a restart the cache has only the last batch
@@ -49,23 +49,23 @@ type request struct {
 	stored
 	all     bool
 	conn    *conn
-	needs   int // batches that must be replicated before the response is sent
+	needs   int // number of batches that must be replicated before the response is sent
 	against *replica
 	result  route.Offset
 }
 
-// cluster is the three replicas and the actual leader.
+// cluster simulates a target partition with three replicas, and records which replica is the current leader.
 type cluster struct {
 	rng      *rand.Rand
 	now      func() time.Time
 	replicas [3]*replica
 	leader   *replica
 	epoch    int
-	// aged is true if the records are older than producer.id.expiration.ms. The model expires their IDs only while no
-	// batch is being sent. A real broker also expires them at a restart, and may then accept a duplicate from a second,
-	// idle owner (ADR 10).
+	// aged is true if the records are older than producer.id.expiration.ms. The simulation expires their producer IDs
+	// only while no batch is being sent. A real broker also expires them at a restart, and may then accept a duplicate
+	// from a second worker that was idle (ADR 10).
 	aged bool
-	// appendTime: the topic has message.timestamp.type=LogAppendTime.
+	// appendTime is true if the topic has message.timestamp.type=LogAppendTime.
 	appendTime bool
 	// start is the log start offset. Retention has deleted the batches before it, but not the producer state.
 	start route.Offset
@@ -154,8 +154,8 @@ func (r *replica) end() route.Offset {
 	return r.log[len(r.log)-1].end()
 }
 
-// lagging returns a follower that has left the ISR and lacks up to n of r's last batches. It never lags for as long as
-// a producer ID takes to expire.
+// lagging returns a follower that has left the ISR and lacks up to n of the replica's last batches. The follower's lag
+// is always shorter than producer.id.expiration.ms.
 func (r *replica) lagging(n int, now time.Time) *replica {
 	has := len(r.log)
 	for has > max(0, len(r.log)-n) && now.Sub(r.log[has-1].at) < expiration {
@@ -171,7 +171,7 @@ func (r *replica) endAt(batches int) route.Offset {
 	return r.log[batches-1].end()
 }
 
-// wait responds to acks=1 immediately, and to acks=all when s is replicated.
+// wait responds to an acks=1 request immediately, and to an acks=all request when its batch is replicated.
 func (c *cluster) wait(r *replica, q *request, s *stored) {
 	q.result = s.base
 	if !q.all {
@@ -195,7 +195,7 @@ func (c *cluster) advance() {
 		switch {
 		case !r.inISR || r == c.leader:
 		case r.aligned < c.epoch:
-			return // it has not fetched from this leader yet
+			return // the follower has not fetched from this leader yet
 		default:
 			least = min(least, len(r.log))
 		}
@@ -257,7 +257,7 @@ func (c *cluster) demote(r *replica) {
 	}
 }
 
-// elect makes another member of the ISR the leader. The former leader may still believe that it leads.
+// elect makes another member of the ISR the leader. The former leader may keep acting as the leader for a while.
 func (c *cluster) elect() {
 	var candidates []*replica
 	for _, r := range c.replicas {
@@ -298,7 +298,7 @@ func (c *cluster) timeout(r *replica) {
 	}
 }
 
-// query responds to a query from the log of one replica, which need not be the leader.
+// query answers a request for a producer's last sequence from the log of one replica, which need not be the leader.
 func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *route.PartitionError) {
 	h := offsets.QueryResult{Start: route.NoOffset, End: r.endAt(r.hw), Timestamp: -1, First: -1}
 	if known := r.known(q.ProducerID, c.now()); len(known) > 0 {
@@ -342,7 +342,7 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 
 // stabilize ends all temporary conditions: former leaders are demoted and followers catch up.
 func (c *cluster) stabilize() {
-	for range 2 { // followers learn the high watermark in the second round
+	for range 2 { // followers receive the new high watermark only in their second fetch
 		for _, r := range c.replicas {
 			c.replicate(r, len(c.leader.log))
 		}
@@ -350,7 +350,8 @@ func (c *cluster) stabilize() {
 	}
 }
 
-// forwarded returns the committed records that the owners have written, without those of the foreign writer.
+// forwarded returns the replicated records that the mirroring workers have written, without those of the unrelated
+// producer.
 func (c *cluster) forwarded(foreign int64) (numbers []int) {
 	for _, s := range c.leader.log[:c.committed] {
 		if s.id != foreign {

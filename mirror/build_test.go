@@ -20,12 +20,12 @@ type batchSpec struct {
 	base       route.Offset
 	numbers    []int  // one record per number, with the number as its value
 	deltas     []int  // offset deltas from base; nil = consecutive
-	appendTime bool   // attribute bit 3
+	appendTime bool   // sets the batch's timestamp type to LogAppendTime
 	pad        int    // bytes added to each value
 	epoch      int32  // leader epoch
 	codec      string // "" or "zstd"
 	producer   int64  // producer ID; 0 = none
-	later      int64  // milliseconds added to its timestamps
+	later      int64  // milliseconds added to the records' timestamps
 }
 
 // bytes encodes the batch as a v2 batch (KIP-98).
@@ -60,7 +60,7 @@ func (m batchSpec) bytes() batch.Batch {
 	be.PutUint64(b[27:], uint64(1000+m.later))
 	be.PutUint64(b[35:], uint64(2000+m.later))
 	for i := 43; i < 57; i++ {
-		b[i] = 0xff // no producer
+		b[i] = 0xff // producer ID, epoch and sequence are -1
 	}
 	if m.producer != 0 {
 		be.PutUint64(b[43:], uint64(m.producer))
@@ -85,7 +85,8 @@ func recode(b batch.Batch, codec batch.Codec, base route.Offset) batch.Batch {
 	return pieces[0].Batch
 }
 
-// markOf returns the digest and timestamp of the record with this number, if it has no padding.
+// markOf returns the digest and timestamp of the test record with this number. It assumes that the record's value is
+// not padded.
 func markOf(number int) offsets.RecordMark {
 	r := batch.Record{Value: []byte(strconv.Itoa(number) + " ")}
 	return offsets.RecordMark{Digest: r.Digest(), Timestamp: 1000}

@@ -64,7 +64,8 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	require.Equal(t, Halted, r.lane.Status().State)
 }
 
-// An acknowledgement of records that were fetched before the source error is not a recovery.
+// A partition that was halted by a source error must stay halted when the target acknowledges records that were fetched
+// earlier.
 func TestAcknowledgementDoesNotEndAHaltOfTheSource(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

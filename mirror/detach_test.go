@@ -9,12 +9,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A lane that waits for its target holds small parts of many fetch responses, and must not keep them all in memory.
+// A partition that waits for its target references small parts of many fetch responses. It must not keep the whole
+// responses in memory.
 func TestWaitingLaneReleasesSharedFetchBuffers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
 	r.respond(fresh)
-	const response = 1 << 20 // the lane gets one record; the rest belongs to other lanes
+	const response = 1 << 20 // only one record of this fetch response belongs to the partition under test
 	for i := range 12 {
 		m := batchSpec{base: route.Offset(i), numbers: []int{i}}
 		s := r.pool.Get(response, 0)

@@ -12,7 +12,7 @@ import (
 
 // The target had four records after the checkpoint when the process crashed. Before the restart, the source lost two of
 // them in an unclean election, and the new leader appended other records at their offsets. No offset is missing, but
-// counting would match the wrong records.
+// skipping four records would skip two that were never copied.
 func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 	t.Parallel()
 	grown := []batchSpec{
@@ -49,7 +49,7 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 				}
 				r.respond(row.result)
 				if _, _, capacity := r.lane.Want(); capacity > 0 {
-					r.feed(105, row.source...) // the lane dropped the records that it had counted
+					r.feed(105, row.source...) // the records are fetched again, because the lane has already freed them
 				}
 			}
 			reconcile()

@@ -25,7 +25,8 @@ func (w *world) bumpExpected(a EpochBump) bool {
 	return false
 }
 
-// restart acts as the connector for a lane that needs an epoch bump. The process may crash before or after each step.
+// restart simulates the connector's restart of a partition in a new producer epoch. The simulated worker may crash
+// before or after each write.
 func (w *world) restart(o *owner) {
 	i := slices.Index(w.owners, o)
 	if i < 0 {
@@ -105,9 +106,9 @@ func (w *world) failIfDeleted(o *owner) bool {
 	return true
 }
 
-// collectEvents records the offsets that an owner's events cover.
+// collectEvents records the source offsets that a worker has reported in its events.
 func (w *world) collectEvents(o *owner) {
-	if o.lane.pos.foreign && w.foreignWrites == 0 && !w.variant.truncates { // a new owner does not know that a gap was counted over
+	if o.lane.pos.foreign && w.foreignWrites == 0 && !w.variant.truncates { // after deleted source records, a new worker's expected target offset can be wrong
 		broken("foreign_writer was reported although there is no other writer")
 	}
 	if !w.variant.truncates {
@@ -128,9 +129,9 @@ func (w *world) collectEvents(o *owner) {
 	}
 }
 
-// checkGaps verifies a checkpoint when the source may have deleted uncopied records: each missing record must be
-// covered by an event. Duplicates are checked only at the end, because they are reported with the response to a new
-// epoch's first batch.
+// checkGaps verifies a checkpoint when the source may have deleted uncopied records: each missing record must have been
+// reported in an event. Duplicates are checked only at the end of the test, because they are not reported until the
+// first batch of the new producer epoch is acknowledged.
 func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
 	for _, o := range w.owners {
 		w.collectEvents(o)

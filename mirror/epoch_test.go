@@ -15,8 +15,8 @@ func (r *rig) at() route.Position {
 	return at
 }
 
-// The source's leader would report a divergence for a wrong leader epoch. Without an epoch, it could not detect a real
-// one.
+// Each fetch must carry the right leader epoch. With a wrong epoch, the source broker would report a divergence that
+// does not exist. Without an epoch, the broker could not detect a real divergence.
 func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)

@@ -17,16 +17,17 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// space limits the model so that every order of events can be tried. model_test.go instead samples a large model with
-// random seeds.
+// space sets the bounds of a simulation that is small enough to try every order of events. In contrast, model_test.go
+// runs a large simulation with random seeds.
 type space struct {
 	owners, batches int
-	window          int // batches per acknowledgement window
+	window          int // every Nth batch is sent with acks=all
 	faults          int // total number of lost connections, kills, elections and stale query results
 	variant         variant
 }
 
-// noRandom is a constant random source, so that the search makes all choices.
+// noRandom is a random source that returns a constant, so that only the exhaustive search determines the order of
+// events.
 type noRandom struct{}
 
 func (noRandom) Uint64() uint64 { return math.MaxUint64 }
@@ -39,7 +40,7 @@ type transition struct {
 	do             func()
 }
 
-// smallWorld is the state of a space after some transitions.
+// smallWorld is the state of the bounded simulation after some events.
 type smallWorld struct {
 	*world
 
@@ -74,8 +75,8 @@ func (s *smallWorld) start(at offsets.Checkpoint) *owner {
 	return newOwner(s.world, cfg, Plan{Source: at.Partition, Target: route.Partition{Topic: "u"}, IDExpiration: expiration}, at)
 }
 
-// read lets each owner fetch all that it requests. Fetches are not separate transitions, because no other party can
-// observe their timing.
+// read lets each simulated worker fetch as much as it can. The search does not vary the order of fetches, because their
+// timing is not visible to the target or to other workers.
 func (s *smallWorld) read() {
 	s.clock = s.clock.Add(windowQuiet)
 	for _, o := range s.owners {
@@ -150,8 +151,8 @@ func (s *smallWorld) play(m transition) {
 	s.read()
 }
 
-// verify checks the guarantees in the current state. If only faults can still happen, every record must have been
-// copied.
+// verify checks the delivery guarantees in the current state. If the only possible next events are injected faults,
+// every record must have been copied.
 func (s *smallWorld) verify(next []transition) {
 	got := s.target.forwarded(foreignID)
 	if len(got) > len(s.want) || !slices.Equal(got, s.want[:len(got)]) {
@@ -216,9 +217,9 @@ func (s *smallWorld) stateOf(c *conn) string {
 	return text.String()
 }
 
-// explore visits every state of a space, depth first, and returns their number. If a guarantee is violated, the error
-// lists the transitions that led there. A lane cannot be copied, so each branch is reached by replaying its
-// transitions.
+// explore visits every state of a bounded simulation, depth first, and returns the number of states. If a guarantee is
+// violated, the error lists the events that led to the violation. A lane cannot be copied, so each branch is reached by
+// replaying its events from the start.
 func explore(t testing.TB, in space) (states int, err error) {
 	t.Helper()
 	seen := map[string]bool{}

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The worker crashed after storing records past its checkpoint, and the source has since deleted some of them. The
-// remaining ones are not sent again, and new records are not mistaken for them.
+// The worker crashed after producing records past its checkpoint, and the source has since deleted some of those
+// records. The remaining records must not be sent again, and new records must not be skipped as already copied.
 func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	opened := firstAt(0)
@@ -22,11 +22,11 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 		name     string
 		stored   int32        // the target has the sequences from 0 to this one
 		start    route.Offset // the source's log start offset
-		newEpoch bool         // a new epoch starts after the gap
+		newEpoch bool         // a new producer epoch starts after the deleted records
 		seq      int32        // sequence of the next batch
 		number   int          // number of the next batch's record
 		reported int
-		lost     float64 // offsets that are not on the target
+		lost     float64 // number of deleted offsets that are not on the target
 		saved    float64 // records that were not sent again
 	}{
 		{"some of them", 9, 6, false, 10, 10, 1, 0, 10},
@@ -55,7 +55,7 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 					r.respond(h)
 					r.lane.Fail(0, gone)
 				}
-				if row.stored >= 0 { // only the log proves that the records are replicated
+				if row.stored >= 0 { // only a read of the target's log proves that the records are replicated
 					require.Zero(t, r.commit().SourceOffset+1, "the lane trusted an unconfirmed query result")
 					h = logShows(h.Last, int(h.Last))
 					r.respond(h)
@@ -89,7 +89,7 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 }
 
 // A former leader that does not know about the election reports records that no other replica has. The lane must not
-// discard its batches because of that, since the source no longer has them.
+// discard its batches because of that response, since the source has deleted them and they cannot be fetched again.
 func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
@@ -99,21 +99,22 @@ func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	gone := partitionError(route.SourceChanged, CodeOutOfRange)
 	gone.LogOffsets = route.LogOffsets{Start: 120, LastStable: 130, End: 130}
 	r.lane.Fail(0, gone)
-	r.respond(lastSequence(57)) // eight records
+	r.respond(lastSequence(57)) // the former leader reports eight records after the checkpoint
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "unacknowledged records were committed")
 	unseen := lastSequence(57)
 	unseen.Read = true
-	r.respond(unseen) // its log does not show them as replicated
+	r.respond(unseen) // a read of the log does not find those records below the high watermark
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "unacknowledged records were committed")
-	r.respond(lastSequence(49)) // the new leader
+	r.respond(lastSequence(49)) // the new leader responds, and lacks those records
 	r.take(true, 50, 100, 101, 102, 103)
 	r.ok(true, 100)
 	require.Equal(t, route.Offset(104), r.commit().SourceOffset)
 	r.restartAfterGap(104, 120)
 }
 
-// Records were written to the target between the last response of the old epoch and the first response of the new one.
-// If the writer was an owner that had fetched the deleted records and later ones, those later records are stored twice.
+// Records were written to the target between the last response of the old producer epoch and the first response of the
+// new epoch. If they came from a worker that had fetched the deleted source records and later ones, those later records
+// are stored twice.
 func TestWritesDuringAGapEpochBumpAreReported(t *testing.T) {
 	t.Parallel()
 	for base, reported := range map[route.Offset]int{2: 0, 5: 1} {
@@ -130,8 +131,8 @@ func TestWritesDuringAGapEpochBumpAreReported(t *testing.T) {
 	}
 }
 
-// An epoch that starts after unacknowledged records of the previous epoch has no AckedAt. Records of the old epoch that
-// arrive late are stored twice.
+// If the previous producer epoch left unacknowledged records, batches of that epoch may still arrive after the epoch
+// bump. Their records are then stored twice, which must be reported.
 func TestLateWritesOfTheOldEpochAreReported(t *testing.T) {
 	t.Parallel()
 	acked := time.Unix(1_700_000_000, 0)
@@ -153,7 +154,8 @@ func TestLateWritesOfTheOldEpochAreReported(t *testing.T) {
 	}
 }
 
-// The lane finds the gap again each time it refetches from its checkpoint.
+// The lane finds the same range of deleted records each time it fetches again from its checkpoint, but must report the
+// range only once.
 func TestGapIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -169,8 +171,8 @@ func TestGapIsReportedOnce(t *testing.T) {
 	}
 }
 
-// Regression test: the lane freed its batches before the gap during a target outage, and the source then deleted those
-// records too. They were lost without an event.
+// Regression test: during a target outage, the lane freed batches that came just before a range of deleted source
+// records. The source then deleted the records of those batches too, and their loss was not reported.
 func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -195,8 +197,9 @@ func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	require.Equal(t, 2, r.countEvents(events.SourceTruncated))
 }
 
-// Regression test: an owner with more spilled records than another reported a smaller gap, and was overtaken before it
-// had sent them. Its event was the last one, and hid the loss.
+// Regression test: two workers reported deleted source records. The worker with more records on disk reported a smaller
+// range, but the other worker skipped ahead before those records were sent. The event with the smaller range came last,
+// and hid part of the loss.
 func TestRangeSkippedWaitsForEarlierRecords(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

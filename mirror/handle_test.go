@@ -27,7 +27,7 @@ func TestRawOrRewritten(t *testing.T) {
 		plan Plan
 		at   route.Offset
 		in   batchSpec
-		want [][]int // by output batch
+		want [][]int // the expected record numbers of each output batch
 		raw  bool
 	}{
 		{"unchanged", Plan{}, 10, four, [][]int{{10, 11, 12, 13}}, true},
@@ -136,7 +136,7 @@ func TestLaneResetWhileTheStreamHandlesABatch(t *testing.T) {
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(true, 2, 2)
-	during = func() { // the lane halts and is reset while the stream handles its next batch
+	during = func() { // the lane halts and is reset while its next batch is being prepared
 		during = func() {}
 		r.fail(route.Rejected)
 	}

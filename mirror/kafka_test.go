@@ -24,12 +24,12 @@ const (
 	outOfOrder = "OUT_OF_ORDER_SEQUENCE_NUMBER"
 )
 
-// twins is a real partition and the model from broker_test.go. Each batch is sent to both, and their responses must
-// match.
+// twins pairs a real Kafka partition with the simulated one from broker_test.go. Each batch is sent to both, and their
+// responses must match.
 type twins struct {
 	t       *testing.T
 	kafka   *kafkatest.Cluster
-	clients [2]*kgo.Client // used alternately, because the connection must not matter
+	clients [2]*kgo.Client // used alternately, to show that deduplication does not depend on the connection
 	model   *cluster
 	sent    int
 }
@@ -92,7 +92,7 @@ func (w *twins) connect() {
 	}, time.Minute, 50*time.Millisecond)
 }
 
-// The model tests are valid only if the model behaves like Kafka.
+// The simulation tests are valid only if the simulated broker behaves like Kafka.
 func TestModelMatchesRealBrokers(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {

@@ -25,7 +25,7 @@ func TestOldGenerationsAndKnownBatchesAreDropped(t *testing.T) {
 	require.Zero(t, r.pool.Budget().Used())
 	r.respond(fresh)
 	r.feed(6, batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}, batchSpec{base: 3, numbers: []int{3, 4, 5}})
-	r.take(true, 0, 4, 5) // the first batch is before the position, and the second is cut
+	r.take(true, 0, 4, 5) // records before the fetch position are dropped, even from the middle of a batch
 	r.ok(true, 0)
 	require.Equal(t, route.Offset(6), r.commit().SourceOffset)
 }
@@ -72,7 +72,7 @@ func TestEveryFailureStartsATakeover(t *testing.T) {
 		require.Zero(t, r.lane.Next(), "the lane continues while batches are in flight")
 		r.ok(true, 4) // responses after a failure are ignored
 		require.Equal(t, route.Offset(3), r.commit().SourceOffset)
-		r.respond(lastSequence(3)) // 3 was stored after all
+		r.respond(lastSequence(3)) // the target stored sequence 3, although the request failed
 		r.take(true, 4, 4)
 		r.ok(true, 4)
 		require.Equal(t, route.Offset(5), r.commit().SourceOffset)
@@ -193,7 +193,7 @@ func TestWindowEndsBeforeTheLaneIsFull(t *testing.T) {
 	}
 	r.take(false, 2, 2)
 	r.take(false, 3, 3)
-	r.take(true, 4, 4) // a quarter of the lane's memory limit
+	r.take(true, 4, 4) // acks=all is used once a quarter of the partition's buffer has been sent
 	for i := range 3 {
 		r.ok(i == 2, route.Offset(2+i))
 	}
@@ -415,7 +415,7 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 
 	r.lane.Retry()
 	r.respond(lastSequence(4))
-	r.after(time.Hour) // the process slept
+	r.after(time.Hour) // simulate a process that was suspended for an hour
 	r.respond(lastSequence(4))
 	require.NotEqual(t, Halted, r.lane.Status().State, "two results an hour apart were treated as a persistent loss")
 	r.respond(lastSequence(9))
@@ -495,7 +495,7 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	r := newRig(t, firstAt(0), 1, Plan{})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- r.mirror.Run(ctx) }() // owned by the test, which waits for it
+	go func() { done <- r.mirror.Run(ctx) }() // the test waits for this goroutine to exit
 	s := r.pool.Get(1000, 0)
 	n := copy(s.Bytes(), batchSpec{base: 0, numbers: []int{0, 1}}.bytes())
 	r.lane.Append(0, s, []batch.Batch{s.Bytes()[:n:n]}, route.Position{Offset: 2, LeaderEpoch: -1}, route.LogOffsets{LastStable: 2, End: 2})

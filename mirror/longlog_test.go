@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Reading a long log takes many queries. They must not count towards the limit on waiting for the last batch, which may
-// still be replicated at any moment.
+// Reading a long target log takes many queries. Those queries must not count towards the limit on attempts to find the
+// producer's last batch, because that batch may still be replicated at any moment.
 func TestLongLogReadDoesNotCountTowardsTheReadLimit(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
@@ -58,8 +58,9 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	require.Equal(t, Uncounted, r.lane.PendingEpochBump().Cause, "the records cannot be compared, so a new epoch must begin")
 }
 
-// After a restore and a reset, an earlier release reused an epoch that the target had seen. The target's last batch
-// of that epoch is before the checkpoint's target offset, and its sequences say nothing about the records to copy.
+// After a checkpoint restore and an offset reset, an earlier release reused a producer epoch that the target had
+// already seen. The target's last batch of that epoch is before the checkpoint's target offset, so its sequences must
+// not be used to skip records.
 func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
@@ -77,8 +78,8 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	require.Zero(t, r.lane.Next())
 }
 
-// While another owner writes, the log never ends at the batch that the broker has reported. Regression test: a standby
-// that started from an unacknowledged checkpoint kept reading the log and then halted.
+// While another worker is producing, the target's last batch changes between DescribeProducers and the read of the log.
+// Regression test: a standby that started before any batch was acknowledged kept reading the log, and then halted.
 func TestStandbyFollowsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{Ownership: takeover.HotStandby})

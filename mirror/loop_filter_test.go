@@ -30,7 +30,7 @@ func (s *fakeLoopFilter) Ask(ids []int64, done func()) {
 	s.requested, s.pending = append(s.requested, ids...), append(s.pending, done)
 }
 
-// learn completes the pending lookups.
+// learn completes the pending producer ID lookups.
 func (s *fakeLoopFilter) learn(mirrors map[int64]bool) {
 	pending := s.pending
 	s.mirrors, s.requested, s.pending = mirrors, nil, nil
@@ -44,7 +44,8 @@ const (
 	theirs = 9 // producer ID of an application
 )
 
-// Batches that another route has copied count as read and use no sequence, wherever they are in the log.
+// Batches that another route has copied are skipped wherever they are in the log. They advance the source offset, but
+// use no sequence numbers.
 func TestBatchesCopiedByAnotherRouteAreSkipped(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: &fakeLoopFilter{mirrors: map[int64]bool{ours: true, theirs: false}}})
@@ -67,8 +68,8 @@ causeway_returned_records_total{route="@a@b@1",topic="t"} 6
 `), "causeway_returned_records_total"))
 }
 
-// No batch of a fetch response is forwarded until all its producer IDs are known. Unhandled batches are fetched again,
-// and batches in flight are not affected.
+// No batch of a fetch response is forwarded until all producer IDs in the response have been looked up. Batches that
+// are not prepared for sending yet are fetched again, and batches in flight are not affected.
 func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}
@@ -92,7 +93,7 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	s.learn(map[int64]bool{ours: true, theirs: false})
 	require.Greater(t, r.sources, woken)
 	require.Equal(t, Mirroring, r.lane.Status().State)
-	r.feedTo(before, 5, response...) // a late response for the old generation
+	r.feedTo(before, 5, response...) // a late response to a fetch that was sent before the position was reset
 	require.Zero(t, r.lane.Next())
 	r.feed(5, response...)
 	r.take(true, 2, 2)
@@ -102,8 +103,9 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
-// Regression test: the loop markers on the source were unreadable and nothing was copied. The partition reported that,
-// but the route, which relies on Failing, did so only after 104 s.
+// Regression test: the metadata for replication loop detection could not be read from the source, so nothing was
+// copied. The partition's status showed the problem, but the route's status, which uses Lane.Failing, showed it only
+// after 104 s.
 func TestLaneIsFailingWhenTheLoopLookupTimesOut(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}

@@ -9,7 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// Merging requires recompression, so it is used only for lanes that are limited by their request rate.
+// Merging batches requires recompression, so it is used only for partitions whose throughput is limited by the request
+// rate.
 func TestOnlyRequestBoundLanesMergeBatches(t *testing.T) {
 	t.Parallel()
 	of := func(codec batch.Codec) batch.Batch { return recode(batchSpec{numbers: []int{1, 2}}.bytes(), codec, 0) }

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The lane still holds the last response when it sends the next fetch. Regression test: with space for only two
-// responses, the fetch size never grew, and a lagging partition stayed at 1 MiB per round trip.
+// The previous fetch response is still in memory when the next fetch is sent. Regression test: with buffer space for
+// only two responses, the fetch size never grew, and a lagging partition stayed at 1 MiB per round trip.
 func TestFetchesFromADistantSourceDoNotStaySmall(t *testing.T) {
 	t.Parallel()
 	const trip, ack, most = 100 * time.Millisecond, time.Millisecond, 32 << 20

@@ -23,7 +23,7 @@ func TestMetricsSurviveConcurrentAddAndForget(t *testing.T) {
 	both.Go(func() {
 		r.mirror.Add(Plan{Source: at.Partition, Target: route.Partition{Topic: "u", Partition: 1}}, at, Wakers{Source: func() {}, Sink: func() {}})
 	})
-	time.Sleep(20 * time.Millisecond) // until Add waits for the lock
+	time.Sleep(20 * time.Millisecond) // give Add time to block on the lock
 	both.Go(func() { r.mirror.Forget(r.lane) })
 	time.Sleep(20 * time.Millisecond)
 	m.mu.Unlock()

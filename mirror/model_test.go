@@ -24,7 +24,7 @@ const (
 	foreignID = 99
 )
 
-// world is a source, a target, a checkpoint store, and several processes that all copy the same partition.
+// world simulates a source, a target, a checkpoint store, and several workers that all copy the same partition.
 type world struct {
 	t             testing.TB
 	rng           *rand.Rand
@@ -40,13 +40,13 @@ type world struct {
 	conns         []*conn
 	variant       variant
 	faultFree     bool                                  // no more faults are injected
-	foreignWrites int                                   // number of writes by the foreign writer
+	foreignWrites int                                   // number of writes by an unrelated producer
 	starts        int64                                 // number of owners started
-	reported      map[events.Type]map[route.Offset]bool // the offsets that the owners' events have covered
+	reported      map[events.Type]map[route.Offset]bool // the source offsets that the workers have reported in events
 }
 
-// violation is the panic value for a violated guarantee. errStuck marks a lack of progress, in which no record is lost,
-// duplicated or reordered.
+// violation is the panic value for a violated delivery guarantee. It wraps errStuck if replication only stopped making
+// progress, and no record was lost, duplicated or reordered.
 type violation struct{ error }
 
 var errStuck = errors.New("the copy does not finish")
@@ -63,7 +63,7 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	if v.rejections {
 		w.target.rejects = func(n int) bool { return n%23 == 4 || n%31 > 28 }
 	}
-	if rng.IntN(2) == 0 && !v.truncates { // with a filter, the number of a gap's records on the target would be unknown
+	if rng.IntN(2) == 0 && !v.truncates { // with a filter, it would be unknown how many of the deleted source records the target has
 		w.filter = func(r *batch.Record) (batch.Verdict, error) {
 			if numberOf(t, r)%5 == 3 {
 				return batch.Drop, nil
@@ -132,7 +132,7 @@ func (w *world) forwards(number int) bool {
 	return (w.filter == nil || number%5 != 3) && (w.target.rejects == nil || !w.target.rejects(number))
 }
 
-// start starts an owner from a checkpoint.
+// start starts a simulated worker from a checkpoint.
 func (w *world) start(at offsets.Checkpoint) {
 	cfg := DefaultConfig()
 	cfg.Streams, cfg.AckWindow = 1, []int{1, 3, 8}[w.rng.IntN(3)]
@@ -172,7 +172,8 @@ func (w *world) check(c offsets.Checkpoint) {
 	}
 }
 
-// claimedLeader returns a broker that believes it is the leader, usually the actual one.
+// claimedLeader returns a broker that acts as the leader. Usually that is the current leader, but it can be a former
+// one.
 func (w *world) claimedLeader() *replica {
 	for _, r := range w.target.replicas {
 		if r.leads && !w.faultFree && w.rng.IntN(4) == 0 {
@@ -185,7 +186,7 @@ func (w *world) claimedLeader() *replica {
 // respond queues a broker's response on the request's connection.
 func respond(q *request, base route.Offset, f *route.PartitionError) {
 	if q.conn == nil {
-		return // a request of the foreign writer
+		return // the unrelated producer does not wait for responses
 	}
 	q.conn.busy = false
 	if q.conn.alive {
@@ -217,7 +218,7 @@ func (w *world) serveOne(c *conn) {
 	w.target.produce(c.to, q)
 }
 
-// work lets an owner take one random step.
+// work makes a simulated worker perform one random action, such as fetching or sending.
 func (w *world) work(o *owner) {
 	if o.paused {
 		o.paused = !w.faultFree && w.rng.IntN(4) > 0
@@ -258,8 +259,8 @@ func (w *world) send(o *owner) {
 	}
 }
 
-// listSourceEnd passes the source's end offset to an owner that has exhausted the source. In this model, the source
-// always has the target's records.
+// listSourceEnd passes the source's end offset to a worker that has read the source to its end. In this simulation, the
+// source always has the records that the target has.
 func (w *world) listSourceEnd(o *owner) {
 	if w.visible > 0 && o.lane.SourceExhausted() {
 		o.lane.HandleSourceEnd(w.source[w.visible-1].next)
@@ -269,7 +270,7 @@ func (w *world) listSourceEnd(o *owner) {
 	}
 }
 
-// checkInactive verifies that a lane outside the active set has no pending work.
+// checkInactive verifies that a lane which is no longer polled has no pending work.
 func (*world) checkInactive(o *owner) {
 	if _, active := o.stream.active[o.lane]; active {
 		return
@@ -379,7 +380,7 @@ func (w *world) failLeader() {
 	}
 }
 
-// rejectPending rejects, without storing them, all requests of an owner that the broker has not read yet.
+// rejectPending fails all of a worker's requests that the broker has not read yet. Their batches are not stored.
 func rejectPending(o *owner) {
 	if o.conn == nil || o.conn.busy {
 		return
@@ -402,7 +403,8 @@ func (w *world) disconnect(r *replica) {
 	}
 }
 
-// nextDay advances the clock until producer IDs expire. No request in transit survives that, but paused processes do.
+// nextDay advances the clock until the producer IDs expire. Requests in transit are gone by then, but paused workers
+// may still resume afterwards.
 func (w *world) nextDay() {
 	for _, r := range w.target.replicas {
 		w.disconnect(r)
@@ -411,8 +413,8 @@ func (w *world) nextDay() {
 	w.clock = w.clock.Add(expiration + time.Hour)
 }
 
-// expire makes the brokers expire the IDs whose last records are old, during a pause long enough for another owner to
-// take over.
+// expire makes the brokers expire the producer IDs whose last records have old timestamps. This happens during a pause
+// that is long enough for another worker to take over the partition.
 func (w *world) expire() {
 	for _, r := range w.target.replicas {
 		w.disconnect(r)
@@ -424,9 +426,10 @@ func (w *world) expire() {
 	}
 }
 
-// expireDuringTakeover makes the brokers expire the IDs whose last records are old, while the owner is in a takeover.
-// That can be between two copies of one batch, the first from a connection that is already closed. It excludes
-// pipelines, where an expiry together with a rejected batch causes a known gap (ADR 10).
+// expireDuringTakeover makes the brokers expire the producer IDs whose last records have old timestamps, while the
+// worker is finding the target's last sequence. The expiry can fall between a batch from a closed connection and its
+// retry. No ID expires while batches are pipelined, because an expiry right after a rejected batch is a known cause of
+// loss (ADR 10).
 func (w *world) expireDuringTakeover() {
 	if w.owners[0].lane.takeover.State() == takeover.Replicating || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
 		return
@@ -561,14 +564,14 @@ func (w *world) simulate() {
 	}
 }
 
-// newEpoch bumps the epoch while nothing is in flight, as after a change of the handler. Owners that start from older
-// checkpoints must be fenced.
+// newEpoch bumps the producer epoch while nothing is in flight, as happens after a change of the filter or transform.
+// Workers that start from older checkpoints must be fenced.
 func (w *world) newEpoch() {
 	for len(w.owners) > 0 {
 		w.kill(0)
 	}
 	w.nextDay()
-	w.clock = w.clock.Add(-expiration) // keep the effects of the pause, but do not expire the producer ID
+	w.clock = w.clock.Add(-expiration) // undo the clock advance, so that the producer ID does not expire
 	old := w.store.history[w.rng.IntN(len(w.store.history))]
 	next := w.store.now
 	next.ProducerEpoch++
@@ -597,7 +600,8 @@ func (w *world) newEpoch() {
 	w.drain()
 }
 
-// seedCount returns the number of seeds for the tier that is running.
+// seedCount returns the number of random seeds to try, which depends on whether short, normal or long tests are
+// running.
 func seedCount(normal, long uint64) uint64 {
 	switch {
 	case testkit.Long():

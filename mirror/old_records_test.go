@@ -29,8 +29,8 @@ func TestProducerIDExpiredByOldRecordsIsNotDataLoss(t *testing.T) {
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 }
 
-// Regression test: records that a killed owner had stored without seeing the acknowledgement counted as lag until the
-// next record arrived. On an idle topic, the lag never went away.
+// Regression test: a worker was killed after producing records but before it received the acknowledgement. Those
+// records counted as lag until the next record arrived, so on an idle topic the lag never went away.
 func TestCheckpointAdvancesFromTheLogAfterProducerIDExpiry(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)

@@ -23,8 +23,8 @@ import (
 // variant selects a deliberate bug, which the model test must detect, or an additional scenario.
 type variant struct {
 	countAcksOne     bool // bug: an acks=1 response is treated as acks=all
-	openAtOnce       bool // bug: the lane pipelines without a confirming batch
-	trustUnopened    bool // bug: the epoch is marked as confirmed although nothing was acknowledged
+	openAtOnce       bool // bug: batches are pipelined before the first one is acknowledged
+	trustUnopened    bool // bug: the checkpoint says that a batch of the producer epoch was acknowledged, although none was
 	trustStaleResult bool // bug: a single query result that suggests data loss is trusted
 	countOffsets     bool // bug: the sequence is derived from the source offset, even if offsets were not forwarded
 	freshID          bool // bug: each start uses a new producer ID
@@ -34,23 +34,23 @@ type variant struct {
 	rejections       bool // scenario: the target rejects some records, and they are skipped
 	truncates        bool // scenario: the source deletes old records, even unread ones
 	sameEpoch        bool // bug: there is no epoch bump after skipped or deleted records
-	standbys         bool // scenario: the owners are standbys for each other
-	restores         bool // scenario: see restoreModel
+	standbys         bool // scenario: several workers copy the partition as standbys for each other
+	restores         bool // scenario: the checkpoint is restored from old backups (see restoreModel)
 	from             uint64
 }
 
 // bumpsEpoch reports whether partitions are restarted in new epochs. A checkpoint's leader epoch may then be unknown.
 func (v variant) bumpsEpoch() bool { return v.rejections || v.truncates || v.restores }
 
-// conn is an owner's connection to a broker. The broker processes its requests in order, even after the owner has
-// closed it.
+// conn is a simulated worker's connection to a broker. The broker processes the connection's requests in order, even
+// after the worker has closed it.
 type conn struct {
 	owner     *owner
 	to        *replica
 	pending   []*request
 	busy      bool
 	alive     bool
-	died      time.Time // when the owner closed it
+	died      time.Time // when the worker closed the connection
 	responses []response
 }
 
@@ -79,7 +79,7 @@ type segment struct {
 	batchSpec   batchSpec
 }
 
-// owner is one process that copies the partition.
+// owner is one simulated worker that copies the partition.
 type owner struct {
 	t      testing.TB
 	rng    *rand.Rand
@@ -132,7 +132,7 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 	return o
 }
 
-// handle runs the stream's loop until nothing is left.
+// handle prepares all fetched batches for sending.
 func (o *owner) handle() {
 	for len(o.stream.pending) > 0 {
 		lanes := o.stream.pending
@@ -200,7 +200,7 @@ func (o *owner) receive() {
 	buffer.Release()
 }
 
-// take sends the lane's next batch, or records its next query.
+// take sends the lane's next batch, or saves its next query for the target's last sequence.
 func (o *owner) take() *conn {
 	n := o.lane.Next()
 	if n < 0 && o.query == nil {
@@ -266,7 +266,7 @@ func (o *owner) disconnect() {
 	}
 }
 
-// respondToQuery passes a query result to the lane, and sends further batches to the broker to.
+// respondToQuery passes a query result to the lane. Later batches are sent to the given replica.
 func (o *owner) respondToQuery(h offsets.QueryResult, f *route.PartitionError, to *replica) {
 	o.query = nil
 	if o.broker != to {
@@ -283,7 +283,7 @@ func (o *owner) respondToQuery(h offsets.QueryResult, f *route.PartitionError, t
 	}
 }
 
-// kill terminates the process. Only the requests that it has sent remain.
+// kill terminates the simulated worker. Brokers may still process the requests that it has already sent.
 func (o *owner) kill() {
 	o.lane.close()
 	o.disconnect()
@@ -296,7 +296,7 @@ func (o *owner) kill() {
 	require.Zero(o.t, o.pool.Budget().Used(), "memory was leaked")
 }
 
-// store is the checkpoint store that all owners share. It verifies every commit with check.
+// store is the checkpoint store that all simulated workers share. It checks the delivery guarantees at every commit.
 type store struct {
 	now     offsets.Checkpoint
 	history []offsets.Checkpoint
@@ -321,8 +321,9 @@ func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 	return nil
 }
 
-// waits reports whether the owner must wait for the next source record because it has no batch that can confirm. That
-// is the case if the target has forgotten the producer ID, or if the target's last batch starts before the checkpoint.
+// waits reports whether the worker must wait for a new source record, because it cannot resend any batch to verify the
+// target's last sequence. That is the case if the target has forgotten the producer ID, or if the target's last batch
+// starts before the checkpoint.
 func (o *owner) waits() bool {
 	m := &o.lane.takeover
 	start := m.LastBatchStart()

@@ -35,7 +35,8 @@ func TestPausedLaneFreesItsMemory(t *testing.T) {
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
-// This covers batches that are queued while none is in flight, and batches that arrive after the pause has started.
+// A pause must free batches that are queued while nothing is in flight, and batches that arrive after the pause has
+// started.
 func TestPausedLaneFreesUnsentBatchesImmediately(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

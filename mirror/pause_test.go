@@ -73,7 +73,7 @@ func TestSuspendedLaneDrains(t *testing.T) {
 	r.lane.Suspend()
 	r.ok(false, 2)
 	drained := r.lane.close()
-	r.take(true, 2, 2) // closes the window, so that the next owner starts from a clean checkpoint
+	r.take(true, 2, 2) // the last batch is resent with acks=all, so that the final checkpoint covers it
 	r.ok(true, 2)
 	<-drained
 	c := r.commit()
@@ -132,7 +132,7 @@ func TestUnavailableStoreDoesNotStopTheCommitLoop(t *testing.T) {
 	s.now = func() time.Time { clock = clock.Add(time.Second); return clock } // called only by the commit loop
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- s.commitLoop(ctx) }() // owned by the test, which waits for its end
+	go func() { ended <- s.commitLoop(ctx) }() // the test waits for this goroutine to exit
 	for range 3 {
 		select {
 		case <-tried:

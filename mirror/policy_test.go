@@ -47,7 +47,8 @@ func truncatedTo(to route.Offset) *route.PartitionError {
 	return f
 }
 
-// Records fetched before the gap are still sent. Nothing after the gap is fetched until an operator acts.
+// Records that were fetched before the deleted range are still sent. Nothing after that range is fetched until an
+// operator acts.
 func TestTruncatedSourceHaltsByPolicy(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Truncated: Halt}})
@@ -145,15 +146,16 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 	}
 }
 
-// The end offset of the last common epoch on the source is not the point of divergence if that epoch ended earlier in
-// the records that the lane has read. Resuming there would lose the records in between.
+// The logs can diverge before the end offset that the source reports for the last common leader epoch. That happens if
+// the epoch ended earlier in the records that were already fetched. Resuming at the reported offset would lose the
+// records in between.
 func TestLaneResumesAtTheDivergingOffset(t *testing.T) {
 	t.Parallel()
 	read := []batchSpec{{base: 10, numbers: []int{10, 11}, epoch: 3}, {base: 12, numbers: []int{12, 13}, epoch: 5}, {base: 14, numbers: []int{14}, epoch: 7}}
 	for name, row := range map[string]struct {
 		begun int32
 		says  fakeDivergenceError
-		at    route.Offset // 0 if it cannot be determined
+		at    route.Offset // the offset where the logs diverge; 0 if it cannot be determined
 	}{
 		"in the epoch that was read last":           {3, fakeDivergenceError{7, 14}, 14},
 		"after the end of an earlier epoch":         {3, fakeDivergenceError{5, 20}, 14},

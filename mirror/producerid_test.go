@@ -19,8 +19,8 @@ func afterTwoRecords() offsets.Checkpoint {
 	return at
 }
 
-// logEndsWith returns the log of a broker without producer state, whose last batch has one record with this sequence
-// and number.
+// logEndsWith returns the result of reading the log of a broker that has no producer state. The log's last batch has
+// one record, whose sequence and value are both the given sequence.
 func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
 	h := logShows(sequence, int(sequence))
 	h.FromLogOnly, h.After, h.End = true, after, after
@@ -74,8 +74,8 @@ func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 	r := newRig(t, afterTwoRecords(), 1, Plan{})
 	emptied := offsets.QueryResult{First: -1, Timestamp: -1, Read: true, FromLogOnly: true, Start: 5, End: 5}
 	for range 3 {
-		r.respond(emptied) // the producer state
-		r.respond(emptied) // the log
+		r.respond(emptied) // response to DescribeProducers
+		r.respond(emptied) // result of reading the target's log
 		r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 		r.take(true, 2, 2)
 		r.reject(takeover.CodeOutOfOrder)

@@ -18,11 +18,11 @@ func TestRateLimitHoldsOnAverage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, firstAt(0), 1, Plan{})
-			r.confirmFirst() // 2 records
+			r.confirmFirst() // sends and acknowledges 2 records
 			r.mirror.SetLimits(limits)
 			capacity := func() int32 { _, _, capacity := r.lane.Want(); return capacity }
 			taken := 0
-			for range 300 { // 30 s
+			for range 300 { // 30 seconds of simulated time
 				r.after(100 * time.Millisecond)
 				if capacity() == 0 {
 					continue
@@ -58,7 +58,7 @@ func TestRateLimitHoldsOnAverage(t *testing.T) {
 	}
 }
 
-// addLane adds a lane to the rig's mirror and removes it at the end of the test.
+// addLane adds a lane to the test's Mirror and removes it at the end of the test.
 func (r *rig) addLane(p route.Partition) *Lane {
 	r.t.Helper()
 	at := firstAt(0)

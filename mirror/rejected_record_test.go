@@ -59,8 +59,8 @@ func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 	require.Equal(t, "the record at offset 2 was skipped: refused", next.lane.Status().Reason)
 }
 
-// The previous owner was killed after storing records past the checkpoint. The next owner confirms them and skips the
-// rejected record that follows.
+// The previous worker was killed after producing records past the checkpoint. The next worker verifies that the target
+// has those records, and skips the rejected record that follows them.
 func TestRejectedRecordIsSkippedAfterATakeover(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
@@ -108,7 +108,8 @@ func TestRecordAcceptedFromAnotherOwnerIsNotSkipped(t *testing.T) {
 	r.requireBump(0)
 }
 
-// The lane frees its batches when it refetches, so it must keep a separate copy of the dead letter.
+// The lane frees its batches when it fetches again, so it must keep a separate copy of the record for the dead-letter
+// topic.
 func TestDeadLetterIsKept(t *testing.T) {
 	t.Parallel()
 	for policy, catchViolation := range map[Policy]bool{Skip: false, DeadLetter: true} {
@@ -176,8 +177,8 @@ func TestOversizedBatchIsNotResentByTheRetryTimer(t *testing.T) {
 	}
 }
 
-// Owners in different epochs are killed at random points. They skip exactly the rejected records, and no record is
-// stored twice or out of order.
+// Workers in different producer epochs are killed at random points. Exactly the rejected records must be skipped, and
+// no record may be stored twice or out of order.
 func TestTargetHoldsEveryRecordOnceExceptRejectedOnes(t *testing.T) {
 	t.Parallel()
 	seeds := seedCount(100, 5000)

@@ -29,7 +29,7 @@ type restoreModel struct {
 	values     int  // number of distinct record values
 	increasing bool // the timestamps of the source increase; otherwise they are constant
 	compacts   bool
-	reuseEpoch bool // a reset takes the epoch after the stored one, as releases before 0.1.0 did
+	reuseEpoch bool // an offset reset uses the stored producer epoch plus one, as releases before 0.1.0 did
 	reported   bool
 	written    int          // records appended to the source
 	confirmed  route.Offset // the highest offset that was ever committed
@@ -52,7 +52,8 @@ func newRestoreModel(t testing.TB, seed uint64) *restoreModel {
 	return m
 }
 
-// produce appends batches to the source. Some are followed by an offset without a record, as a transaction marker is.
+// produce appends batches to the source. Some batches are followed by an offset without a record, which simulates a
+// transaction marker.
 func (m *restoreModel) produce(batches int) {
 	for range batches {
 		s := segment{first: m.end()}
@@ -105,7 +106,7 @@ func (m *restoreModel) checkCommit(c offsets.Checkpoint) {
 	m.confirmed = max(m.confirmed, c.SourceOffset)
 }
 
-// beginEpoch plays the connector: it stores a checkpoint at the given source offset in a new producer epoch.
+// beginEpoch simulates the connector: it stores a checkpoint at the given source offset in a new producer epoch.
 func (m *restoreModel) beginEpoch(at route.Offset, reuse bool) {
 	next := m.store.now
 	if log := m.target.leader.log; len(log) > 0 && !reuse {
@@ -137,7 +138,7 @@ func (m *restoreModel) runWorker(steps int) (done bool) {
 	o.disconnect()
 	o.mirror.Remove(o.lane)
 	m.disconnect(m.target.leader)
-	if stopped { // an event has reported it; the connector or an operator resumes at an offset that is known to be safe
+	if stopped { // the stop was reported in an event, and the partition is restarted at a safe offset
 		m.reported = true
 		m.beginEpoch(m.confirmed, false)
 	}
@@ -163,7 +164,7 @@ func (m *restoreModel) simulate() {
 		}
 	}
 	m.produce(3)
-	m.runWorker(enough) // it may halt once
+	m.runWorker(enough) // the partition may halt once before it catches up
 	if !m.runWorker(enough) {
 		broken("%w: committed %d of %d", errStuck, m.store.now.SourceOffset, m.end())
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A transform turns a few kilobytes of input into 40 MB of output. The lane must produce that output step by step, and must still deliver each record once.
+// A transform turns a few kilobytes of input into 40 MB of output. The lane must generate that output in small parts,
+// and must still deliver each record once.
 func TestRewrittenOutputStaysWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	const batches, records = 4, 100

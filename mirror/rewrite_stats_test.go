@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A transform that changes every batch must not cause a second decode. If it stops changing batches, the lane must
-// notice.
+// If a transform changes every batch, the batches must not be decoded twice. If the transform stops changing batches,
+// the lane must detect that.
 func TestScanIsSkippedWhenTheHandlerChangesEveryBatch(t *testing.T) {
 	t.Parallel()
 	var h rewriteStats

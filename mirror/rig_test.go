@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// rig is one lane whose source, target, store and clock the test controls.
+// rig is a test fixture with one lane, whose source, target, checkpoint store and clock the test controls.
 type rig struct {
 	t       testing.TB
 	clock   time.Time
@@ -29,8 +29,8 @@ type rig struct {
 	pool    *slab.Pool
 	saved   []offsets.Checkpoint
 	saveErr error
-	epoch   int32 // the source's leader epoch for the next position that feed passes
-	sources int   // number of calls of each waker
+	epoch   int32 // the source leader epoch that the next simulated fetch response reports
+	sources int   // number of times that the lane has woken the fetcher
 	sinks   int
 }
 
@@ -75,7 +75,8 @@ func (r *rig) Save(ctx context.Context, cs []offsets.Checkpoint) error {
 
 func (r *rig) after(d time.Duration) { r.clock = r.clock.Add(d) }
 
-// feed appends batches and handles them. next is the position after them.
+// feed passes batches to the lane as a fetch response, and prepares them for sending. next is the source offset after
+// the batches.
 func (r *rig) feed(next route.Offset, ms ...batchSpec) {
 	r.t.Helper()
 	_, generation, _ := r.lane.Want()
@@ -111,7 +112,7 @@ func (r *rig) handle() {
 	}
 }
 
-// respond passes h to the lane as the result of its next query.
+// respond passes a result to the lane for its next query of the target's last sequence.
 func (r *rig) respond(h offsets.QueryResult) {
 	r.t.Helper()
 	require.Equal(r.t, -1, r.lane.Next(), "the lane has no query")
@@ -132,8 +133,8 @@ func lastSequence(last int32) offsets.QueryResult {
 	return offsets.QueryResult{Known: true, Last: last, First: -1, Timestamp: -1, End: 1000}
 }
 
-// logShows returns the result of a log read whose last batch starts at sequence last and has the record with this
-// number. Number 0 means that compaction has removed the record.
+// logShows returns the result of a read of the target's log. The log's last batch starts at the given sequence and
+// contains the test record with the given number. Number 0 means that compaction has removed the record.
 func logShows(last int32, number int) offsets.QueryResult {
 	h := lastSequence(last)
 	h.Read, h.First, h.Timestamp, h.TimestampsVary = true, last, 1000, true
@@ -143,7 +144,7 @@ func logShows(last int32, number int) offsets.QueryResult {
 	return h
 }
 
-// withStored adds the records that the target's log has from a sequence on.
+// withStored adds records to a query result, as the contents of the target's log starting at the given sequence.
 func withStored(h offsets.QueryResult, from int32, numbers ...int) offsets.QueryResult {
 	h.Stored = offsets.Run{From: from}
 	for i, n := range numbers {
@@ -190,7 +191,8 @@ func (r *rig) commit() offsets.Checkpoint {
 	return r.saved[len(r.saved)-1]
 }
 
-// restartAfterGap acts as the connector for a lane that has reached a gap: it starts a new epoch after the gap.
+// restartAfterGap simulates the connector for a lane that has reached deleted source records: it starts a new producer
+// epoch after them.
 func (r *rig) restartAfterGap(from, to route.Offset) {
 	r.t.Helper()
 	a := r.requireBump(RecordsDeleted)
@@ -218,7 +220,7 @@ func (r *rig) countEvents(kind events.Type) (n int) {
 	return n
 }
 
-// confirmFirst feeds the batch [0 1] and acknowledges it as the confirming batch.
+// confirmFirst sends and acknowledges a first batch with the records 0 and 1, after which the lane pipelines batches.
 func (r *rig) confirmFirst() {
 	r.t.Helper()
 	r.respond(fresh)

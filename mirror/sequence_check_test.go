@@ -11,7 +11,7 @@ import (
 )
 
 // The target had four records after the checkpoint when the process crashed. Before the restart, compaction removed two
-// of them from the source. Counting four of the remaining records would treat two new records as stored, and lose them.
+// of them from the source. Skipping four source records as already copied would now lose two new records.
 func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 	t.Parallel()
 	keep := Plan{KeepAppendTime: true}
@@ -61,15 +61,15 @@ func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 	}
 }
 
-// Compaction has removed all stored records from the source, and the empty fetch response arrives before the query
-// result. If the checkpoint's offset moved past them but its sequence did not, later records would be counted as
-// stored, and be lost.
+// Compaction has removed all copied records from the source, and the empty fetch response arrives before the target's
+// last sequence is known. If the checkpoint's offset moved past the removed records but its sequence did not, later
+// records would be skipped as already copied, and be lost.
 func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		result  offsets.QueryResult
 		recount bool
-		acked   route.Offset // before anything is sent
+		acked   route.Offset // the checkpoint's expected source offset before anything is sent
 	}{
 		"the target has records after the checkpoint": {result: logShows(51, 101), recount: true, acked: 100},
 		"the target ends at the checkpoint":           {result: lastSequence(49), acked: 102},
@@ -107,7 +107,7 @@ func TestDifferentBatchBoundaryAfterAMarkerKeepsTheEpoch(t *testing.T) {
 	at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
 	r := newRig(t, at, 1, Plan{KeepAppendTime: true})
 	r.respond(withBatchTimestamp(lastSequence(52), 1000))
-	r.feed(106, batchSpec{base: 100, numbers: []int{100, 101}}, batchSpec{base: 103, numbers: []int{103, 104, 105}}) // 102 is the marker
+	r.feed(106, batchSpec{base: 100, numbers: []int{100, 101}}, batchSpec{base: 103, numbers: []int{103, 104, 105}}) // offset 102 is the transaction marker
 	q, _ := r.lane.NextQuery()
 	require.Equal(t, offsets.QueryLog, q.Kind, "the lane counted without reading the target's log")
 	r.lane.HandleQueryResult(logShows(52, 103), nil)
@@ -116,8 +116,8 @@ func TestDifferentBatchBoundaryAfterAMarkerKeepsTheEpoch(t *testing.T) {
 	require.Equal(t, route.Offset(106), r.commit().SourceOffset)
 }
 
-// Compaction removed two of the four stored records but kept the last one. The records after it are new, and none is
-// sent twice.
+// Compaction removed two of the four copied records from the source, but kept the last one. The records after that one
+// are new, and no record may be sent twice.
 func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
@@ -135,7 +135,7 @@ func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 			r.respond(lastSequence(103))
 			r.feed(108, row.left...)
 			r.respond(logShows(103, 103))
-			r.feed(108, row.left...) // refetched once after the log is read, and once after the count is corrected
+			r.feed(108, row.left...) // fetched again after the target's log is read, and after the number of records to skip is corrected
 			r.feed(108, row.left...)
 			var got []int
 			for seq := int32(104); r.lane.Next() > 0; {

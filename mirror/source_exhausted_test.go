@@ -24,7 +24,7 @@ func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 		logShows offsets.QueryResult
 		cut      bool
 		recount  bool
-		sends    []int // the new records
+		sends    []int // the records that the lane is expected to send
 	}{
 		"compaction kept the last record": {
 			left: []batchSpec{{base: 100, numbers: []int{100, 105}, deltas: []int{0, 5}}}, end: 106, logShows: logShows(55, 105), sends: nil,

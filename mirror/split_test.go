@@ -16,7 +16,7 @@ func (e batchLimitError) MaxBatchBytes() int { return int(e) }
 func TestBatchTooLargeForARequestIsSplitBeforeItHalts(t *testing.T) {
 	t.Parallel()
 	on := DefaultPolicies()
-	on.Oversized = Skip // does not apply: the target topic has not rejected the record
+	on.Oversized = Skip // this policy must not apply, because the target has not rejected the record
 	r := newRig(t, firstAt(0), 1, Plan{On: on})
 	r.confirmFirst()
 	tooLarge := &route.PartitionError{Class: route.Rejected, Code: "REQUEST_TOO_LARGE", Err: batchLimitError(1)}

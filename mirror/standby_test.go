@@ -26,7 +26,8 @@ func (r *rig) targetAdvances(last int32) {
 	require.LessOrEqual(r.t, r.lane.Next(), 0, "a standby has sent a batch")
 }
 
-// A standby follows the other owner, and takes over when the target's sequence stops changing.
+// A standby sends nothing while the other worker produces, and takes over when the target's last sequence stops
+// changing.
 func TestStandbySendsNothingWhileTheOtherOwnerDoes(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.HotStandby})
@@ -109,8 +110,8 @@ func TestOvertakenOwnerBecomesAStandby(t *testing.T) {
 	require.Equal(t, route.Offset(150), r.commit().SourceOffset)
 }
 
-// The target's log is truncated after a lane has been a standby for a long time. The lane refetches from the other
-// owner's checkpoint.
+// The target's log is truncated after a lane has been a standby for a long time. The standby must fetch again from the
+// active worker's checkpoint.
 func TestStandbyRefetchesFromTheOtherOwnersCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.HotStandby})
@@ -140,7 +141,8 @@ func TestStandbyRefetchesFromTheOtherOwnersCheckpoint(t *testing.T) {
 	r.ok(true, 145)
 }
 
-// Another owner commits the lane's acknowledged offsets first. That must not trigger the alert for failing commits.
+// Another worker commits the same offsets first, so this worker's commit is rejected. That must not trigger the alert
+// for failing commits.
 func TestOvertakenOwnerHasNothingLeftToStore(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.HotStandby})
@@ -174,7 +176,7 @@ func TestExclusiveOwnerNeverWaitsAsAStandby(t *testing.T) {
 	require.Positive(t, r.lane.Next())
 }
 
-// The model's owners act as standbys for each other.
+// Several simulated workers copy the partition as standbys for each other.
 func TestStandbysPreserveExactlyOnce(t *testing.T) {
 	t.Parallel()
 	seeds := seedCount(150, 300)
@@ -197,8 +199,8 @@ func (r *rig) nextQuery() offsets.QueryKind {
 	return q.Kind
 }
 
-// If the source has offsets without records, the lane must read the target's log before it sends. The previous owner
-// has produced more by then, and the lane must still join it.
+// If the source has offsets without records, the new owner must read the target's log before it sends. The previous
+// owner has produced more by then, and the new owner must still start to produce alongside it.
 func TestNewOwnerJoinsAfterOffsetHoles(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.Handover})
@@ -211,8 +213,8 @@ func TestNewOwnerJoinsAfterOffsetHoles(t *testing.T) {
 	require.Fail(t, "the lane has caught up but does not join the previous owner")
 }
 
-// joined responds to queries until the lane sends or refetches. The previous owner stores one record between any two
-// queries.
+// joined responds to the lane's queries until the lane sends a batch or fetches again. The previous owner produces one
+// record between any two queries.
 func (r *rig) joined() bool {
 	r.t.Helper()
 	for n := range 6 {
@@ -231,7 +233,8 @@ func (r *rig) joined() bool {
 	return false
 }
 
-// After a long idle period, the lane must read the log first, because the producer ID may have expired.
+// After a long idle period, the lane must read the target's log before it sends, because the producer ID may have
+// expired.
 func TestNewOwnerJoinsAfterALongIdlePeriod(t *testing.T) {
 	t.Parallel()
 	at := sharedCheckpoint()
@@ -241,7 +244,8 @@ func TestNewOwnerJoinsAfterALongIdlePeriod(t *testing.T) {
 	require.True(t, r.joined(), "the lane keeps catching up but does not join the previous owner")
 }
 
-// With old records, the broker may expire the producer ID between two owners' copies of a batch, and would store both.
+// If records have old timestamps, the broker may expire the producer ID after one worker has sent a batch, and then
+// store a second worker's copy of that batch too.
 func TestOldRecordsAreNotSentByTwoOwnersAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, ownership := range []takeover.Ownership{takeover.Handover, takeover.HotStandby} {
@@ -337,8 +341,8 @@ func TestCheckpointIsNeverCleanWithTwoOwners(t *testing.T) {
 	}
 }
 
-// The target's last record does not match the counted record. The lane must not bump the epoch yet, because records
-// that the previous owner is still sending would be stored again in the new epoch.
+// The target's last record does not match the expected source record. The lane must not bump the producer epoch yet,
+// because records that the previous owner is still sending would be stored again in the new epoch.
 func TestNoEpochBumpWhileThePreviousOwnerProduces(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.Handover})

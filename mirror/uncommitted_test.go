@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// A partition that was idle for ten minutes has committed everything. The uncommitted age starts with the next record.
+// A partition that was idle for ten minutes has committed everything. The commit age metric must start from the next
+// acknowledged record, and not include the idle time.
 func TestIdleTimeDoesNotCountAsUncommitted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -52,7 +53,7 @@ func TestAcknowledgementDuringACommitStaysUncommitted(t *testing.T) {
 	require.Zero(t, r.lane.Status().Uncommitted)
 }
 
-// A commit that the store rejects stores nothing, so the uncommitted age keeps growing.
+// If the checkpoint store rejects a commit, the commit age metric keeps growing.
 func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Regression test: partitions that halt at startup have no lane, and were missing from the gauge.
+// Regression test: partitions that halt at startup have no lane, and were missing from the causeway_partitions gauge.
 func TestPartitionsWithoutALaneAreCounted(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()

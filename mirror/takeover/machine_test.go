@@ -10,9 +10,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The record comparison needs encoded batches. The tests of package mirror cover it.
+// The comparison of source and target records needs encoded batches, so it is tested in package mirror.
 
-// rig is a machine whose checkpoint has sequence 10 at target offset 100, with an empty queue.
+// rig is a test fixture with a state machine and an empty queue. Its checkpoint has sequence 10 at target offset 100.
 type rig struct {
 	Machine
 	t    *testing.T
@@ -68,18 +68,18 @@ func failure(class route.ErrorClass, code string) *route.PartitionError {
 	return &route.PartitionError{Class: class, Code: code}
 }
 
-// state is a DescribeProducers result in which the target expects the sequence next.
+// state returns a DescribeProducers result in which next is the sequence that the target expects.
 func state(next int32) offsets.QueryResult {
 	return offsets.QueryResult{Known: true, Last: next - 1, First: -1}
 }
 
-// inLog is the result of a log read whose last batch has the sequences from first up to next. first is -1 if the log
-// does not show the batch.
+// inLog returns the result of a read of the target's log, whose last batch has the sequences [first, next). first is -1
+// if the batch was not found in the log.
 func inLog(first, next int32) offsets.QueryResult {
 	return offsets.QueryResult{Known: true, Read: true, First: first, Last: next - 1, After: 90 + route.Offset(next)}
 }
 
-// expired is inLog for a broker that has no state for the producer ID.
+// expired returns the same result as inLog, but for a broker that has no state for the producer ID.
 func expired(first, next int32) offsets.QueryResult {
 	result := inLog(first, next)
 	result.FromLogOnly = true
@@ -290,7 +290,7 @@ func TestStandby(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		ownership Ownership
-		queued    int32 // the sequence after the queue
+		queued    int32 // the sequence after the last queued record
 		targets   []int32
 		want      Action
 	}{
