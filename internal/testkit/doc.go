@@ -1,5 +1,5 @@
-// Package testkit holds what the tests of every package share: the check for leaked goroutines, the marks that assign a
-// test to a tier, certificates, and the programs under test.
+// Package testkit holds what the tests of every package share: the check for leaked goroutines, the functions that
+// assign a test to the default or the integration test suite, certificates, and the programs under test.
 //
-// It starts no goroutines, is imported by tests only, and imports nothing of Causeway.
+// It starts no goroutines, is imported by tests only, and imports no other Causeway package.
 package testkit

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestGuaranteesNameTestsThatExist checks that every case of docs/guarantee-tests.md names a test, and that each named test
-// or subtest exists in some package.
+// TestGuaranteesNameTestsThatExist checks that every failure scenario in docs/guarantee-tests.md names a test, and that
+// each named test or subtest exists in some package.
 func TestGuaranteesNameTestsThatExist(t *testing.T) {
 	t.Parallel()
 	root := os.DirFS("../..")

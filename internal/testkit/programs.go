@@ -14,8 +14,9 @@ import (
 // ProgramsVariable is the environment variable that names the directory in which test/cmd/suite built the programs.
 const ProgramsVariable = "CAUSEWAY_PROGRAMS"
 
-// ShortTimers names a build of causeway that retries a halted partition after 2 s, and decides after 6 s that a source
-// topic is deleted and after 12 s that the target has lost records. That is a fifth of the usual times.
+// ShortTimers names a build of causeway whose timers are a fifth of the usual ones. It retries a halted partition after
+// 2 s. It treats a missing source topic as deleted after 6 s, and reports records missing from the target as lost after
+// 12 s.
 const ShortTimers = "short-timers"
 
 // Build writes the named program to the given path. The name is causeway, causeway-worker (or worker), or ShortTimers.

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// MarksVariable is the environment variable in which test/cmd/suite lists the marks, separated by commas, of the tests
-// that it selected. It is not set in a plain `go test`, which runs every test.
+// MarksVariable is the environment variable in which test/cmd/suite says which kinds of test it selected: those that
+// call Integration, those that call Alone, or both, as a comma-separated list. It is not set in a plain `go test`,
+// which runs every test.
 const MarksVariable = "CAUSEWAY_TEST_MARKS"
 
 // Integration moves a test from `make test` to `make test-integration`, and skips it in short mode. Call it directly in
@@ -21,14 +22,15 @@ func Integration(t *testing.T) {
 	}
 }
 
-// Alone marks a test with a tight timing bound: its tier runs it last, while no other test uses the machine. Call it
-// directly in the body of a top-level test function, instead of t.Parallel.
+// Alone marks a test that has a tight timing bound. test/cmd/suite runs such tests last and one at a time, while no
+// other test uses the machine. Call Alone directly in the body of a top-level test function, instead of t.Parallel.
 func Alone(t *testing.T) {
 	t.Helper()
 	checkMark(t, "Alone")
 }
 
-// checkMark fails a test whose mark the suite did not find, so that the test cannot run in the wrong tier unnoticed.
+// checkMark fails the test if test/cmd/suite did not find its call to Integration or Alone in the source code.
+// Otherwise the test could run in the wrong test suite unnoticed.
 func checkMark(t *testing.T, mark string) {
 	t.Helper()
 	if marks, set := os.LookupEnv(MarksVariable); set && !slices.Contains(strings.Split(marks, ","), mark) {

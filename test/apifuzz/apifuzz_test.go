@@ -52,8 +52,8 @@ func (l *lab) write(t *testing.T, name, text string) string {
 	return path
 }
 
-// start builds a program, runs it until the test ends, and returns the base URL of its API. more is appended to its
-// configuration file.
+// start builds a program, runs it until the test ends, and returns the base URL of its API. The argument more is
+// appended to the program's configuration file.
 func (l *lab) start(t *testing.T, program, more string, args ...string) string {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
@@ -87,7 +87,7 @@ func awaitReady(t *testing.T, address string) {
 	}, readyTimeout, 50*time.Millisecond, "%s is not ready", address)
 }
 
-// fuzz runs schemathesis on the operations that the filter selects, with and without the token.
+// fuzz runs schemathesis on the API operations that the filter selects, with and without the API token.
 func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 	t.Helper()
 	awaitReady(t, address)
@@ -109,7 +109,8 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 	}
 }
 
-// otherMethods is a check that only a controller can pass, because only a controller serves every method of a path.
+// otherMethods names the schemathesis check of the Allow header. Only a controller can pass it, because only a
+// controller serves every HTTP method of a path.
 const otherMethods = "allow_header_conformance"
 
 func TestStandaloneMatchesOpenAPI(t *testing.T) {
@@ -124,5 +125,6 @@ func TestClusterMatchesOpenAPI(t *testing.T) {
 	worker := l.start(t, "worker", coordination)
 	controller := l.start(t, "controller", coordination)
 	l.fuzz(t, worker, "--include-by", "/x-roles/1 == worker", "--exclude-path", "/", "--exclude-checks", otherMethods)
-	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id", "translateOffsets") // uReplicator's REST API serves the root path, and workers serve translations
+	// Two operations are excluded: the root path belongs to uReplicator's REST API, and only workers translate offsets.
+	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id", "translateOffsets")
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// errMissing means that a candidate cannot run on this machine.
+// errMissing means that one of the mirrors to be compared cannot run on this machine.
 var errMissing = errors.New("not installed here")
 
-// job is the copy task that every candidate in a benchmark case performs.
+// job is the copy task that every compared mirror performs in a benchmark case.
 type job struct {
 	from, to   []string // bootstrap addresses
-	topic      string   // on the source
+	topic      string   // name of the source topic
 	partitions int
-	replicas   int // on the target
+	replicas   int // replication factor of the target topic
 	codec      string
 	records    int64
 }
 
-// jobRun is one run of a job by one candidate.
+// jobRun is one execution of a copy job by one of the compared mirrors.
 type jobRun struct {
 	job
 
@@ -34,7 +34,8 @@ type jobRun struct {
 // targetTopic returns the name of the target topic, which is unique to this run.
 func (r jobRun) targetTopic() string { return r.name + "." + r.topic }
 
-// candidate is a mirror to be measured. start starts its process, which copies the topic and keeps running.
+// candidate is one of the mirrors that the benchmark compares. Its start function starts the mirror's process, which
+// copies the topic and keeps running.
 type candidate struct {
 	name  string
 	start func(jobRun) (*kafkatest.Program, error)
@@ -49,7 +50,7 @@ func launch(name, dir string, args ...string) (*kafkatest.Program, error) {
 	return p, nil
 }
 
-// floor returns the minimal copier in test/bench/floor, with additional flags.
+// floor returns the minimal mirror in test/bench/floor as a benchmark candidate, with additional flags.
 func (l *testEnv) floor(name string, flags ...string) candidate {
 	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
 		args := []string{
@@ -60,11 +61,11 @@ func (l *testEnv) floor(name string, flags ...string) candidate {
 	}}
 }
 
-// recordCopier returns a candidate that copies record by record with franz-go.
+// recordCopier returns a benchmark candidate that copies record by record with franz-go.
 func (l *testEnv) recordCopier() candidate { return l.floor("kgo", "-mode", "kgo") }
 
-// causeway returns a candidate that runs `causeway standalone`. file is the text of its configuration file, in which
-// TOPIC is replaced by the source topic. flags are additional command-line flags.
+// causeway returns a benchmark candidate that runs `causeway standalone`. file is the text of its configuration file,
+// in which TOPIC is replaced by the source topic. flags are additional command-line flags.
 func (l *testEnv) causeway(name, file string, flags ...string) candidate {
 	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
 		config := filepath.Join(r.dir, "causeway.yaml")

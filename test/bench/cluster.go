@@ -14,12 +14,12 @@ import (
 type testSize struct {
 	partitions int // number of partitions under load
 	rate       int // records per second, over all partitions
-	// Session timeouts. Incidents are repeated with the short timeout. Those whose duration depends on the timeout also
-	// run once with the default.
+	// short and usual are ZooKeeper session timeouts. Each fault is injected several times with the short timeout.
+	// Faults whose recovery time depends on the timeout are also injected once with the usual (default) timeout.
 	short, usual time.Duration
 	rounds       int
-	calm         time.Duration // extra baseline time before each incident
-	rest         time.Duration // wait before measuring idle partitions
+	calm         time.Duration // extra time without faults before each fault, to measure the baseline
+	rest         time.Duration // how long to wait before measuring idle partitions
 	topics       int           // number of topics in the scale test
 	more         int           // number of topics added one at a time
 	idle         time.Duration // how long idle partitions are measured
@@ -78,7 +78,7 @@ func (l *testEnv) cluster(ctx context.Context) (rep *report, err error) {
 			}
 		})
 		if !l.opts.quick {
-			running.Wait() // a quick run measures nothing useful, so its tests run concurrently
+			running.Wait() // the results of -quick are not meaningful, so its tests may run concurrently
 		}
 	}
 	running.Wait()
@@ -96,7 +96,8 @@ func (e testSize) about() string {
 		e.rate, e.partitions, noise, e.topics, scalePartitions)
 }
 
-// repeatedly runs each incident for the given number of rounds.
+// repeatedly returns a scenario that kills, stops and restarts a worker and kills the leader controller, the given
+// number of times.
 func repeatedly(rounds int) func(context.Context, *faultTest) error {
 	return func(ctx context.Context, d *faultTest) error {
 		for round := range rounds {

@@ -33,8 +33,8 @@ type deployment struct {
 	zookeeper *kafkatest.ZooKeeper
 	name      string // Helix cluster name and group name
 	session   time.Duration
-	handover  string // controller.rebalance.handover; empty: the default
-	replicas  int    // workers per partition of topic 0; 0: the default
+	handover  string // value of controller.rebalance.handover, or empty for the default
+	replicas  int    // workers per partition of the first topic, or 0 for the default
 	client    *http.Client
 	starts    int // counter for directory names
 
@@ -50,7 +50,8 @@ type member struct {
 	base     string // base URL of the API; empty until known
 }
 
-// newDeployment returns a deployment without members. It discovers the topics named after it, with a numeric suffix.
+// newDeployment returns a Causeway cluster that has no processes yet. The cluster mirrors the topics whose names
+// consist of its own name and a numeric suffix.
 func (l *testEnv) newDeployment(zookeeper *kafkatest.ZooKeeper, name string, session time.Duration) *deployment {
 	client := &http.Client{
 		Timeout:       10 * time.Second,
@@ -60,10 +61,10 @@ func (l *testEnv) newDeployment(zookeeper *kafkatest.ZooKeeper, name string, ses
 	return &deployment{l: l, zookeeper: zookeeper, name: name, session: session, client: client, members: map[string]*member{}}
 }
 
-// topic returns a topic name that the deployment discovers.
+// topic returns a topic name that matches the deployment's topic pattern.
 func (c *deployment) topic(number string) string { return c.name + "-" + number }
 
-// file returns a member's configuration file. All other settings have their defaults.
+// file returns the configuration file of a controller or worker. Settings that it omits have their defaults.
 func (c *deployment) file(m *member) string {
 	overrides, rebalance := "", ""
 	if c.replicas > 0 {
@@ -188,7 +189,7 @@ func (c *deployment) close() error {
 
 var apiAddress = regexp.MustCompile(`api=(http://[^ ]+:[0-9]+)`)
 
-// api returns the address of a member's API, which it reads from the member's log.
+// api returns the API address of a controller or worker, which it reads from that process's log.
 func (c *deployment) api(m *member) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,8 +211,8 @@ type request struct{ method, path, body string }
 
 func get(path string) request { return request{method: http.MethodGet, path: path} }
 
-// call sends a request to a member and decodes the response, unless into is nil. The status is 0 if there was no
-// response.
+// call sends a request to a controller or worker and decodes the response, unless into is nil. The status is 0 if there
+// was no response.
 func (c *deployment) call(ctx context.Context, m *member, r request, into any) (status int, err error) {
 	base, err := c.api(m)
 	if err != nil {
@@ -298,7 +299,7 @@ func (c *deployment) owners(ctx context.Context, topic string) (map[int]string, 
 	return owners, nil
 }
 
-// online returns the number of ONLINE partitions according to the leader.
+// online returns the number of ONLINE partitions according to the leader controller.
 func (c *deployment) online(ctx context.Context) (int, error) {
 	var response struct {
 		Online int `json:"numOnlineTopicPartitions"`

@@ -24,7 +24,7 @@ const (
 	valueSize = 1000 // bytes
 	// minFree is the free disk space, in bytes, required before writing data.
 	minFree = 20 << 30
-	// topicGone and topicReady are the timeouts for topic deletion and for leader election.
+	// topicGone is the timeout for topic deletion, and topicReady is the timeout for leader election.
 	topicGone  = time.Minute
 	topicReady = time.Minute
 )
@@ -71,7 +71,7 @@ func (l *testEnv) open(ctx context.Context) error {
 	}
 	if l.opts.mm2 {
 		jars, err := kafkatest.MirrorMakerLibs(kafkatest.Kafka3)
-		if err != nil { // the result tables mark it as missing
+		if err != nil { // the result tables show MirrorMaker as missing
 			l.logf("no MirrorMaker 2: %v", err)
 		}
 		l.mm2Jars = jars
@@ -155,8 +155,8 @@ func (l *testEnv) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(l.stdout, "%s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// records returns the number of records a part writes: the -records flag, the part's default, or a small number with
-// -quick.
+// records returns the number of records that a benchmark writes: the -records flag, the benchmark's own default, or a
+// small number with -quick.
 func (l *testEnv) records(own, quick int64) int64 {
 	switch {
 	case l.opts.records > 0:

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// handoverGoal is how much longer than the longest baseline pause a pause may be, in milliseconds.
+// handoverGoal is the number of milliseconds by which a partition's pause during a handover may exceed the longest
+// pause measured without a handover.
 const handoverGoal = 50
 
 // handover measures how long a partition pauses when its owner changes and two workers may mirror it at the same time.
@@ -61,7 +62,7 @@ func (d *faultTest) warm(ctx context.Context) error {
 	return nil
 }
 
-// eachRound runs an incident once per round (see -pairs).
+// eachRound repeats a disruption, such as a partition move, as many times as the -pairs flag specifies.
 func (l *testEnv) eachRound(incident func(*faultTest, context.Context, int) error) func(context.Context, *faultTest) error {
 	return func(ctx context.Context, d *faultTest) error {
 		for round := range l.opts.pairs {
@@ -74,8 +75,8 @@ func (l *testEnv) eachRound(incident func(*faultTest, context.Context, int) erro
 	}
 }
 
-// measurePause compares the longest pause of any partition during an incident with the longest pause in an equal period
-// before it.
+// measurePause compares the longest pause of any partition during a disruption with the longest pause in an equally
+// long period before the disruption.
 func (d *faultTest) measurePause(ctx context.Context, event string, lasts time.Duration, incident func() error) error {
 	calm := time.Now()
 	if err := pause(ctx, lasts); err != nil {

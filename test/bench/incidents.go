@@ -10,32 +10,35 @@ import (
 )
 
 const (
-	// aftermath is how long measurement continues after an incident, to catch delayed effects.
+	// aftermath is how long measurement continues after recovery from a fault, to catch delayed effects.
 	aftermath = time.Second
-	// noise is the extra pause tolerated for an unaffected partition. The machine alone causes this much variation.
+	// noise is the extra pause that is tolerated for a partition that a fault should not affect. Pauses vary by this
+	// much on the test machine even without a fault.
 	noise = 0.1 // seconds
-	// settleWithin is how long recovery from an incident may take in addition to the session timeout.
+	// settleWithin is how long recovery from a fault may take in addition to the ZooKeeper session timeout.
 	settleWithin = time.Minute
 	// outcomeEvery is the interval for checking whether a controller accepts writes again.
 	outcomeEvery = 20 * time.Millisecond
 )
 
-// faultTest runs incidents against a deployment under load and records their impact.
+// faultTest stops and starts the processes of a Causeway cluster under load, and records the impact on replication.
 type faultTest struct {
 	deployment *deployment
 	probe      *probe
 	metrics    *metricLog
 	size       testSize
-	mark       string // suffix of each event name
+	mark       string // suffix of each event name in the results table
 	topicCount int    // counter for topic names
-	// extraMoves holds, for each incident, the number of partition moves that balancing did not require.
+	// extraMoves holds, for each injected fault, the number of partition moves that were not needed to balance the
+	// workers.
 	extraMoves []float64
 }
 
 func testControllers() []string { return []string{"c_1", "c_2"} }
 func testWorkers() []string     { return []string{"w_1", "w_2", "w_3"} }
 
-// faultTest starts a deployment and a probe, runs the incidents, and compares the target with the source.
+// faultTest starts a Causeway cluster and a steady producer, injects the faults, and compares the target with the
+// source.
 func (l *testEnv) faultTest(ctx context.Context, d faultTest, incident func(context.Context, *faultTest) error) (err error) {
 	d.mark = fmt.Sprintf(", session %v", d.deployment.session)
 	if d.probe, err = l.startProbe(ctx, d.deployment.topic("0"), d.size.partitions, d.size.rate); err != nil {
@@ -88,17 +91,18 @@ func (d *faultTest) shares(ctx context.Context) ([]int, error) {
 	return shares, nil
 }
 
-// impact is the effect of one incident. A gap is a period, in seconds, in which a target partition did not grow.
+// impact is the effect of one injected fault. Times are in seconds. A gap is a period in which a target partition
+// received no records.
 type impact struct {
 	moved    int     // partitions whose owner changed
-	resumed  float64 // time until the last moved partition advanced again
-	paused   float64 // longest gap of a moved partition
-	others   float64 // longest gap of any other partition, minus the baseline
+	resumed  float64 // time until the last moved partition received records again
+	paused   float64 // longest time without new records on a moved partition
+	others   float64 // longest pause of a partition that did not move, minus the longest pause before the fault
 	repeated float64 // duplicated records
 }
 
-// runIncident triggers an incident of about the given duration. It waits until the owners are as expected and all
-// partitions advance.
+// runIncident injects a fault whose effects last about the given duration. It waits until the partitions are assigned
+// as expected and all target partitions receive records again.
 func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incident func() error, over func(owners map[int]string) bool) (impact, error) {
 	calm := time.Now()
 	if err := pause(ctx, lasts+d.size.calm); err != nil {
@@ -135,11 +139,13 @@ func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incide
 	return t, nil
 }
 
-// gaps computes the impact from the incident until now. The baseline period starts at calm.
+// gaps measures how long the partitions paused between the fault (at) and now. The fault-free period that serves as the
+// baseline starts at the time calm.
 func (d *faultTest) gaps(before, after map[int]string, calm, at, now time.Time) impact {
 	var t impact
 	usual := 0.0
-	if equal := at.Add(at.Sub(now)); equal.After(calm) { // use equal periods, because a longer period tends to have a longer gap
+	// Compare periods of equal length, because a longer period tends to contain a longer pause.
+	if equal := at.Add(at.Sub(now)); equal.After(calm) {
 		calm = equal
 	}
 	for p := range d.probe.partitions {
@@ -158,7 +164,8 @@ func (d *faultTest) gaps(before, after map[int]string, calm, at, now time.Time) 
 	return t
 }
 
-// noteOthers records the metrics that should be zero after every incident.
+// noteOthers records two values that should be zero after every fault: the extra pause of the partitions that did not
+// move, and the number of unnecessary moves.
 func (d *faultTest) noteOthers(event string, t impact, extraMoves int) {
 	d.metrics.note(metric{event, "extra pause of other partitions, s", 2, noise, ""}, t.others)
 	d.extraMoves = append(d.extraMoves, float64(extraMoves))
@@ -221,9 +228,9 @@ func (d *faultTest) terminate(ctx context.Context, id string) error {
 	return nil
 }
 
-// join starts a worker and waits until it owns partitions. Its fair share depends on the current traffic of each
-// partition. A move is counted as unnecessary if it is between other workers, or gives the new worker more partitions
-// than the others have.
+// join starts a worker and waits until it owns partitions. How many it should get depends on the current traffic of
+// each partition. A partition move counts as unnecessary if it is between two other workers, or if it gives the new
+// worker more partitions than the others have.
 func (d *faultTest) join(ctx context.Context, id string) error {
 	start := func() error { return d.deployment.start(kindWorker, id, defaultMemory) }
 	var owners map[int]string

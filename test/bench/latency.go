@@ -22,7 +22,7 @@ const (
 	// latencyWarmUp is excluded from measurement, so that the JVM can compile its hot paths.
 	latencyWarmUp = 10 * time.Second
 	latencyValue  = 200 // bytes
-	// latencyArrival is how long to wait for the last records of a run.
+	// latencyArrival is how long to wait for the last records of a measurement to reach the target.
 	latencyArrival = 15 * time.Second
 )
 
@@ -32,7 +32,7 @@ func (l *testEnv) latency(ctx context.Context) (*report, error) {
 	return l.measureLatency(ctx, time.Minute, candidate{name: "source"}, l.floor("floor", "-follow"), l.causeway("causeway", "", "--start", "latest"), l.mirrorMaker())
 }
 
-// measureLatency measures the latency of each candidate for the given duration.
+// measureLatency measures the latency of each compared mirror for the given duration.
 func (l *testEnv) measureLatency(ctx context.Context, length time.Duration, candidates ...candidate) (*report, error) {
 	if l.opts.quick {
 		length = 5 * time.Second
@@ -61,7 +61,7 @@ func (l *testEnv) measureLatency(ctx context.Context, length time.Duration, cand
 	return rep, err
 }
 
-// delays is the result of one run, in milliseconds. Missing values are NaN.
+// delays holds the results of one latency measurement, in milliseconds. Missing values are NaN.
 type delays struct {
 	p50, p99, p999, largest float64
 	result
@@ -90,7 +90,8 @@ func noDelays(err error) delays {
 	return delays{math.NaN(), math.NaN(), math.NaN(), math.NaN(), failed(err)}
 }
 
-// delay runs one candidate on a new topic. A candidate without a start function measures the source itself.
+// delay measures the latency of one mirror on a new topic. If the candidate has no start function, delay measures the
+// latency of consuming directly from the source.
 func (l *testEnv) delay(ctx context.Context, e candidate, length time.Duration) delays {
 	t, err := l.newJobRun(l.job("latency", latencyPartitions, "lz4", 0))
 	if err != nil {
@@ -178,7 +179,8 @@ func (s stopwatch) run(ctx context.Context, mirror *kafkatest.Program) (delays, 
 	return d, err
 }
 
-// window waits for the warm-up and the measurement period. It returns samples from the start and end of that period.
+// window waits until the warm-up and then the measurement period have passed. It returns resource usage samples from
+// the start and the end of the measurement period.
 func (s stopwatch) window(ctx context.Context, mirror *kafkatest.Program) (before, after sample, err error) {
 	if err := pause(ctx, latencyWarmUp); err != nil {
 		return before, after, err
@@ -260,8 +262,8 @@ func (a *arrivals) count() int {
 	return len(a.all)
 }
 
-// delays summarizes the records sent in the window. It returns an error if any are missing, because omitting late
-// records would understate the latency.
+// delays summarizes the latencies of the records sent during the measurement period. It returns an error if any of
+// these records has not arrived, because omitting late records would understate the latency.
 func (a *arrivals) delays(before, after sample) (delays, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

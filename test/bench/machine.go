@@ -28,7 +28,7 @@ func thisMachine(ctx context.Context) machine {
 	}
 }
 
-// conditions returns a paragraph that states when and where a part was measured, and how many cores were busy before it
+// conditions returns a paragraph that states when and where a benchmark ran, and how many cores were busy before it
 // started.
 func (m machine) conditions(at time.Time, busy float64) string {
 	text := fmt.Sprintf("Measured %s: %s, %d cores, %.0f GB, Linux %s; %s, Java %s, Kafka %s, Causeway %s.",

@@ -17,12 +17,12 @@ import (
 type options struct {
 	parts   []string
 	pairs   int
-	records int64 // 0: each part's default
+	records int64 // 0 selects each benchmark's own default
 	quick   bool
 	mm2     bool
 	matrix  bool
 	limit   time.Duration // timeout of one run
-	out     string        // document to write results to; empty: none
+	out     string        // document to write the results to; if empty, none is written
 }
 
 // part is one benchmark. Its report is written even if it also returns an error.
@@ -44,7 +44,7 @@ func parts() []part {
 		{"spill", (*testEnv).spill},
 		{"purgatory", (*testEnv).purgatory},
 		{"handover", (*testEnv).handover},
-		{"cluster", (*testEnv).cluster}, // last, because its partitions keep the brokers busy even after deletion
+		{"cluster", (*testEnv).cluster}, // runs last, because its partitions keep the brokers busy even after deletion
 	}
 }
 
@@ -80,7 +80,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) (err error) {
 	return errors.Join(append(errs, ctx.Err())...)
 }
 
-// runPart runs one part, prints its report and writes it to the document.
+// runPart runs one benchmark, prints its report and writes the report to the results document.
 func (l *testEnv) runPart(ctx context.Context, p part) error {
 	startTime := time.Now()
 	busy := busyCores(ctx)
@@ -98,7 +98,7 @@ func (l *testEnv) runPart(ctx context.Context, p part) error {
 	}
 	text := rep.String()
 	_, errPrint := fmt.Fprintf(l.stdout, "\n%s\n", text)
-	if l.opts.out == "" || ctx.Err() != nil { // do not save the results of an interrupted part
+	if l.opts.out == "" || ctx.Err() != nil { // do not save the results of an interrupted benchmark
 		return errors.Join(err, errPrint)
 	}
 	return errors.Join(err, errPrint, writeSection(l.opts.out, p.name, text))

@@ -19,12 +19,12 @@ const (
 	pollEvery   = 20 * time.Millisecond
 )
 
-// result is one run of one mirror. Missing values are NaN.
+// result holds the measurements of one mirror copying the topic once. Missing values are NaN.
 type result struct {
 	rate     float64 // records per second
 	perCPU   float64 // records per CPU second of the mirror's process
-	resident float64 // MB at the end
-	peak     float64 // MB
+	resident float64 // resident memory at the end, in MB
+	peak     float64 // peak resident memory, in MB
 	note     string  // description of a problem, if any
 }
 
@@ -36,10 +36,10 @@ func failed(err error) result {
 	return result{rate: math.NaN(), perCPU: math.NaN(), resident: math.NaN(), peak: math.NaN(), note: first}
 }
 
-// sample is the state of a copy at one instant.
+// sample is the mirror's progress and resource use at one instant.
 type sample struct {
 	at      time.Time
-	records int64 // on the target
+	records int64 // number of records on the target
 	usage
 }
 
@@ -89,7 +89,7 @@ func watch(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkates
 	}
 }
 
-// runLimits defines when a run is complete.
+// runLimits defines when a measurement ends.
 type runLimits struct {
 	records int64
 	limit   time.Duration

@@ -18,7 +18,7 @@ type metric struct {
 // none marks a metric that has no goal.
 const none = -1
 
-// Metric names shared by several events.
+// Names of the metrics that are measured for several kinds of fault.
 const (
 	figureLost       = "records lost"
 	metricDuplicates = "records duplicated or out of order"

@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// mirrorMaker runs MirrorMaker 2 in dedicated mode, tuned for throughput as vendors recommend. The run's name is the
-// source alias, so each run has its own offsets and its own target topic prefix.
+// mirrorMaker runs MirrorMaker 2 in dedicated mode, tuned for throughput as vendors recommend. Each benchmark run uses
+// its own name as the source cluster alias, so it has its own offsets and its own target topic prefix.
 func (l *testEnv) mirrorMaker() candidate {
 	return candidate{name: "mm2", start: func(r jobRun) (*kafkatest.Program, error) {
 		if l.mm2Jars == "" {

@@ -20,12 +20,12 @@ const (
 	copySuffix = ".copy"
 	// numberDigits is the width of the record number at the start of each value.
 	numberDigits = 12
-	// probeMaxSeconds is an upper bound on how long a probe runs.
+	// probeMaxSeconds is an upper bound on how long the steady producer runs.
 	probeMaxSeconds = 24 * 3600
 )
 
 // probe produces numbered records to a source topic at a steady rate, and consumes the target topic to record when each
-// partition advances. It runs two goroutines; end waits for them.
+// partition receives records. It runs two goroutines, and the end method waits for them.
 type probe struct {
 	l          *testEnv
 	topic      string
@@ -119,7 +119,7 @@ func (p *probe) repeats() int {
 	return p.repeated
 }
 
-// advancedSince reports whether every partition has advanced after the given time.
+// advancedSince reports whether every target partition has received a record after the given time.
 func (p *probe) advancedSince(at time.Time) (bool, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,15 +131,15 @@ func (p *probe) advancedSince(at time.Time) (bool, error) {
 	return true, errors.Join(p.errs...)
 }
 
-// gap returns the longest period between from and to in which a partition did not advance, and when that period ended.
-// A gap that started earlier is counted from the time from.
+// gap returns the longest period between the times from and to in which a target partition received no records, and
+// when that period ended. Time before from is not counted.
 func (p *probe) gap(partition int, from, to time.Time) (longest time.Duration, end time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return longestGap(p.arrivedAt[partition], from, to)
 }
 
-// longestGap implements gap for arrival times in ascending order.
+// longestGap finds the longest period without an arrival. The arrival times must be in ascending order.
 func longestGap(arrivedAt []time.Time, from, to time.Time) (longest time.Duration, end time.Time) {
 	first, _ := slices.BinarySearchFunc(arrivedAt, from, time.Time.Compare)
 	last := from
@@ -175,7 +175,7 @@ func (p *probe) end(ctx context.Context) (kafkatest.Diff, error) {
 	return diff, errors.Join(append(p.errs, err)...)
 }
 
-// close stops the probe if it is still running and deletes the topics.
+// close stops the producer and the consumer if they are still running, and deletes the topics.
 func (p *probe) close(ctx context.Context) error {
 	p.stopFeed()
 	p.stopRead()

@@ -75,7 +75,7 @@ func field(text, key string) string {
 const busyFor = 3 * time.Second
 
 // busyCores returns the number of cores that other processes keep busy, or 0 if unknown. It does not use the load
-// average, which would still include the previous part.
+// average, which would still include the previous benchmark.
 func busyCores(ctx context.Context) float64 {
 	before := busySeconds(read("/proc/stat"))
 	startTime := time.Now()

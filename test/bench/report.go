@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// report is the generated section of one part.
+// report is the generated document section for one benchmark.
 type report struct {
-	conditions string // when and where
+	conditions string // when and where the benchmark ran
 	about      string // description of the cases
 	results    table
 	ratios     table
@@ -25,12 +25,12 @@ func newReport(about string) *report {
 	}
 }
 
-// add adds a finished case: the medians of each candidate, and the pairwise ratios of the candidates selected for
-// comparison.
+// add adds the results of a finished benchmark case: the medians of each mirror, and the ratios between the pairs of
+// mirrors that were selected for comparison.
 func (r *report) add(s *series) {
 	for _, name := range s.order {
 		results := s.results[name]
-		if len(results) == 0 { // interrupted before this candidate ran
+		if len(results) == 0 { // the benchmark was interrupted before this mirror ran
 			continue
 		}
 		f := columns(results)
@@ -56,7 +56,7 @@ func (r *report) String() string {
 	return b.String()
 }
 
-// resultColumns holds each measurement of all runs, in run order.
+// resultColumns holds one list of values per measured quantity, with one value per run, in the order of the runs.
 type resultColumns struct{ rate, perCPU, resident, peak []float64 }
 
 func columns(results []result) resultColumns {
@@ -94,8 +94,8 @@ func notes(results []result) string {
 	return strings.Join(order, "; ")
 }
 
-// section replaces the text between the markers of a part. If the document has no markers, it appends them with the
-// text.
+// section replaces the text between the HTML comments that delimit one benchmark's section. If the document lacks these
+// comments, it appends them together with the text.
 func section(document, part, text string) (string, error) {
 	begin, end := fmt.Sprintf("<!-- bench %s: generated, begin -->", part), fmt.Sprintf("<!-- bench %s: generated, end -->", part)
 	text = "\n" + strings.TrimSpace(text) + "\n"
@@ -113,7 +113,7 @@ func section(document, part, text string) (string, error) {
 	return head + begin + text + end + tail, nil
 }
 
-// writeSection atomically updates one part's section in a document, creating the document if needed.
+// writeSection atomically updates one benchmark's section in a document, creating the document if needed.
 func writeSection(path, part, text string) error {
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

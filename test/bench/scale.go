@@ -30,7 +30,7 @@ const (
 	trailingWrites = time.Second
 )
 
-// scaleTest is a deployment with many topics.
+// scaleTest is a Causeway cluster that mirrors many topics.
 type scaleTest struct {
 	deployment *deployment
 	metrics    *metricLog
@@ -138,7 +138,7 @@ func (m *scaleTest) start(ctx context.Context, event string, workers []string, m
 	return nil
 }
 
-// grow adds topics one at a time, and counts the other topics whose znodes changed in the meantime.
+// grow adds topics one at a time, and counts how many of the existing topics had their znodes changed in the meantime.
 func (m *scaleTest) grow(ctx context.Context) error {
 	if err := pause(ctx, m.size.rest); err != nil {
 		return err

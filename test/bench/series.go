@@ -11,14 +11,14 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// benchCase is one benchmark case, in which the candidates run the same job one after another.
+// benchCase is one benchmark case, in which the compared mirrors run the same copy job one after another.
 type benchCase struct {
 	name       string
 	job        job
 	batch      int // uncompressed size of a source batch, in bytes
 	pairs      int
 	candidates []candidate
-	compare    [][2]string // pairs of candidate names whose ratios are reported
+	compare    [][2]string // pairs of mirror names whose result ratios are reported
 	target     *kafkaCluster
 }
 
@@ -26,13 +26,13 @@ type benchCase struct {
 type series struct {
 	name    string
 	order   []string
-	results map[string][]result // by candidate, in round order
+	results map[string][]result // by mirror name, with one result per repetition
 	compare [][2]string
 }
 
-// runCase fills the source topic, has every candidate copy it in each round, and deletes the topic. A different
-// candidate starts each round. The very first copy only warms up the brokers. A candidate's failure is recorded in its
-// result; the returned error is for failures of the test environment.
+// runCase fills the source topic, has every compared mirror copy it several times, and deletes the topic. The order of
+// the mirrors rotates with each repetition. The very first copy only warms up the brokers. A mirror's failure is
+// recorded in its result; the returned error is for failures of the test environment.
 func (l *testEnv) runCase(ctx context.Context, c benchCase) (*series, error) {
 	l.cases++
 	c.job.topic = fmt.Sprintf("%s-%d", c.job.topic, l.cases) // unique name, because topic deletion is slow
@@ -79,7 +79,7 @@ func (l *testEnv) fill(ctx context.Context, c benchCase) error {
 	return nil
 }
 
-// attempt runs one candidate against an empty target topic and cleans up afterwards.
+// attempt runs one mirror against an empty target topic and cleans up afterwards.
 func (l *testEnv) attempt(ctx context.Context, c benchCase, e candidate) result {
 	if err := l.diskFree(); err != nil {
 		return failed(err)

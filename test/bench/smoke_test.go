@@ -72,8 +72,8 @@ func TestBenchCaseOnRealBroker(t *testing.T) {
 	l.requireNoTopics(ctx, t, "smoke")
 }
 
-// This test runs the cluster part with few partitions and short sessions. It ignores timings and checks that no record
-// is lost or duplicated.
+// This test runs the cluster benchmark with few partitions and short ZooKeeper sessions. It ignores timings and checks
+// that no record is lost or duplicated.
 func TestClusterOnRealBroker(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

@@ -14,11 +14,11 @@ const (
 	treeSession = 30 * time.Second
 	// treeReads is the number of concurrent reads.
 	treeReads = 32
-	// burstEnds is the minimum pause between checkpoint writes that separates two commits.
+	// burstEnds is the minimum pause between two checkpoint writes for them to count as separate commits.
 	burstEnds = 500 * time.Millisecond
 )
 
-// tree reads the znodes of a Helix cluster and of the group with the same name.
+// tree reads the znodes of a Helix cluster and of the offsets group that has the same name.
 type tree struct {
 	conn *zk.Conn
 	name string
@@ -128,7 +128,7 @@ func (t *tree) stamps(paths []string) (nodes, error) {
 	return found, nil
 }
 
-// changedIn counts the topics whose znodes were written or deleted between n and later.
+// changedIn counts the topics whose znodes were written or deleted between the snapshot n and the later snapshot.
 func (n nodes) changedIn(later nodes) int {
 	topics := map[string]bool{}
 	for at, s := range n {
@@ -139,7 +139,7 @@ func (n nodes) changedIn(later nodes) int {
 	return len(topics)
 }
 
-// writtenIn counts the znodes that were written between n and later.
+// writtenIn counts the znodes that were written between the snapshot n and the later snapshot.
 func (n nodes) writtenIn(later nodes) int {
 	count := 0
 	for at, s := range later {

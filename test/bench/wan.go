@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// oneWay is the one-way delay of the slow link.
+// oneWay is the one-way delay of the simulated WAN link.
 const oneWay = 50 * time.Millisecond
 
 // wan measures the throughput of one partition when the link to one cluster has high latency.

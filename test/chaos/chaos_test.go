@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// smokeSeed fixes the schedule of the short run, so that every change is checked against the same faults. It selects
-// overlapping moves and hot standbys.
+// smokeSeed is the fixed random seed of the short chaos test, so that every code change is checked against the same
+// faults. This seed enables handover: overlap and hot standbys.
 const smokeSeed = 104
 
 // settings reads CHAOS_SEED and CHAOS_FOR. Without CHAOS_SEED, the default short run uses smokeSeed and all other runs
@@ -76,9 +76,9 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// play runs each action at its scheduled time, or later if the previous action on the same subject is still running. No
-// action starts after until. Otherwise, on a slow machine, the broker faults would continue long after all other
-// faults.
+// play injects each fault at its scheduled time, or later if the previous fault of the same component is still in
+// effect. No fault starts after the time until. Otherwise, on a slow machine, the broker faults would continue long
+// after all other faults.
 func (s *environment) play(ctx context.Context, schedule []action, until time.Duration) error {
 	sequences := map[string][]action{}
 	for _, a := range schedule {
@@ -108,7 +108,7 @@ func (s *environment) play(ctx context.Context, schedule []action, until time.Du
 	return all.Wait()
 }
 
-// heal waits until the cluster has recovered, stops the feeds and waits until all records are mirrored.
+// heal waits until the cluster has recovered, stops the background producers and waits until all records are mirrored.
 func (s *environment) heal(t *testing.T) {
 	t.Helper()
 	for _, c := range s.clusters {
@@ -117,7 +117,7 @@ func (s *environment) heal(t *testing.T) {
 	started := time.Now()
 	require.NoError(t, s.caughtUp(t.Context()))
 	t.Logf("caught up %v after the last fault", time.Since(started))
-	await(t.Context(), time.Second) // let the feeds produce new records to every partition
+	await(t.Context(), time.Second) // let the producers write new records to every partition
 	for _, f := range s.feeds {
 		require.NoError(t, f.end())
 	}

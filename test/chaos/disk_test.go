@@ -31,7 +31,7 @@ func newDisk(t *testing.T, dir string) *disk {
 	return &disk{dir}
 }
 
-// inject fills the disk and frees the space again after the action's duration.
+// inject fills the disk, and frees the space again after the fault's duration.
 func (d *disk) inject(ctx context.Context, a action) error {
 	filler := filepath.Join(d.dir, "filler")
 	if err := os.WriteFile(filler, make([]byte, 2*diskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {

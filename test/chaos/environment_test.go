@@ -23,7 +23,7 @@ const (
 	memory     = 128             // memory limit of a worker in MiB
 	group      = "chaos"         // Helix cluster name and offsets group
 
-	recoveryTimeout = 2 * time.Minute // from the last fault until the target has all records
+	recoveryTimeout = 2 * time.Minute // time allowed from the last fault until the target has all records
 )
 
 // Each topic covers a different scenario.
@@ -37,14 +37,15 @@ const (
 // ownershipMode holds the settings that let two workers own a partition at the same time.
 type ownershipMode struct {
 	handover string
-	replicas int // for the topics that are neither purged nor recreated
+	replicas int // workers per partition, for the topics that are neither purged nor recreated
 }
 
 func ownershipModeOf(seed uint64) ownershipMode {
 	return []ownershipMode{{"sequential", 1}, {"overlap", 1}, {"overlap", 2}}[seed%3]
 }
 
-// environment is the system under test: brokers, ZooKeeper, controllers, workers, and feeds that produce continuously.
+// environment is the system under test: brokers, ZooKeeper, controllers, workers, and producers that write
+// continuously.
 type environment struct {
 	t           *testing.T
 	ownership   ownershipMode
@@ -99,7 +100,7 @@ func newEnvironment(t *testing.T, with ownershipMode, versions ...string) *envir
 			topic: topic, bootstrap: s.source().Bootstrap(), rate: 200, txn: topic == transactional, ledger: map[int32][]entry{},
 		}
 		s.feeds[topic].start(t.Context())
-		t.Cleanup(func() { _ = s.feeds[topic].end() }) // already stopped unless the test failed
+		t.Cleanup(func() { _ = s.feeds[topic].end() }) // the producer has already stopped, unless the test failed
 		body := fmt.Sprintf(`{"topic":%q,"numPartitions":%d}`, topic, partitions)
 		require.NoError(t, kafkad.Poll(t.Context(), time.Minute, func(ctx context.Context) error {
 			return callAPI(ctx, http.MethodPost, s.controllers[0].base+"/topics", body, nil)

@@ -22,19 +22,20 @@ const (
 	terminated    = "terminated"
 	paused        = "paused"
 	refused       = "refused"        // new connections are refused
-	blackholed    = "blackholed"     // traffic is held in both directions
-	responsesHeld = "responses held" // only responses are held
+	blackholed    = "blackholed"     // traffic is blocked in both directions
+	responsesHeld = "responses held" // only responses are blocked
 	cut           = "cut"
 	delayed       = "delayed"
 	moved         = "moved"
 	deleted       = "records deleted"
 	recreated     = "recreated"
-	cutOff        = "all refused" // by every broker of a cluster; workers spill if it lasts longer than overflow_timeout
-	filled        = "full"
+	// Every broker of a cluster refuses connections; workers spill to disk if this lasts longer than overflow_timeout.
+	cutOff = "all refused"
+	filled = "full"
 )
 
-// allSubjects returns the fault subjects for the given numbers of Kafka clusters, workers and disks. With one cluster,
-// that cluster is both source and target.
+// allSubjects returns the components into which faults are injected, for the given numbers of Kafka clusters, workers
+// and disks. With one cluster, that cluster is both source and target.
 func allSubjects(clusters, workers, disks int) (all []subject) {
 	const pastSession = session * 2 // long enough for a session to expire
 	process := []kind{
@@ -77,7 +78,7 @@ func allSubjects(clusters, workers, disks int) (all []subject) {
 	return all
 }
 
-// inject applies an action and returns after the fault has been reverted.
+// inject injects a fault and returns after the fault has been reverted.
 func (s *environment) inject(ctx context.Context, a action) error {
 	class, number, _ := strings.Cut(a.subject, "-")
 	switch class {
@@ -104,7 +105,7 @@ func (s *environment) inject(ctx context.Context, a action) error {
 	return fmt.Errorf("unknown subject %s", a.subject)
 }
 
-// injectProcessFault applies an action to a worker or controller.
+// injectProcessFault injects a fault into a worker or controller.
 func injectProcessFault(ctx context.Context, of *actor, a action) error {
 	if err := of.alive(); err != nil {
 		return err
@@ -163,7 +164,7 @@ func injectServerFault(ctx context.Context, of restartable, a action) error {
 	return of.Start(ctx)
 }
 
-// injectBrokerFault applies an action to one broker and waits until the replicas are in sync again. With two brokers
+// injectBrokerFault injects a fault into one broker and waits until the replicas are in sync again. With two brokers
 // out of sync, min.insync.replicas would block all writes.
 func injectBrokerFault(ctx context.Context, of *kafkatest.Cluster, a action) error {
 	brokers := of.Brokers()
@@ -173,7 +174,7 @@ func injectBrokerFault(ctx context.Context, of *kafkatest.Cluster, a action) err
 	return inSync(ctx, of)
 }
 
-// injectClusterLinkFault applies an action to the link to one broker, or to the links to all brokers.
+// injectClusterLinkFault injects a network fault into the connections to one broker, or to all brokers of a cluster.
 func injectClusterLinkFault(ctx context.Context, of []*kafkatest.Broker, a action) error {
 	if a.kind != cutOff {
 		return injectLinkFault(ctx, of[a.choice%uint64(len(of))].Proxy(), a)
@@ -189,7 +190,7 @@ func injectClusterLinkFault(ctx context.Context, of []*kafkatest.Broker, a actio
 	return errors.Join(errs...)
 }
 
-// injectLinkFault applies an action to a link and then restores the link.
+// injectLinkFault injects a network fault through a proxy and then restores normal traffic.
 func injectLinkFault(ctx context.Context, of *kafkatest.Proxy, a action) error {
 	switch a.kind {
 	case cut:
@@ -277,7 +278,7 @@ func moveLeaders(ctx context.Context, of *kafkatest.Cluster) error {
 	})
 }
 
-// purge deletes all records of one partition of the purged topic.
+// purge deletes all records of one partition of the topic that is reserved for record deletion.
 func (s *environment) purge(ctx context.Context, partition int32) error {
 	return admin(ctx, s.source(), func(ctx context.Context, adm *kadm.Client) error {
 		var before kadm.Offsets
@@ -298,7 +299,8 @@ func (s *environment) recreateTopic(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	err = s.source().RecreateTopicWithRetry(ctx, cl, recreatedTopic, partitions, 5*recoveryTimeout) // needs a moment when all brokers are up, while other faults continue
+	// Recreation succeeds only when all brokers are up, so retry while other faults continue.
+	err = s.source().RecreateTopicWithRetry(ctx, cl, recreatedTopic, partitions, 5*recoveryTimeout)
 	f.mu.Lock()
 	f.incarnation++
 	f.mu.Unlock()

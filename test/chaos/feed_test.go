@@ -29,18 +29,19 @@ type feed struct {
 	stop  context.CancelFunc
 	ended chan struct{}
 
-	mu          sync.Mutex
-	ledger      map[int32][]entry // guarded by mu; by partition, in order; empty if txn is set
-	next        int               // guarded by mu; number of the next record
-	incarnation int               // guarded by mu
-	err         error             // guarded by mu; the first produce error
+	mu sync.Mutex
+	// Guarded by mu; the acknowledged records of each partition, in order; empty if txn is set.
+	ledger      map[int32][]entry
+	next        int   // guarded by mu; number of the next record
+	incarnation int   // guarded by mu
+	err         error // guarded by mu; the first produce error
 }
 
-// start starts the feed. It may be called again after end.
+// start starts producing. It may be called again after the end method.
 func (f *feed) start(ctx context.Context) {
 	ctx, f.stop = context.WithCancel(context.WithoutCancel(ctx))
 	f.ended = make(chan struct{})
-	go func() { // end waits for this goroutine
+	go func() { // the end method waits for this goroutine
 		defer close(f.ended)
 		for ctx.Err() == nil {
 			if err := f.run(ctx); err != nil && !f.txn {
@@ -59,7 +60,7 @@ func (f *feed) fail(err error) {
 	}
 }
 
-// end stops the feed and waits until all records are acknowledged.
+// end stops producing and waits until all records are acknowledged.
 func (f *feed) end() error {
 	f.stop()
 	<-f.ended
@@ -70,7 +71,7 @@ func (f *feed) end() error {
 
 const stepInterval = 200 * time.Millisecond
 
-// run produces records with one client, step by step, until ctx is canceled or a step fails.
+// run produces groups of records with one client, until ctx is canceled or a group fails.
 func (f *feed) run(ctx context.Context) error {
 	options := []kgo.Opt{
 		kgo.SeedBrokers(f.bootstrap...), kgo.DefaultProduceTopic(f.topic), kgo.AlwaysRetryEOF(), kgo.ProducerLinger(20 * time.Millisecond),
@@ -85,7 +86,8 @@ func (f *feed) run(ctx context.Context) error {
 		return fmt.Errorf("create producer: %w", err)
 	}
 	defer cl.Close()
-	whole := context.WithoutCancel(ctx) // always finish a step, so that the ledger is complete
+	// Always finish a group of records, so that every record written to the source is also listed for verification.
+	whole := context.WithoutCancel(ctx)
 	for n := 0; ctx.Err() == nil; n++ {
 		started := time.Now()
 		if err := f.produceStep(whole, cl, n); err != nil {
@@ -123,7 +125,7 @@ func (f *feed) produceStep(ctx context.Context, cl *kgo.Client, n int) error {
 	return errors.Join(cl.Flush(ctx), cl.EndTransaction(ctx, kgo.TransactionEndTry(n%4 != 3)))
 }
 
-// write produces the records of one step asynchronously.
+// write produces one group of records asynchronously.
 func (f *feed) write(ctx context.Context, cl *kgo.Client) {
 	f.mu.Lock()
 	first, incarnation := f.next, f.incarnation

@@ -18,16 +18,16 @@ type kind struct {
 	least, most time.Duration
 }
 
-// subject is a component that receives one fault at a time.
+// subject is a component of the system under test, such as a worker or a disk. It has at most one fault at a time.
 type subject struct {
 	name  string
 	kinds []kind
 	rest  time.Duration // average time between the end of one fault and the start of the next
 }
 
-// action is one fault of a schedule.
+// action is one scheduled fault.
 type action struct {
-	at       time.Duration // offset from the start of the run
+	at       time.Duration // time since the start of the test
 	subject  string
 	kind     string
 	duration time.Duration
@@ -38,8 +38,8 @@ func (a action) String() string {
 	return fmt.Sprintf("%8.3fs %s %s for %.3fs (%d)", a.at.Seconds(), a.subject, a.kind, a.duration.Seconds(), a.choice)
 }
 
-// plan returns the schedule for a seed, ordered by time. Each subject has its own random sequence, independent of the
-// other subjects. Within a sequence, every kind of fault occurs once before any is repeated.
+// plan returns the fault schedule for a seed, ordered by time. Each component has its own random sequence of faults,
+// independent of the other components. Within a sequence, every kind of fault occurs once before any is repeated.
 func plan(seed uint64, duration time.Duration, subjects []subject) (all []action) {
 	for _, s := range subjects {
 		name := fnv.New64a()
@@ -70,7 +70,7 @@ func TestSeedReproducesTheSchedule(t *testing.T) {
 	require.Equal(t, one, plan(7, 10*time.Minute, subjects))
 	require.NotEqual(t, one, plan(8, 10*time.Minute, subjects))
 
-	// Removing a subject does not change the sequences of the other subjects.
+	// Removing a component does not change the fault sequences of the other components.
 	rest := slices.DeleteFunc(slices.Clone(one), func(a action) bool { return a.subject == subjects[0].name })
 	require.Equal(t, rest, plan(7, 10*time.Minute, subjects[1:]))
 }

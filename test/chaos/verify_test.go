@@ -30,7 +30,7 @@ type apiEvent struct {
 	LastOffset  int64  `json:"last_offset"`
 }
 
-// verify checks the target topics and the workers' memory use. Call it after the feeds have stopped and the workers
+// verify checks the target topics and the workers' memory use. Call it after the producers have stopped and the workers
 // have caught up.
 func (s *environment) verify(t *testing.T) {
 	t.Helper()
@@ -135,7 +135,7 @@ func (d *eventReport) check(topic string, p int32, given []entry, copied []int) 
 			return problems
 		}
 	}
-	overstated := false // reported only once, so that it does not hide later losses
+	overstated := false // a wrongly reported skip is listed only once, so that it does not hide later losses
 	for i, e := range given {
 		reported := covers(d.skipped, topic, p, e.offset)
 		switch {
@@ -152,16 +152,17 @@ func (d *eventReport) check(topic string, p int32, given []entry, copied []int) 
 	return problems
 }
 
-// mayBeWritten reports whether a duplicates_possible event covers a skipped offset or the first offset after its gap.
-// The latter means that a new epoch found writes from a previous owner (docs/adr/013).
+// mayBeWritten reports whether a duplicates_possible event covers a skipped offset, or the first offset after the
+// skipped range. The second case means that a worker found writes of the previous owner when it started a new producer
+// epoch (docs/adr/013).
 func (d *eventReport) mayBeWritten(topic string, p int32, offset int64) bool {
 	return covers(d.uncertain, topic, p, offset) || slices.ContainsFunc(d.skipped, func(gap apiEvent) bool {
 		return covers([]apiEvent{gap}, topic, p, offset) && covers(d.uncertain, topic, p, gap.LastOffset+1)
 	})
 }
 
-// latest keeps only the last event for each gap, identified by its last offset. A later event narrows the gap if more
-// records turn out to be on the target.
+// latest keeps only the last event for each skipped offset range, which is identified by its last offset. A later event
+// reports a smaller range if more records turn out to be on the target.
 func latest(all []apiEvent) []apiEvent {
 	return slices.DeleteFunc(slices.Clone(all), func(e apiEvent) bool {
 		return slices.ContainsFunc(all, func(later apiEvent) bool {
@@ -181,7 +182,7 @@ func covers(all []apiEvent, topic string, p int32, offset int64) bool {
 	})
 }
 
-// deletedEnd reports whether entry i is in the tail of a topic incarnation that was deleted before the tail was
+// deletedEnd reports whether record i is among the last records of a topic that was deleted before those records were
 // mirrored.
 func deletedEnd(given []entry, present []bool, i int) bool {
 	if given[i].incarnation == given[len(given)-1].incarnation {
@@ -250,8 +251,8 @@ func (s *environment) read(t *testing.T, topic string) map[int32][]int {
 	return out
 }
 
-// TestVerificationDetectsEachError runs check on one partition with one or two incarnations of three records, for each
-// way in which the target can be wrong.
+// TestVerificationDetectsEachError tests the check function with each way in which the target can be wrong. The source
+// is one partition with three records; in some cases its topic is recreated and gets three more.
 func TestVerificationDetectsEachError(t *testing.T) {
 	zero := int32(0)
 	of := func(first, last int64) []apiEvent {

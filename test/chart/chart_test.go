@@ -170,7 +170,7 @@ func objects(t *testing.T, text string) (all []any) {
 	return all
 }
 
-// rendered returns the decoded manifests for one of the value sets.
+// rendered returns the decoded manifests for one set of Helm values.
 func rendered(t *testing.T, name string) []any {
 	t.Helper()
 	text, err := render(t, valueSets(t)[name])

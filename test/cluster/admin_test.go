@@ -120,7 +120,7 @@ func (d *smallCluster) awaitCopied(t *testing.T, records int64) {
 	require.Equal(t, records, d.copied(t))
 }
 
-// hasPendingCommands reports whether ZooKeeper holds any admin command that has not been executed.
+// hasPendingCommands reports whether ZooKeeper contains any admin command that has not been executed.
 func (d *smallCluster) hasPendingCommands(t *testing.T) bool {
 	t.Helper()
 	names, err := d.zkSession.Children(t.Context(), "/"+d.cluster+"/PROPERTYSTORE/causeway/commands", nil)

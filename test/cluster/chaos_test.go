@@ -60,7 +60,7 @@ func (c *chaos) pick(all []actor) actor {
 
 func (c *chaos) upTo(d time.Duration) time.Duration { return time.Duration(c.random.Int64N(int64(d))) }
 
-// disconnect breaks a link in a random way and restores it after the given duration.
+// disconnect injects a random network fault through a proxy, and restores normal traffic after the given duration.
 func (c *chaos) disconnect(link *kafkatest.Proxy, duration time.Duration) {
 	c.t.Helper()
 	ways := []fault{{"connections refused", link.Refuse}, {"all packets dropped", link.Blackhole}, {"responses withheld", link.HoldResponses}}
@@ -74,8 +74,8 @@ func (c *chaos) disconnect(link *kafkatest.Proxy, duration time.Duration) {
 const (
 	// pastSession is long enough for a ZooKeeper session to expire.
 	pastSession = session + 2*time.Second
-	// withinSession is shorter than the session timeout, but longer than the two thirds of it after which a worker
-	// suspends its partitions.
+	// withinSession is an outage duration between two thirds of the ZooKeeper session timeout and the full timeout. The
+	// worker suspends its partitions, but its session does not expire.
 	withinSession = session * 3 / 4
 )
 
@@ -125,7 +125,7 @@ func (c *chaos) faults() []fault {
 	}
 }
 
-// injectFaults injects all faults in random order, and repeats complete rounds until the duration has passed.
+// injectFaults injects all faults in random order, and repeats the whole set until the duration has passed.
 func (c *chaos) injectFaults(duration time.Duration) {
 	for end := time.Now().Add(duration); ; {
 		all := c.faults()

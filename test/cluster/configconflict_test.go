@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestControllerShowsAConfigConflict uses an idle topic, which has no commit that would store the worker's events.
+// TestControllerShowsAConfigConflict checks that a worker's config_conflict event reaches the controller even if the
+// topic is idle. An idle topic has no checkpoint commit with which the event could be stored.
 func TestControllerShowsAConfigConflict(t *testing.T) {
 	t.Parallel()
 	d := newSmallCluster(t, "conflicting", 2_000_000)

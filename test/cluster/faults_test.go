@@ -34,7 +34,7 @@ func TestC10WorkerHandovers(t *testing.T) {
 	two.caughtUp(t, topic, partitions)
 	require.Empty(t, one.states(t))
 
-	// SIGTERM: the partitions pause only briefly.
+	// SIGTERM: replication pauses only briefly.
 	started := time.Now()
 	two.stop(t)
 	stopped := time.Since(started)
@@ -56,7 +56,8 @@ func TestC10WorkerHandovers(t *testing.T) {
 	l.assign(t, topic, partitions, "two")
 	two.caughtUp(t, topic, partitions)
 
-	// Pause past the session timeout: another worker takes over, and the paused worker resumes with its old assignment.
+	// The worker is paused for longer than its session timeout: another worker takes over, and the paused worker
+	// resumes with its old assignment.
 	one.start(t)
 	one.ready(t)
 	require.NoError(t, two.run.Pause())
@@ -64,8 +65,8 @@ func TestC10WorkerHandovers(t *testing.T) {
 	l.assign(t, topic, partitions, "one")
 	one.caughtUp(t, topic, partitions)
 	require.NoError(t, two.run.Resume())
-	// The worker may respond once more before it notices the pause. Then it suspends all partitions and rejoins with
-	// none.
+	// The resumed worker may answer one more API request before it notices that it was paused. Then it suspends all
+	// partitions and rejoins the cluster without any.
 	require.Eventually(t, func() bool { return len(two.states(t)) == 0 }, startTimeout, 20*time.Millisecond)
 	two.ready(t)
 	_, eventsBody := get(t, two.api(t)+"/api/v1/events?type=lease_lost")

@@ -33,7 +33,7 @@ type progressMonitor struct {
 	err      error         // guarded by mu
 }
 
-// startProgressMonitor produces and consumes until end is called.
+// startProgressMonitor produces to the source and consumes from the target until the end method is called.
 func (l *lab) startProgressMonitor(t *testing.T, topic string, partitions, rate int) (p *progressMonitor, end func()) {
 	t.Helper()
 	p = &progressMonitor{arrivals: make([][]time.Time, partitions)}
@@ -199,7 +199,7 @@ func TestKilledWorkerOfAHotStandbyTopicPausesNothing(t *testing.T) {
 	for round := range rounds(1, 10) {
 		require.Eventually(t, paired, startTimeout, 50*time.Millisecond, "not every partition has two workers")
 		b.caughtUp(t, topic)
-		const window = session - time.Second // ends before the killed worker's session expires
+		const window = session - time.Second // the measurement ends before the killed worker's session expires
 		baselineStart := time.Now()
 		sleep(t, window)
 		started := time.Now()

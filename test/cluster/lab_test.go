@@ -180,20 +180,21 @@ func (l *lab) requireCopy(t *testing.T, topic string, least int64) {
 	require.GreaterOrEqual(t, d.Records, least)
 }
 
-// feed produces to a topic in the background until end is called.
+// feed produces to a topic in the background until its end method is called.
 type feed struct {
 	stop    context.CancelFunc
 	ended   chan struct{}
-	written int64 // valid once ended is closed
-	err     error // valid once ended is closed
+	written int64 // valid after the ended channel is closed
+	err     error // valid after the ended channel is closed
 }
 
 func (l *lab) startFeed(t *testing.T, topic string, rate int) *feed {
 	t.Helper()
 	stopping, stop := context.WithCancel(t.Context())
 	f := &feed{stop: stop, ended: make(chan struct{})}
-	ctx := context.WithoutCancel(t.Context()) // always finish a step, so that the record count is exact
-	go func() {                               // end and the test cleanup wait for this goroutine
+	// Always finish the current group of records, so that the record count is exact.
+	ctx := context.WithoutCancel(t.Context())
+	go func() { // the end method and the test cleanup wait for this goroutine
 		defer close(f.ended)
 		for step := 0; stopping.Err() == nil && f.err == nil; step++ {
 			var res kafkatest.LoadResult
@@ -211,7 +212,7 @@ func (l *lab) startFeed(t *testing.T, topic string, rate int) *feed {
 	return f
 }
 
-// end stops the feed after its current step and returns the number of records written.
+// end stops producing after the current group of records, and returns the number of records written.
 func (f *feed) end(t *testing.T) int64 {
 	t.Helper()
 	f.stop()

@@ -16,8 +16,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestTwoWayClustersDropReturnedRecords mirrors one topic in both directions with two workers per route. Both sides
-// receive new records, and one worker is killed. Each side must end up with every record exactly once.
+// TestTwoWayClustersDropReturnedRecords mirrors one topic in both directions with two workers per route. Both Kafka
+// clusters receive new records, and one worker is killed. Each Kafka cluster must end up with every record exactly
+// once.
 func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -34,8 +35,9 @@ func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
 		write(l) // the workers do not share one producer ID if the target already has records
 	}
 	forward := a.startDroppingRoute(t, b, topic)
-	// Delete the route's marker group. This is the worst effect that a late write can have, and the long
-	// discover_interval keeps the workers from restoring the marker in time.
+	// Delete the consumer group that stores the route's loop marker. This simulates the worst case of a delayed write
+	// that overwrites the marker. The long discover_interval keeps the workers from restoring the marker during the
+	// test.
 	deleted, err := kadm.NewClient(b.kafka.Client(t)).DeleteGroup(t.Context(), "__causeway.@east@west@1")
 	require.NoError(t, err)
 	require.NoError(t, deleted.Err)

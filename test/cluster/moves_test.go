@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// rounds returns long in long runs and short otherwise.
+// rounds returns the argument long if CAUSEWAY_LONG=1 is set, and the argument short otherwise.
 func rounds(short, long int) int {
 	if testkit.Long() {
 		return long
@@ -156,7 +156,7 @@ func TestC9AllPartitionsAdvanceAfterEachKill(t *testing.T) {
 	b.post(t, "/topics", fmt.Sprintf(`{"topic":%q,"numPartitions":%d}`, topic, parts), http.StatusOK)
 	b.caughtUp(t, topic)
 	f := l.startFeed(t, topic, 900)
-	within := startTimeout // other tests keep the machine busy meanwhile
+	within := startTimeout // a generous limit, because other tests run on the machine at the same time
 	if testkit.Long() {
 		within = 15 * time.Second
 	}

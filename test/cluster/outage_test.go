@@ -21,7 +21,8 @@ import (
 const degradedWithin = 30 * time.Second
 
 // linkedCluster has a controller and two workers that mirror one topic with two partitions. Each worker has its own
-// proxy to the source and to the target. The controller's connection is never cut, so it must rely on the workers.
+// proxy to the source and to the target. The controller's own connections to Kafka are never cut, so it can learn of an
+// outage only from the workers.
 type linkedCluster struct {
 	*lab
 
@@ -38,7 +39,7 @@ func newLinkedCluster(t *testing.T) *linkedCluster {
 	c.leader.start(t)
 	for _, id := range []string{"w_1", "w_2"} {
 		file := workerConfig(l, id, l.zookeeper.Addr())
-		for _, side := range []string{"source", "target"} { // in the order of the file
+		for _, side := range []string{"source", "target"} { // same order as in the configuration file
 			proxy := kafkatest.Shared(t, kafkatest.Kafka3).Broker(0).Proxy()
 			c.links[side] = append(c.links[side], proxy)
 			file = strings.Replace(file, "["+l.brokers()+"]", "["+proxy.Addr()+"]", 1)
@@ -136,7 +137,7 @@ func TestControllerReportsRefusedConnections(t *testing.T) {
 	}
 }
 
-// A black hole is noticed only after the request timeouts.
+// A broker that silently drops all traffic is noticed only after the requests time out.
 func TestControllerReportsABlackHole(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// reload replaces the file of a process, sends SIGHUP and waits for an event.
+// reload replaces the configuration file of a process, sends SIGHUP and waits for an event.
 func (w *worker) reload(t *testing.T, file string, outcome events.Type) {
 	t.Helper()
 	before := strings.Count(w.log(), string(outcome))
@@ -59,7 +59,7 @@ func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 	b.post(t, "/api/v1/topics", `{"topic":"`+manual+`"}`, http.StatusCreated)
 	b.caughtUp(t, "")
 
-	b.stop(t) // the next leader reads the origins from ZooKeeper
+	b.stop(t) // the next leader must read from ZooKeeper which topics were discovered and which were added by hand
 	require.NoError(t, os.WriteFile(b.args[1], []byte(controllerFile("include: [reload-kept]")), 0o600))
 	b.start(t)
 	awaitPartitions(2)

@@ -13,7 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The tests in package controller cover the default settings and uneven loads. This one shortens only settle_time.
+// This test shortens settle_time and otherwise uses the default settings. The tests in package controller cover the
+// default settle_time and uneven loads.
 func TestRollingRestartEndsBalanced(t *testing.T) {
 	t.Parallel()
 	const partitions, share = 12, 4
@@ -41,7 +42,8 @@ func TestRollingRestartEndsBalanced(t *testing.T) {
 		w.ready(t)
 	}
 	awaitBalance()
-	// Every partition leaves its worker. The first worker's share moves twice, and the last worker gets a share at the end.
+	// Every partition moves once when its worker stops. The first worker's partitions move a second time, and at the
+	// end some partitions move to the last restarted worker.
 	moves := countMoves(t, b) - before
 	require.Positive(t, moves)
 	require.LessOrEqual(t, moves, partitions+2*share)

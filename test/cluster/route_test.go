@@ -51,7 +51,8 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	b.post(t, "/api/v1/topics", fmt.Sprintf(`{"topic":%q}`, topic), http.StatusCreated)
 	own.caughtUp(t, topic, 1)
 
-	// This worker cannot know that its target is another cluster, and its own checkpoint store does not show it either.
+	// This worker's target is a different Kafka cluster, but that cluster is not running yet, so the worker cannot
+	// detect the difference. Its separate checkpoint store does not reveal the difference either.
 	late := start("late", target, otherTarget, "offsets: {group: "+l.cluster, "offsets: {store: file, dir: "+t.TempDir())
 	b.post(t, "/api/v1/topics/"+topic+"/partitions/0/move", `{"worker":"late"}`, http.StatusAccepted)
 	require.Eventually(t, func() bool { return len(late.states(t)) > 0 }, startTimeout, poll)
@@ -72,12 +73,13 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"late", "own"}, instances)
 
-	// Other addresses, other names and the mapping of a topic that is not mirrored do not make another route.
+	// A worker still belongs to the same route if it differs only in broker addresses, in cluster names, or in the
+	// mapping of a topic that is not mirrored.
 	direct := "new, bootstrap: [" + strings.Join(l.kafka.Bootstrap(), ", ")
 	same := start("same", target, direct, topics, topics+", mapping: {unmirrored: y}")
 	require.Eventually(t, func() bool { return l.live(t, "same") }, startTimeout, poll)
 
-	// The documented way to change the route.
+	// Change the route by following the documented procedure.
 	for _, w := range []*worker{b.worker, own, same} {
 		w.stop(t)
 	}

@@ -69,7 +69,7 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 		require.True(t, lines.Scan(), "the stream ended: %v", lines.Err())
 	}
 
-	c.leader.kill(t) // the leader's ZooKeeper session outlives it
+	c.leader.kill(t) // the killed leader's ZooKeeper session remains until it expires
 	code, body := get(t, standby.base+"/api/v1/status")
 	require.Equal(t, http.StatusServiceUnavailable, code, body)
 	require.Contains(t, body, `"code":"no_leader"`)

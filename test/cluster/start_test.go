@@ -80,7 +80,9 @@ func TestMistypedOffsetsChrootMirrorsNothing(t *testing.T) {
 		code, body := get(t, w.api(t)+"/readyz")
 		return code == http.StatusServiceUnavailable && strings.Contains(body, "/slip")
 	}, startTimeout, poll, "the worker must not be ready, or a rollout would continue")
-	for range 10 { // there is no condition to wait for: the worker must not start the partition
+	// Poll a fixed number of times, because the test expects that nothing happens: the worker must not start the
+	// partition.
+	for range 10 {
 		states, err := l.admin.CurrentStates(t.Context(), "one", topic)
 		require.True(t, err != nil || len(states) == 0, "%v: no partition may start without the checkpoint store", states)
 		sleep(t, 100*time.Millisecond)
@@ -158,7 +160,8 @@ func TestWorkerResumesFromUReplicatorOffsets(t *testing.T) {
 
 	require.NoError(t, l.session.Put(t.Context(), l.offsetPath(topic, 0), []byte("250")))
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 300, Records: 10})
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60, startTimeout) // the 10 new records, then offsets 250 to 309 again
+	// The target gets the 10 new records, and then offsets 250 to 309 again.
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60, startTimeout)
 	require.Eventually(t, func() bool { return l.stored(t, topic, 0) == "310" }, startTimeout, 20*time.Millisecond)
 	require.Contains(t, w.log(), "checkpoint_overridden")
 	require.NoError(t, w.run.Stop())

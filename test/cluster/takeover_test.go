@@ -144,7 +144,8 @@ func TestUReplicatorStateIsTakenOver(t *testing.T) {
 		file := filepath.Join(w.dir, "consumer.properties")
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(text), "=latest", "=earliest", 1)), 0o600)) // makes a lost offset visible as duplicates
+		// Start from the earliest offset by default, so that a lost committed offset shows up as duplicates.
+		require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(text), "=latest", "=earliest", 1)), 0o600))
 		w.start(t)
 		workers = append(workers, w)
 	}

@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	startTimeout   = 60 * time.Second  // until a process serves its API; several may start at once on few cores
-	stopTimeout    = 32 * time.Second  // from SIGTERM to exit: the default shutdown timeout plus a margin
-	catchUpTimeout = 120 * time.Second // until the target has all records after the last fault
+	// Time allowed until a process serves its API; several may start at once on few cores.
+	startTimeout   = 60 * time.Second
+	stopTimeout    = 32 * time.Second  // time allowed from SIGTERM to exit: the default shutdown timeout plus a margin
+	catchUpTimeout = 120 * time.Second // time allowed from the last fault until the target has all records
 	logLines       = 200               // log lines per process that a failed test prints
 	poll           = 10 * time.Millisecond
 )
@@ -121,7 +122,8 @@ func (w *worker) ready(t *testing.T) {
 	require.Eventually(t, func() bool { code, _ := get(t, api+"/readyz"); return code == http.StatusOK }, startTimeout, 20*time.Millisecond)
 }
 
-// caughtUp waits until the worker owns exactly share partitions and has mirrored every record that they hold now.
+// caughtUp waits until the worker owns exactly the given number of partitions (share) and has mirrored every record
+// that is in them now.
 func (w *worker) caughtUp(t *testing.T, topic string, share int) {
 	t.Helper()
 	require.Eventually(t, func() bool {

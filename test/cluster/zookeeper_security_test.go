@@ -22,7 +22,7 @@ import (
 
 const zooKeeperPassword = "zk-s3cret"
 
-// securedLab has a ZooKeeper with TLS. Its root and /tenants are read-only.
+// securedLab is a test environment whose ZooKeeper uses TLS. The znodes / and /tenants are read-only.
 type securedLab struct {
 	*lab
 
@@ -68,7 +68,8 @@ func (l *securedLab) auth(password string) string {
 	return fmt.Sprintf("auth: {username: causeway, password: %s}, %s", password, l.tls)
 }
 
-// start starts a controller and a worker. security is added to their coordination section.
+// start starts a controller and a worker. The argument security is added to the coordination section of their
+// configuration.
 func (l *securedLab) start(t *testing.T, id, chroot, security string) (*controllerProcess, *worker) {
 	t.Helper()
 	address := l.secureAddr + chroot
@@ -93,11 +94,12 @@ func (l *securedLab) mirror(t *testing.T, b *controllerProcess, topic string) {
 	b.caughtUp(t, topic)
 }
 
-// requireClosed fails if a node in the tree has another ACL than the owner's. It returns the paths of all nodes.
+// requireClosed fails the test if any znode in the tree has an ACL other than the owner-only ACL. It returns the paths
+// of all znodes.
 func (l *securedLab) requireClosed(t *testing.T, node string) []string {
 	t.Helper()
 	acl, _, err := l.owner.GetACL(node)
-	if errors.Is(err, zk.ErrNoNode) { // a message that has been processed
+	if errors.Is(err, zk.ErrNoNode) { // the znode was a Helix message that has since been processed and deleted
 		return nil
 	}
 	require.NoError(t, err, node)
@@ -120,7 +122,8 @@ func causeway(t *testing.T, w *worker, args ...string) (exitCode int, output str
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// requireReason waits until a process is not ready and its readiness response and its log contain all parts.
+// requireReason waits until a process is not ready, and until both its readiness response and its log contain all of
+// the given strings.
 func requireReason(t *testing.T, w *worker, parts ...string) {
 	t.Helper()
 	api := w.api(t)

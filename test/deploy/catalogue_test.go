@@ -17,7 +17,7 @@ import (
 
 // metric is an entry in docs/metrics.md.
 type metric struct {
-	labels  []string // sorted, without route
+	labels  []string // sorted, without the route label
 	later   bool     // the metric may be absent at startup
 	meaning string
 }
@@ -117,7 +117,7 @@ func labelsOf(call *ast.CallExpr) *[]string {
 			}
 		case *ast.Ident:
 			if i == 1 {
-				return nil // a list that several metrics share
+				return nil // the labels are a variable that several metrics share
 			}
 		}
 	}
@@ -185,7 +185,8 @@ func uses(expr string) (all []use, grouped []string) {
 	return all, grouped
 }
 
-// requireServed checks that an expression uses only documented metrics and labels, or those of Go and Prometheus.
+// requireServed checks that a PromQL expression uses only documented metrics and labels, or the standard metrics of the
+// Go runtime and Prometheus.
 func requireServed(t *testing.T, listed map[string]metric, where, expr string) {
 	t.Helper()
 	all, grouped := uses(expr)

@@ -37,8 +37,8 @@ type podSpec struct {
 	Template struct{ Spec *podSpec }
 }
 
-// renderedChart holds the chart's output for one value set: the mirror's and the gateway's configuration files, and the
-// command line of each container.
+// renderedChart holds the chart's output for one set of Helm values: the mirror's and the gateway's configuration
+// files, and the command line of each container.
 type renderedChart struct {
 	config   string
 	gateway  string
@@ -76,7 +76,7 @@ func newRenderedChart(t *testing.T, values string) renderedChart {
 	return c
 }
 
-// localHost returns a host that runs one of the pods on this machine.
+// localHost returns the path and address replacements needed to run a pod's command on this machine.
 func (c renderedChart) localHost(t *testing.T, l *lab, pod string, more ...string) host {
 	t.Helper()
 	more = append(more, "source-kafka:9092", l.source.Bootstrap()[0], "kafka-a:9092", l.source.Bootstrap()[0],
@@ -150,7 +150,7 @@ func TestChartGatewayProxiesClients(t *testing.T) {
 	require.Contains(t, body, `request="Fetch"`)
 }
 
-// All pods share one configuration file, but only the workers have the spill directory that it names.
+// All pods share one configuration file, which names a spill directory. Only the worker pods have that directory.
 func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

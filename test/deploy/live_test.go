@@ -293,8 +293,8 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 		}
 		return len(missing) == 0
 	})
-	// Skip the workers commands, which need cluster mode. Also skip reset: the fake brokers keep one producer epoch for
-	// all partitions, so a reset would stop the other partitions.
+	// Skip the `causeway workers` commands, which need cluster mode. Also skip the offset reset: the fake brokers keep
+	// one producer epoch for all partitions, so a reset would stop the other partitions.
 	runRunbook(t, api, func(words []string) bool {
 		if words[1] == "wait" { // the partitions are degraded, so the command must time out and report why
 			run := exec.CommandContext(t.Context(), binary(t, "causeway"), append(words[1:], "--timeout", "1s", "--api", api)...)
@@ -307,7 +307,8 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 	})
 }
 
-// runRunbook runs the runbook's commands against one mirror. wanted selects the causeway commands to run.
+// runRunbook runs the runbook's commands against one mirror. The function wanted selects which causeway commands to
+// run.
 func runRunbook(t *testing.T, api string, wanted func(words []string) bool) {
 	t.Helper()
 	program := binary(t, "causeway")

@@ -180,7 +180,8 @@ func newLab(t *testing.T, topic string) *lab {
 	return l
 }
 
-// localHost writes a configuration file with local addresses, and returns a host that uses it.
+// localHost writes a configuration file with local addresses, and returns the replacements that make a deployed command
+// use that file.
 func (l *lab) localHost(t *testing.T, text string, more ...string) host {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
@@ -216,7 +217,7 @@ func TestComposeClusterMirrorsRecords(t *testing.T) {
 		}
 		require.Equal(t, name, s.Hostname)
 		h := l.localHost(t, read(t, "deploy/compose/causeway.yaml"), `include: [".*"]`, "include: [orders]",
-			"read_only: true", "read_only: false", // the runbook's commands write
+			"read_only: true", "read_only: false", // some of the runbook's commands change state
 			"controller: {", "controller: {lag_interval: 1s, validate_interval: 1s, ") // the defaults would delay the metrics by a minute
 		maps.Copy(h.environ, s.Environment)
 		addresses[name] = h.environ["CAUSEWAY_API"]

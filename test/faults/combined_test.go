@@ -12,7 +12,7 @@ import (
 )
 
 // TestEverythingAtOnceWithKRaft repeats a scenario of TestTargetOfThreeBrokers on Kafka 4.
-func TestEverythingAtOnceWithKRaft(t *testing.T) { // not parallel: a small machine cannot keep six brokers alive
+func TestEverythingAtOnceWithKRaft(t *testing.T) { // not parallel: a small machine cannot run six brokers at once
 	testkit.Integration(t)
 	if !testkit.Long() {
 		t.Skip("long runs only; test/chaos has similar faults on three KRaft brokers")
@@ -20,8 +20,8 @@ func TestEverythingAtOnceWithKRaft(t *testing.T) { // not parallel: a small mach
 	everythingAtOnce(t, kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4, Brokers: 3, Proxy: true, Heap: "192m"}))
 }
 
-// everythingAtOnce runs two owners of the same partitions, and in random order kills and pauses them and the target's
-// brokers and cuts their links.
+// everythingAtOnce runs two mirror processes on the same partitions. In random order, it kills and pauses these
+// processes and the target brokers, and cuts the connections between them.
 func everythingAtOnce(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -31,7 +31,7 @@ func zstdBatch(t *testing.T, n int, value []byte) []byte {
 		if i%10 == 9 {
 			r.Key = []byte("drop")
 		}
-		body = r.AppendTo(body[:0]) // starts with the length 0, in one byte
+		body = r.AppendTo(body[:0]) // the encoded record starts with a one-byte length field of 0, which is replaced below
 		_, err = encoder.Write(binary.AppendVarint(nil, int64(len(body)-1)))
 		require.NoError(t, err)
 		_, err = encoder.Write(body[1:])
@@ -82,7 +82,9 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 	for p := range int32(4) {
 		produceBatch(t, k, filtered, p, zeros)
 	}
-	noise := make([]byte, 700_000) // compresses only because it repeats, so the output is many times larger than the input
+	// Random data compresses only because it is repeated, so the filtered batch is many times larger than the source
+	// batch.
+	noise := make([]byte, 700_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	for topic, b := range map[string][]byte{raw: zeros, expanding: zstdBatch(t, 100, noise), oversized: zstdBatch(t, 1, make([]byte, 40<<20))} {
 		k.CreateTopic(t, topic, 1, nil)
@@ -102,7 +104,8 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 	require.Less(t, m.peak(t), memory*4/3)
 
 	require.Eventually(t, func() bool { return m.partitions(t, oversized)[0].State == "halted" }, time.Minute, 50*time.Millisecond)
-	for _, part := range []string{"MEMORY_LIMIT", "419430", "worker.memory"} { // the code, the size and the config key
+	// The error must name the error code, the size and the config key.
+	for _, part := range []string{"MEMORY_LIMIT", "419430", "worker.memory"} {
 		require.Contains(t, m.partitions(t, oversized)[0].Reason, part)
 	}
 

@@ -11,17 +11,17 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// feed produces to a source topic in the background until end is called.
+// feed produces to a source topic in the background until its end method is called.
 type feed struct {
 	stop    context.CancelFunc
 	ended   chan struct{}
-	written int64 // valid once ended is closed
-	err     error // valid once ended is closed
+	written int64 // valid after the ended channel is closed
+	err     error // valid after the ended channel is closed
 }
 
-// startFeed produces about rate records per second, in steps of one second. Rate-limited steps (small batches)
-// alternate with bursts (large batches), and record sizes and codecs vary. Every fourth step uses transactions and
-// aborts some of them. The feed stops when the test ends.
+// startFeed produces about rate records per second, in one group of records per second. Rate-limited groups (small
+// batches) alternate with bursts (large batches), and record sizes and codecs vary. Every fourth group uses
+// transactions and aborts some of them. Producing stops when the test ends.
 func startFeed(t *testing.T, bootstrap []string, topic string, rate int) *feed {
 	t.Helper()
 	return feedSteps(t, bootstrap, func(step int) kafkatest.LoadOptions {
@@ -33,7 +33,7 @@ func startFeed(t *testing.T, bootstrap []string, topic string, rate int) *feed {
 	})
 }
 
-// startPlainFeed is startFeed without transactions, which would fail when a source broker is killed.
+// startPlainFeed is like startFeed but uses no transactions, because they would fail when a source broker is killed.
 func startPlainFeed(t *testing.T, bootstrap []string, topic string, rate int) *feed {
 	t.Helper()
 	return feedSteps(t, bootstrap, func(step int) kafkatest.LoadOptions { return stepOptions(topic, step, rate) })
@@ -44,13 +44,14 @@ func feedSteps(t *testing.T, bootstrap []string, steps func(step int) kafkatest.
 	return feedWithPause(t, bootstrap, time.Second, steps)
 }
 
-// feedWithPause produces the steps in sequence and pauses after every second step.
+// feedWithPause produces groups of records one after another, and pauses after every second group.
 func feedWithPause(t *testing.T, bootstrap []string, pause time.Duration, steps func(step int) kafkatest.LoadOptions) *feed {
 	t.Helper()
 	stopping, stop := context.WithCancel(t.Context())
 	f := &feed{stop: stop, ended: make(chan struct{})}
-	ctx := context.WithoutCancel(t.Context()) // always finish a step, so that the record count is exact
-	go func() {                               // end and the test cleanup wait for this goroutine
+	// Always finish the current group of records, so that the record count is exact.
+	ctx := context.WithoutCancel(t.Context())
+	go func() { // the end method and the test cleanup wait for this goroutine
 		defer close(f.ended)
 		for step := 0; stopping.Err() == nil && f.err == nil; step++ {
 			var res kafkatest.LoadResult
@@ -90,7 +91,7 @@ func await(ctx context.Context, d time.Duration) {
 	}
 }
 
-// end stops the feed after its current step and returns the number of committed records.
+// end stops producing after the current group of records, and returns the number of committed records.
 func (f *feed) end(t *testing.T) int64 {
 	t.Helper()
 	f.stop()

@@ -14,18 +14,19 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// foreign is the key of a header that only the other producer's records have.
+// foreign is the key of a header that identifies the records of a producer other than the mirror.
 const foreign = "foreign"
 
-// startForeignProducer continuously produces records with the foreign header to a topic. The returned function stops
-// the producer and returns the number of records written. The producer also stops when the test ends.
+// startForeignProducer continuously produces records to a topic, with a header that distinguishes them from mirrored
+// records. The returned function stops the producer and returns the number of records written. The producer also stops
+// when the test ends.
 func startForeignProducer(t *testing.T, k *kafkatest.Cluster, topic string) (end func() int64) {
 	t.Helper()
 	cl := k.Client(t, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(time.Millisecond))
 	ctx, stop := context.WithCancel(t.Context())
 	var written atomic.Int64
 	ended := make(chan struct{})
-	go func() { // end and the test cleanup wait for this goroutine
+	go func() { // the returned function and the test cleanup wait for this goroutine
 		defer close(ended)
 		for n := 0; ctx.Err() == nil; n++ {
 			r := &kgo.Record{Value: strconv.AppendInt(nil, int64(n), 10), Headers: []kgo.RecordHeader{{Key: foreign}}}
@@ -82,5 +83,6 @@ func TestAnotherProducerWritesToTheTarget(t *testing.T) {
 	t.Logf("%s; %d foreign records", d, foreignRecords)
 	require.True(t, d.Equal(), d.String())
 	require.GreaterOrEqual(t, d.Records, written)
-	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreignRecords, time.Minute) // no foreign record is lost either
+	// The other producer's records must all be there, too.
+	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreignRecords, time.Minute)
 }

@@ -14,7 +14,7 @@ import (
 func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	t.Helper()
 	cl := k.Client(t)
-	defer cl.Close() // tests poll this function
+	defer cl.Close() // close the client now, because tests call this function repeatedly
 	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
 	require.NoError(t, err)
 	ends.Each(func(o kadm.ListedOffset) { sum += max(o.Offset, 0) })

@@ -155,7 +155,8 @@ func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
-	const topic, to, poll = "measured", "measured.copy", 5 * time.Second // a rate-limited partition learns the end offset on its next fetch
+	// A rate-limited partition learns the source's end offset only on its next fetch.
+	const topic, to, poll = "measured", "measured.copy", 5 * time.Second
 	k.CreateTopic(t, topic, 2, nil)
 	k.CreateTopic(t, to, 2, nil)
 	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)

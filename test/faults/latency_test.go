@@ -20,14 +20,17 @@ func TestC27ThroughputWithHighLatency(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const oneWay = 50 * time.Millisecond
 	k.Broker(0).Proxy().SetDelay(oneWay)
-	least := map[int]float64{1: 0.8, 32: 0.9} // minimum fraction of the near mirror's throughput, by partition count
+	// Minimum throughput as a fraction of that of the mirror without added latency, by partition count.
+	least := map[int]float64{1: 0.8, 32: 0.9}
 	if !testkit.Long() {
-		least = map[int]float64{1: 0.4, 32: 0.4} // the measurement is short, and the broker's JVM runs with limited JIT compilation
+		// Lower limits, because the measurement is short and the broker's JVM runs with limited JIT compilation.
+		least = map[int]float64{1: 0.4, 32: 0.4}
 	}
 	for side, addrs := range sides(k) {
 		for partitions, share := range least {
 			if !testkit.Long() && (side == "source") != (partitions == 32) {
-				continue // short runs cover each side and each partition count once
+				// Without CAUSEWAY_LONG, test only a slow source with 32 partitions and a slow target with 1 partition.
+				continue
 			}
 			t.Run(fmt.Sprintf("%s/%d", side, partitions), func(t *testing.T) { //nolint:paralleltest // parallel subtests would distort each other's throughput
 				topic := fmt.Sprintf("distant-%s-%d", side, partitions)
@@ -41,7 +44,8 @@ func TestC27ThroughputWithHighLatency(t *testing.T) {
 				const rate, size = 50_000, 1000 // records per second, bytes per record
 				const settling = 2              // seconds of warm-up, in which both mirrors measure their latency
 				enough := int64(rounds(150_000, 1_500_000))
-				f := feedWithPause(t, k.Bootstrap(), 0, func(step int) kafkatest.LoadOptions { // each step takes at least a second
+				// Each group of records takes at least a second to produce.
+				f := feedWithPause(t, k.Bootstrap(), 0, func(step int) kafkatest.LoadOptions {
 					return kafkatest.LoadOptions{Topic: topic, First: step * rate, Records: rate, Rate: rate, ValueBytes: size, BatchBytes: 64 << 10}
 				})
 				sleep(t, settling*time.Second)

@@ -35,7 +35,9 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 			randomDelay(t, 4*time.Second)
 			m.start(t)
 			if round%4 == 0 {
-				m.caughtUp(t, topic) // the restart waits for old in-flight requests, because the producer ID expires so quickly
+				// This is slow: because producer IDs expire so quickly, the restarted mirror first waits for its old
+				// in-flight requests.
+				m.caughtUp(t, topic)
 			}
 		} else {
 			randomDelay(t, 4*time.Second)

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// sides returns two pairs of bootstrap addresses. In each pair, only the named side goes through the fault-injecting
-// proxy.
+// sides returns two pairs of source and target bootstrap addresses. In one pair only the source is reached through the
+// fault-injecting proxy, and in the other only the target.
 func sides(k *kafkatest.Cluster) map[string]struct{ src, dst []string } {
 	return map[string]struct{ src, dst []string }{
 		"source": {k.ProxyBootstrap(), k.Bootstrap()},
@@ -44,7 +44,8 @@ func TestLinkCutAndBlackholed(t *testing.T) {
 						if round%5 == 4 {
 							m.caughtUp(t, topic) // the mirror must also make progress between faults
 						}
-						proxy.SetDelay(upTo(20 * time.Millisecond)) // keeps requests in flight when the link is cut
+						// The delay ensures that requests are in flight when the connections are cut.
+						proxy.SetDelay(upTo(20 * time.Millisecond))
 						randomDelay(t, 400*time.Millisecond)
 						proxy.Cut()
 					}
@@ -84,7 +85,7 @@ func stopWithUnresponsiveTarget(t *testing.T, k *kafkatest.Cluster) {
 		awaitGrowth(t, k, topic+".copy")
 		disrupt()
 		awaitGrowth(t, k, topic)
-		written += f.end(t) // unacknowledged records accumulate until the feed stops
+		written += f.end(t) // unacknowledged records accumulate until the producer stops
 		took := m.stop(t)
 		t.Logf("round %d: stopped in %v", round, took)
 		require.Less(t, took, 10*time.Second, "shutdown_timeout is 5s")

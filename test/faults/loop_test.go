@@ -60,7 +60,7 @@ func TestC18ReplicationLoopIsRejected(t *testing.T) {
 	load(t, a, same, 100, 50)
 	load(t, b, same, 1000, 7)
 	forward.caughtUp(t, same)
-	back.caughtUp(t, pair) // would give a loop time to mirror records
+	back.caughtUp(t, pair) // if there were a replication loop, it would copy records during this wait
 	require.Equal(t, "halted", back.partitions(t, same)[0].State)
 	code, body := back.health(t)
 	require.Equal(t, http.StatusOK, code, body)
@@ -114,7 +114,7 @@ func TestC18ReplicationLoopDropsReturnedRecords(t *testing.T) {
 		written += f.end(t)
 	}
 	// Counters reset when the process restarts, and the producers may have been idle since the last kill. Produce more
-	// records so that the running process sees some return.
+	// records, so that the running process counts some records that come back from the other cluster.
 	const last = 100
 	load(t, b, topic, 950_000_000, last)
 	written += last
@@ -126,7 +126,7 @@ func TestC18ReplicationLoopDropsReturnedRecords(t *testing.T) {
 		requireOnce(t, k, topic, int(written))
 	}
 	require.GreaterOrEqual(t, forward.counter(t, "causeway_returned_records_total", topic), float64(last))
-	forward.caughtUp(t, topic) // a loop would copy records in this round
+	forward.caughtUp(t, topic) // if there were a replication loop, it would copy records during this wait
 	back.caughtUp(t, topic)
 	forward.stop(t)
 	back.stop(t)
@@ -136,7 +136,8 @@ func TestC18ReplicationLoopDropsReturnedRecords(t *testing.T) {
 }
 
 // requireOnce checks that the topic has exactly the given number of records, without duplicates, and that each
-// producer's records are in order within each partition. The millions of a record's number identify its producer.
+// producer's records are in order within each partition. A record's number divided by one million identifies its
+// producer.
 func requireOnce(t *testing.T, k *kafkatest.Cluster, topic string, written int) {
 	t.Helper()
 	type producerPartition struct{ writer, partition int }

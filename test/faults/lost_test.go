@@ -32,7 +32,8 @@ func (m *mirrorProcess) editCheckpoint(t *testing.T, topic string, change func(*
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{at}))
 }
 
-// ahead returns a change that advances a checkpoint by the given number of source offsets and of mirrored records.
+// ahead returns a function that advances a checkpoint by the given number of source offsets and the given number of
+// mirrored records.
 func ahead(positions route.Offset, records int32) func(*offsets.Checkpoint) {
 	return func(at *offsets.Checkpoint) {
 		at.SourceOffset, at.LeaderEpoch = at.SourceOffset+positions, -1
@@ -88,7 +89,7 @@ func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
 	transact(t, k, holed, ranges([2]int{1000, 1010}), kgo.TryAbort)
 	transact(t, k, holed, ranges([2]int{50, 70}), kgo.TryCommit)
 	m.editCheckpoint(t, tail, ahead(60, 60))
-	m.editCheckpoint(t, holed, ahead(11+21, 20)) // each transaction ends with a marker
+	m.editCheckpoint(t, holed, ahead(11+21, 20)) // each transaction ends with a transaction marker, which takes one offset
 	m.editCheckpoint(t, purged, ahead(60, 60))
 	m.editCheckpoint(t, unclear, ahead(60, 70)) // as if ten mirrored records had since been removed from the source
 	k.RecreateTopic(t, recreated+".copy", 1)
@@ -99,7 +100,8 @@ func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
 
 	m.start(t)
 	m.awaitRange(t, "target_changed", recreated, 0, 99)
-	m.kill(t) // between the decision to resend and its checkpoint, or slightly later
+	// The kill comes after the mirror has decided to resend, and either before or just after it stores that checkpoint.
+	m.kill(t)
 	m.start(t)
 	for topic, want := range map[string][2]int64{tail: {100, 159}, holed: {62, 82}, purged: {100, 159}} {
 		m.awaitRange(t, "target_changed", topic, want[0], want[1])

@@ -62,7 +62,7 @@ func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 // controller creates at most 10,000 partitions in one request.
 type largeTopics struct {
 	source             *kafkatest.Cluster
-	topics, partitions int // partitions per topic
+	topics, partitions int // number of topics, and partitions per topic
 }
 
 const largeBatchBytes = 256 << 10
@@ -87,8 +87,8 @@ func (h *largeTopics) write(t *testing.T) {
 
 // copyResult holds the measurements of one mirror run.
 type copyResult struct {
-	took time.Duration // from 10% to 90% of the records, which excludes startup and the final wait
-	peak int           // bytes
+	took time.Duration // time to copy from 10% to 90% of the records, which excludes startup and the final wait
+	peak int           // peak resident memory in bytes
 }
 
 // copy mirrors all topics to a cluster that does not have them yet, with a memory limit in MiB. It logs how evenly the
@@ -131,7 +131,7 @@ func (h *largeTopics) copy(t *testing.T, to *kafkatest.Cluster, memory int) copy
 	return c
 }
 
-// done counts the partitions without lag, in ten buckets by partition number.
+// done counts the partitions that have no lag, grouped into ten ranges of partition numbers.
 func (h *largeTopics) done(t *testing.T, m *mirrorProcess) (tenths [10]int) {
 	t.Helper()
 	_, body := get(t, m.api(t)+"/metrics")

@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	startTimeout   = 60 * time.Second  // until a process serves its API; several may start at once on few cores
-	stopTimeout    = 32 * time.Second  // from SIGTERM to exit: the default shutdown timeout plus a margin
-	catchUpTimeout = 120 * time.Second // until the target has all records after the last fault
+	// Time allowed until a process serves its API; several may start at once on few cores.
+	startTimeout   = 60 * time.Second
+	stopTimeout    = 32 * time.Second  // time allowed from SIGTERM to exit: the default shutdown timeout plus a margin
+	catchUpTimeout = 120 * time.Second // time allowed from the last fault until the target has all records
 	logLines       = 150               // log lines per process that a failed test prints
 )
 
@@ -134,8 +135,8 @@ func (m *mirrorProcess) caughtUp(t *testing.T, topic string) {
 	}
 }
 
-// awaitMirroring produces a few records and waits until they are mirrored. Call it after start, so that faults hit a
-// mirror that is past its startup.
+// awaitMirroring produces a few records and waits until they are mirrored. Call it after start, so that faults are
+// injected only when the mirror has finished starting.
 func (m *mirrorProcess) awaitMirroring(t *testing.T, k *kafkatest.Cluster, topic string) {
 	t.Helper()
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 200, First: 900_000_000})
@@ -190,7 +191,7 @@ func sleep(t *testing.T, d time.Duration) {
 	}
 }
 
-// routeFlags returns the flags for the source, the target and the topics, followed by more.
+// routeFlags returns the command-line flags for the source, the target and the topics, followed by any extra flags.
 func routeFlags(src, dst []string, topics string, more ...string) []string {
 	return append([]string{"--source", strings.Join(src, ","), "--target", strings.Join(dst, ","), "--topics", topics}, more...)
 }

@@ -87,7 +87,7 @@ func TestC10PausedOwnerResumes(t *testing.T) {
 		before.resume(t)
 		randomDelay(t, 2*time.Second) // both processes are running
 		after.pause(t)
-		awaitGrowth(t, k, to) // the old owner can still mirror
+		awaitGrowth(t, k, to) // the resumed process must still be able to mirror records
 		after.resume(t)
 		randomDelay(t, time.Second)
 		if round%2 == 0 {

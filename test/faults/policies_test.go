@@ -204,7 +204,8 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	admin := kadm.NewClient(k.Client(t))
 	deleted, err := admin.DeleteTopic(t.Context(), topic)
 	require.NoError(t, errors.Join(err, deleted.Err))
-	m.awaitEvent(t, "topic_deleted", topic, 25*time.Second) // also shows that the timers are short: the usual one is 30 s
+	// This also verifies that the build with short timers is running: the default timer is 30 s.
+	m.awaitEvent(t, "topic_deleted", topic, 25*time.Second)
 	p := m.partitions(t, topic)
 	require.Len(t, p, 1)
 	require.Equal(t, []any{"stopped", int64(-1)}, []any{p[0].State, p[0].LagRecords})

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// rounds returns long in long runs and short otherwise.
+// rounds returns the argument long if CAUSEWAY_LONG=1 is set, and the argument short otherwise.
 func rounds(short, long int) int {
 	if testkit.Long() {
 		return long
@@ -19,8 +19,8 @@ func rounds(short, long int) int {
 	return short
 }
 
-// kafkaVersions returns the Kafka versions to test, by name: both major versions in long runs, and only the given
-// version in short runs.
+// kafkaVersions returns the Kafka versions to test, by name: both major versions with CAUSEWAY_LONG=1, and otherwise
+// only the given version.
 func kafkaVersions(short string) map[string]string {
 	all := map[string]string{"kafka 3": kafkatest.Kafka3, "kafka 4": kafkatest.Kafka4}
 	if !testkit.Long() {
@@ -41,7 +41,7 @@ func TestC11KilledAtRandomInstants(t *testing.T) {
 			m.start(t)
 			m.awaitMirroring(t, k, topic)
 			m.kill(t)
-			// A backlog of many small batches makes the first kills hit a mirror that runs at full speed.
+			// A backlog of many small batches ensures that the mirror is running at full speed when it is first killed.
 			backlog := kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{
 				Topic: topic, Records: rounds(150_000, 1_000_000), First: 800_000_000, ValueBytes: 60, BatchBytes: 1 << 10,
 			})
@@ -51,7 +51,9 @@ func TestC11KilledAtRandomInstants(t *testing.T) {
 			for round := range n {
 				m.start(t, "--commit-interval", commits[round%len(commits)])
 				if round%2 == 0 {
-					m.api(t) // in the other rounds, the kill may hit the startup
+					// Wait for startup only in every second iteration, so that the other kills can happen during
+					// startup.
+					m.api(t)
 				}
 				randomDelay(t, []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond}[round*2/n])
 				m.kill(t)

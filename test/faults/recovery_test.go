@@ -57,7 +57,7 @@ func newNumberedProducer(t *testing.T, k *kafkatest.Cluster, topic string, keys 
 	return &numberedProducer{cl: k.Client(t, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.Lz4Compression())), keys: keys}
 }
 
-// write produces n records, or fewer if stopped is canceled first.
+// write produces n records, or fewer if the context named stopped is canceled first.
 func (w *numberedProducer) write(ctx, stopped context.Context, n int) error {
 	for end := w.next + n; w.next < end && stopped.Err() == nil; {
 		var batch []*kgo.Record
@@ -148,7 +148,8 @@ func TestFilterChangedAfterKill(t *testing.T) {
 // records would mistake new records for records that it had already mirrored.
 func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 	t.Parallel()
-	if !testkit.Long() { // each round can wait for a minute, in case a new source leader is still catching up
+	// Each iteration can take a minute, because the mirror waits in case a new source leader is still catching up.
+	if !testkit.Long() {
 		t.Skip("long runs only; package mirror tests the same cases without brokers")
 	}
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

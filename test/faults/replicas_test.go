@@ -11,8 +11,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestTargetOfThreeBrokers runs the scenarios that need a replicated target one after the other on one cluster, because
-// starting it takes as much CPU time as a scenario. Each scenario but the last leaves all brokers running.
+// TestTargetOfThreeBrokers runs the scenarios that need a replicated target. They run one after another on one cluster,
+// because starting a cluster takes as much CPU time as a scenario. Each scenario except the last leaves all brokers
+// running.
 func TestTargetOfThreeBrokers(t *testing.T) { //nolint:tparallel // the subtests share the cluster
 	testkit.Integration(t)
 	t.Parallel()
@@ -53,7 +54,8 @@ func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
 	for round := range rounds(2, 12) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		require.NoError(t, follower.Pause())
-		randomDelay(t, 5*time.Second) // the follower leaves the ISR after 3 s and the cluster after 4 s
+		// The paused follower is removed from the ISR after 3 s, and from the cluster after 4 s.
+		randomDelay(t, 5*time.Second)
 		m.kill(t)
 		m.start(t)
 		randomDelay(t, time.Second)

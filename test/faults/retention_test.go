@@ -43,8 +43,9 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	m.caughtUp(t, compacted)
 	m.caughtUp(t, forever)
 
-	// The control topic has the broker's retention. The check that empties it for the second time began after the
-	// first one had visited every log, including the two copies.
+	// Wait until the broker has applied retention to the two mirrored topics. A third topic, which uses the broker's
+	// default retention, is filled and emptied twice. The retention check that empties it the second time started after
+	// the first check had visited every log.
 	dst.CreateTopic(t, control, 1, map[string]string{"message.timestamp.before.max.ms": "9223372036854775807"})
 	admin := kadm.NewClient(dst.Client(t))
 	for round := int64(1); round <= 2; round++ {

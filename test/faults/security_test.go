@@ -27,8 +27,8 @@ type securedCluster struct {
 	*kafkatest.Cluster
 
 	dir       string
-	old, next *testkit.Authority // the broker trusts both
-	untrusted *testkit.Authority // never trusted
+	old, next *testkit.Authority // the broker trusts both of these CAs
+	untrusted *testkit.Authority // a CA that is never trusted
 	admin     *kadm.Client
 }
 
@@ -154,7 +154,8 @@ func (m *mirrorProcess) awaitHealth(t *testing.T, within time.Duration, status i
 	t.Logf("after %v: %d %s", time.Since(started).Round(10*time.Millisecond), code, strings.TrimSpace(body))
 }
 
-// longestPause calls do and returns the longest time during the call in which the topic received no records.
+// longestPause runs the given function and returns the longest time during that call in which the topic received no
+// records.
 func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (longest time.Duration) {
 	t.Helper()
 	cl := k.Client(t)
@@ -289,7 +290,7 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 	}
 }
 
-// deniedWrite matches the broker log line for a denied modifying operation of the principal.
+// deniedWrite matches the line that the broker logs when it denies the principal an operation that modifies something.
 func deniedWrite(name string) *regexp.Regexp {
 	return regexp.MustCompile("(?i)Principal = " + principal(name) + " is Denied operation = (Write|Create|Alter|Alter_?Configs|Delete|Idempotent_?Write) ")
 }

@@ -25,7 +25,7 @@ func newSpillingMirror(t *testing.T, src, dst *kafkatest.Cluster, topic string, 
 	s := &spillingMirror{topic: topic, to: topic + ".copy"}
 	s.mirrorProcess = newMirrorProcess(t, topic, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "300ms",
 		"--spill-max", "8GiB")...)
-	// The copy must outlast the source's short retention.
+	// Disable retention on the target topic, which would otherwise inherit the source's short retention.
 	s.args = append(s.args, "--config", s.file(t, fmt.Sprintf("route: {id: %d, sync: {configs: {overrides: {retention.ms: -1}}}}\n", id)))
 	var configs map[string]string
 	if testkit.Long() {
@@ -41,8 +41,8 @@ func (s *spillingMirror) start(t *testing.T) {
 	s.mirrorProcess.start(t, "--memory", "64MiB")
 }
 
-// purge waits until the mirror has fetched all source records and then deletes them. In long runs it does nothing,
-// because retention deletes the records.
+// purge waits until the mirror has fetched all source records and then deletes them. With CAUSEWAY_LONG=1 it does
+// nothing, because retention deletes the records.
 func (s *spillingMirror) purge(t *testing.T, src *kafkatest.Cluster) {
 	t.Helper()
 	if testkit.Long() {
@@ -111,7 +111,7 @@ func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 		m.caughtUp(t, m.topic)
 	}
 	require.NoError(t, dst.Broker(0).Kill())
-	down, steps, rate := time.Now(), rounds(16, 180), rounds(6000, 10_000) // more than fits into the mirrors' memory
+	down, steps, rate := time.Now(), rounds(16, 180), rounds(6000, 10_000) // more data than fits into the mirrors' memory
 	for step := range steps {
 		write(rate)
 		if step == steps/2 {
@@ -121,7 +121,7 @@ func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 			mirrors[1].kill(t)
 			mirrors[1].start(t)
 		}
-		if testkit.Long() { // one step per second, while retention deletes old records
+		if testkit.Long() { // produce one group of records per second, while retention deletes old records
 			sleep(t, time.Until(down.Add(time.Duration(step+1)*time.Second)))
 		}
 	}

@@ -250,7 +250,7 @@ func startKeyedProducer(t *testing.T, k *kafkatest.Cluster, topic string) (end f
 	cl := k.Client(t, kgo.DefaultProduceTopic(topic), kgo.MetadataMaxAge(time.Second), kgo.MetadataMinAge(100*time.Millisecond))
 	ctx, stop := context.WithCancel(t.Context())
 	ended, written := make(chan struct{}), int64(0)
-	go func() { // end and the test cleanup wait for this goroutine
+	go func() { // the returned function and the test cleanup wait for this goroutine
 		defer close(ended)
 		for i := 0; ctx.Err() == nil; i++ {
 			r := &kgo.Record{Key: fmt.Appendf(nil, "k%d", i%100), Value: fmt.Appendf(nil, "%012d", i)}

@@ -35,7 +35,7 @@ func TestOpenTransactionIsMirroredAfterKillAndCommit(t *testing.T) {
 	require.Eventually(t, onlyHeldBackRecordsRemain, catchUpTimeout, 50*time.Millisecond)
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryCommit))
 	admin := kadm.NewClient(k.Client(t))
-	require.Eventually(t, func() bool { // the broker writes the marker after the EndTxn response
+	require.Eventually(t, func() bool { // the broker writes the transaction marker after the EndTxn response
 		stable, err := admin.ListCommittedOffsets(t.Context(), topic)
 		end, errEnd := admin.ListEndOffsets(t.Context(), topic)
 		s, _ := stable.Lookup(topic, 0)

@@ -55,9 +55,9 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	k.CreateTopic(t, plain, 1, nil)
 	k.CreateTopic(t, holed, 1, nil)
 	load(t, k, plain, 0, 100)
-	transact(t, k, holed, ranges([2]int{0, 50}), kgo.TryCommit)     // 0 to 49, and a marker
-	transact(t, k, holed, ranges([2]int{1000, 1010}), kgo.TryAbort) // 51 to 60, and a marker
-	transact(t, k, holed, ranges([2]int{50, 70}), kgo.TryCommit)    // 62 to 81, and a marker
+	transact(t, k, holed, ranges([2]int{0, 50}), kgo.TryCommit)     // offsets 0 to 49, then a commit marker
+	transact(t, k, holed, ranges([2]int{1000, 1010}), kgo.TryAbort) // offsets 51 to 60, then an abort marker
+	transact(t, k, holed, ranges([2]int{50, 70}), kgo.TryCommit)    // offsets 62 to 81, then a commit marker
 	m.start(t)
 	m.caughtUp(t, plain)
 	load(t, k, plain+".copy", 5000, 7) // records from another producer

@@ -93,7 +93,8 @@ func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
 }
 
-// awaitOtherLeader waits until a running broker reports that old no longer leads the topic's first partition.
+// awaitOtherLeader waits until a running broker reports that the old leader no longer leads the topic's first
+// partition.
 func awaitOtherLeader(t *testing.T, k *kafkatest.Cluster, topic string, old, running *kafkatest.Broker) {
 	t.Helper()
 	seed := k.Client(t, kgo.SeedBrokers(running.Addr())).SeedBrokers()[0] // a request to a paused broker would hang

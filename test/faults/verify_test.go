@@ -67,7 +67,8 @@ func TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs(t *testing.T) {
 		m.caughtUp(t, topic)
 	}
 
-	// The source is cleaned only after it was copied. New records roll the segment, so that the log cleaner can remove the first record.
+	// Enable compaction on the source topic only after it has been mirrored. New records roll the segment, so that the
+	// log cleaner can remove the first record.
 	alter(table, map[string]string{format: "0.10.2", "cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.001"})
 	producer := source.Client(t, kgo.DisableIdempotentWrite())
 	require.Eventually(t, func() bool {

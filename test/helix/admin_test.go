@@ -45,7 +45,7 @@ func eachRelease(t *testing.T, test func(l *testEnv)) {
 	}
 }
 
-// HA1, HA3: Java reads and applies everything that the Go admin client writes.
+// Java Helix reads and applies everything that the Go admin client writes (conformance cases HA1, HA3).
 func TestJavaWorksInClusterManagedByGoAdmin(t *testing.T) {
 	eachRelease(t, func(l *testEnv) {
 		ctx, ours := l.Context(), l.goAdmin()
@@ -60,7 +60,7 @@ func TestJavaWorksInClusterManagedByGoAdmin(t *testing.T) {
 		require.Equal(l, []string{a, b}, l.admin.Do("instances"))
 
 		require.True(l, l.startJavaController().IsLeader())
-		p := l.java.Participant(l.T, l.cluster, a) // joins without auto-join
+		p := l.java.Participant(l.T, l.cluster, a) // the participant joins although auto-join is disabled
 		l.java.Participant(l.T, l.cluster, b)
 
 		is := helix.NewIdealState(topicA, 2, 1)
@@ -102,7 +102,7 @@ func (l *testEnv) checkEnableDisable(ctx context.Context, ours *helix.Admin) {
 	l.settled(off)
 	require.NoError(l, ours.EnableInstance(ctx, a, true))
 	l.settled(on)
-	require.NoError(l, ours.EnablePartitions(ctx, a, topicA, []string{"2"}, false)) // HA4
+	require.NoError(l, ours.EnablePartitions(ctx, a, topicA, []string{"2"}, false))
 	require.NoError(l, ours.EnablePartitions(ctx, a, topicA, []string{"1"}, false))
 	l.settled(some)
 	require.Equal(l, "1,2", l.tree.record("CONFIGS", "PARTICIPANT", a).Map["HELIX_DISABLED_PARTITION"][topicA])
@@ -121,7 +121,7 @@ func (l *testEnv) checkEnableDisable(ctx context.Context, ours *helix.Admin) {
 	l.settled(on)
 }
 
-// HA2: the Go admin client reads and modifies data written by the Java admin client.
+// The Go admin client reads and modifies data written by the Java admin client (conformance case HA2).
 func TestGoAdminReadsAndPreservesJavaRecords(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		ctx, ours := l.Context(), l.goAdmin()

@@ -78,8 +78,8 @@ func ran(p *peers.Participant, partition string) []string {
 	return all
 }
 
-// HC1, HC22: the admin client has installed a different state model definition. The Go controller replaces it, as Java
-// controllers do.
+// The admin client has installed a different state model definition. The Go controller replaces it, as Java controllers
+// do (conformance cases HC1, HC22).
 func TestGoControllerBecomesLeader(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
@@ -103,7 +103,7 @@ func TestGoControllerBecomesLeader(t *testing.T) {
 	})
 }
 
-// HC2: the Java controller dies while a transition is in progress.
+// The Java controller dies while a transition is in progress, and the Go controller takes over (conformance case HC2).
 func TestGoControllerTakesOverFromJava(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
@@ -126,7 +126,7 @@ func TestGoControllerTakesOverFromJava(t *testing.T) {
 	})
 }
 
-// HC3.
+// A standby Java controller becomes the leader when the Go controller stops (conformance case HC3).
 func TestJavaControllerTakesOverFromGo(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		stop := l.startGoLeader()
@@ -148,7 +148,8 @@ func TestJavaControllerTakesOverFromGo(t *testing.T) {
 	})
 }
 
-// HC4, with participants of each release. The controller is responsible for the handover order.
+// When a partition moves, the Go controller must take the old replica offline before it brings the new one online. The
+// test uses participants of each Helix release (conformance case HC4).
 func TestGoControllerHandsOverInOrder(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
@@ -168,7 +169,8 @@ func TestGoControllerHandsOverInOrder(t *testing.T) {
 	})
 }
 
-// HC5, HC6.
+// The Go controller limits the number of ONLINE replicas to the ideal state's REPLICAS field (conformance cases HC5,
+// HC6).
 func TestGoControllerCountsReplicas(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
@@ -183,13 +185,14 @@ func TestGoControllerCountsReplicas(t *testing.T) {
 		absent.Map = map[string]map[string]string{"0": {a: "ONLINE", b: "ONLINE"}, "1": {a: "ONLINE"}}
 		l.tree.put(absent, "IDEALSTATES", "absent")
 		wait(l.T, "0:a_1=ONLINE,b_2=ONLINE 1:a_1=ONLINE", func() string { return formatReplicas(l.admin.ExternalView("absent").Replicas) })
-		l.admin.AddResource("last", ideal("0:a_1=ONLINE")) // once this appears, all earlier changes have been processed
+		// When this resource appears, the controller has processed all earlier changes.
+		l.admin.AddResource("last", ideal("0:a_1=ONLINE"))
 		wait(l.T, "0:a_1=ONLINE", func() string { return formatReplicas(l.admin.ExternalView("last").Replicas) })
 		require.Empty(l, l.tree.states(a, "none"))
 	})
 }
 
-// HC7, HC8, HC9.
+// The Go controller leaves a replica in ERROR until an admin resets or removes it (conformance cases HC7 to HC9).
 func TestGoControllerDoesNotResetErrorState(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		ctx, ours := l.Context(), l.goAdmin()
@@ -223,7 +226,7 @@ func TestGoControllerDoesNotResetErrorState(t *testing.T) {
 	})
 }
 
-// HC10, HC11, HC12: a participant dies during a transition and restarts.
+// A participant dies during a transition and restarts (conformance cases HC10 to HC12).
 func TestGoControllerHandlesJavaParticipantCrash(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
@@ -250,7 +253,8 @@ func TestGoControllerHandlesJavaParticipantCrash(t *testing.T) {
 	})
 }
 
-// HC13, HC14.
+// The Go controller sends no messages while it is paused, and removes the external view of a dropped resource
+// (conformance cases HC13, HC14).
 func TestGoControllerPausesAndCleansUp(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
@@ -259,7 +263,8 @@ func TestGoControllerPausesAndCleansUp(t *testing.T) {
 		l.settled("0:a_1=ONLINE")
 		l.admin.Do("enableCluster", "false")
 		l.admin.SetIdealState(topicA, ideal("0:a_1=OFFLINE"))
-		q := l.java.Participant(l.T, l.cluster, b) // would trigger messages if the controller were not paused
+		// The controller would send messages to this participant if it were not paused.
+		q := l.java.Participant(l.T, l.cluster, b)
 		require.Equal(l, []string{"OFFLINE-ONLINE"}, ran(p, "0"))
 		l.admin.SetIdealState(topicA, ideal("0:a_1=OFFLINE 1:b_2=ONLINE"))
 		l.admin.Do("enableCluster", "true")
@@ -274,7 +279,8 @@ func TestGoControllerPausesAndCleansUp(t *testing.T) {
 	})
 }
 
-// HC15: transitions are batched, except those to DROPPED, which Java participants mishandle in a batch.
+// The Go controller batches transition messages, except those to DROPPED, which Java participants mishandle in a batch
+// (conformance case HC15).
 func TestGoControllerSendsBatches(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(200, 1000)
@@ -301,7 +307,8 @@ func TestGoControllerSendsBatches(t *testing.T) {
 	})
 }
 
-// HC16, HC17, HC23, HC24, and unusual data that a Java admin client may leave in ZooKeeper.
+// The Go controller tolerates missing, undecodable and compressed znodes, and other unusual data that a Java admin
+// client may leave in ZooKeeper (conformance cases HC16, HC17, HC23, HC24).
 func TestGoControllerToleratesUnusualRecords(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()

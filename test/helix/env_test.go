@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	soon  = 2 * time.Minute // generous, because test machines are busy
+	soon  = 2 * time.Minute // timeout of each wait; generous, because test machines are busy
 	often = 20 * time.Millisecond
 
 	topicA = "topicA"
 	ctrl   = "ctrl_1"
-	a, b   = "a_1", "b_2" // instances: host and port
+	a, b   = "a_1", "b_2" // Helix instance names, in the form host_port
 )
 
 // releases are the Helix releases that every test runs against.
@@ -74,7 +74,7 @@ func clusterOf(t *testing.T) string {
 	return strings.ReplaceAll(t.Name(), "/", "-") + "-" + strconv.FormatInt(time.Now().UnixNano(), 36)
 }
 
-// old reports whether the peer runs the Helix release that uReplicator uses.
+// old reports whether the Java process runs the Helix release that uReplicator uses.
 func (l *testEnv) old() bool { return l.version == peers.Helix06 }
 
 // startJavaController starts a Java controller.
@@ -117,7 +117,7 @@ func formatReplicas(replicas map[string]map[string]string) string {
 	return strings.Join(fields, " ")
 }
 
-// many returns the text for n partitions that have the same state on one instance.
+// many returns an ideal state, in text form, in which n partitions have the same state on one instance.
 func many(n int, instance, state string) string {
 	replicas := map[string]map[string]string{}
 	for p := range n {
@@ -126,7 +126,7 @@ func many(n int, instance, state string) string {
 	return formatReplicas(replicas)
 }
 
-// size returns a test's partition count: long with CAUSEWAY_LONG=1, and short otherwise.
+// size returns a test's partition count: the argument long with CAUSEWAY_LONG=1, and the argument short otherwise.
 func size(short, long int) int {
 	if testkit.Long() {
 		return long
@@ -134,7 +134,7 @@ func size(short, long int) int {
 	return short
 }
 
-// wait polls got until it returns want. On timeout, it fails the test with the last value.
+// wait polls a function until it returns the wanted value. On timeout, it fails the test with the last value.
 func wait[T any](t *testing.T, want T, got func() T, about ...any) {
 	t.Helper()
 	tick := time.NewTicker(often)
@@ -163,7 +163,7 @@ func (l *testEnv) states(instance, want string) {
 	wait(l.T, want, func() string { return l.tree.line(instance, topicA) }, "current states of "+instance)
 }
 
-// onlyMessage waits until one message is left for an instance, and returns its name.
+// onlyMessage waits until an instance has exactly one pending Helix message, and returns the message's name.
 func (l *testEnv) onlyMessage(instance string) string {
 	l.Helper()
 	var messages []string
@@ -174,7 +174,7 @@ func (l *testEnv) onlyMessage(instance string) string {
 	return messages[0]
 }
 
-// quiet waits until no message is left for an instance.
+// quiet waits until an instance has no pending Helix messages.
 func (l *testEnv) quiet(instance string) {
 	l.Helper()
 	wait(l.T, nil, func() []string { return l.tree.children("INSTANCES", instance, "MESSAGES") }, "messages of "+instance)
@@ -202,7 +202,7 @@ func (l *testEnv) settled(want string) {
 	}, "messages, current states, external view")
 }
 
-// failAndReset fails a held transition to ONLINE of a topicA partition, and then resets the partition.
+// failAndReset makes a blocked transition to ONLINE of a topicA partition fail, and then resets the partition.
 //
 // Helix 1.4 soon drops a replica in ERROR even if the ideal state includes it, including on Java participants. The
 // controller is therefore paused until the reset.

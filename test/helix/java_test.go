@@ -8,8 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 )
 
-// TestReleasesWorkTogether has the controller of each release drive a participant of each release through every
-// transition. It uses no Go role, so if it passes, failures of the other tests point to the Go implementation.
+// TestReleasesWorkTogether has the Java controller of each Helix release drive a Java participant of each release
+// through every transition. It uses none of the Go implementation, so if it passes, failures of the other tests point
+// to the Go code.
 func TestReleasesWorkTogether(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		require.True(l, l.startJavaController().IsLeader())

@@ -59,7 +59,7 @@ func TestMixedParticipantsInOneCluster(t *testing.T) {
 	})
 }
 
-// HP27, with one message per transition.
+// The Go participant handles many partitions, with one Helix message per transition (conformance case HP27).
 func TestGoParticipantHandlesManyPartitions(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(300, 5000)
@@ -73,7 +73,7 @@ func TestGoParticipantHandlesManyPartitions(t *testing.T) {
 	})
 }
 
-// HP24: a live Java participant already uses the instance name.
+// The Go participant must not join while a live Java participant uses the same instance name (conformance case HP24).
 func TestGoParticipantDoesNotTakeLiveInstanceName(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()

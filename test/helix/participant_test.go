@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// IDs such as HP4 refer to the list of conformance cases. HP cases test the Go participant with a Java controller, HC
-// cases test the Go controller with Java participants, and HA cases test the admin clients.
+// IDs such as HP4 number the Helix conformance cases. HP cases test the Go participant with a Java controller, HC cases
+// test the Go controller with Java participants, and HA cases test the admin clients.
 
-// HP1.
+// With auto-join enabled, the Go participant creates its own instance znodes (conformance case HP1).
 func TestGoParticipantAutoJoins(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -41,7 +41,7 @@ func TestGoParticipantAutoJoins(t *testing.T) {
 	})
 }
 
-// HP4, HP5, HP6.
+// A Java controller takes the Go participant's replicas offline and then drops them (conformance cases HP4 to HP6).
 func TestGoParticipantIsTakenOfflineAndDropped(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -69,7 +69,7 @@ func TestGoParticipantIsTakenOfflineAndDropped(t *testing.T) {
 	})
 }
 
-// HP7, HP8, HP9.
+// A failed transition puts the replica in ERROR, from which it can be reset or dropped (conformance cases HP7 to HP9).
 func TestGoParticipantFailsIsResetAndDropped(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -100,7 +100,8 @@ func TestGoParticipantFailsIsResetAndDropped(t *testing.T) {
 	})
 }
 
-// HP10, HP11, HP12, HP13.
+// The Go participant's replicas go offline while their instance, partition or resource is disabled (conformance cases
+// HP10 to HP13).
 func TestGoParticipantIsDisabledAndEnabled(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -121,7 +122,8 @@ func TestGoParticipantIsDisabledAndEnabled(t *testing.T) {
 		l.admin.EnableInstance(a, false)
 		l.settled("0:a_1=OFFLINE 1:a_1=OFFLINE")
 		l.admin.SetIdealState(topicA, ideal("1:a_1=ONLINE"))
-		l.admin.AddResource("other", ideal("0:a_1=ONLINE")) // once its view exists, the controller has processed the change
+		// Add another resource, so that the controller runs again and processes the earlier change.
+		l.admin.AddResource("other", ideal("0:a_1=ONLINE"))
 		wait(l.T, true, func() bool { return l.tree.exists("EXTERNALVIEW", topicA) })
 		l.settled("0:a_1=OFFLINE 1:a_1=OFFLINE")
 		l.admin.EnableInstance(a, true)
@@ -142,7 +144,7 @@ func TestGoParticipantIsDisabledAndEnabled(t *testing.T) {
 	})
 }
 
-// HP14: a partition moves to a Java participant and back to the Go participant.
+// A partition moves to a Java participant and back to the Go participant (conformance case HP14).
 func TestPartitionMovesBetweenGoAndJavaParticipants(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -154,7 +156,8 @@ func TestPartitionMovesBetweenGoAndJavaParticipants(t *testing.T) {
 		w.hold("0", "ONLINE", "OFFLINE")
 		l.admin.SetIdealState(topicA, ideal("0:b_2=ONLINE"))
 		w.until("begin 0 ONLINE-OFFLINE")
-		l.admin.AddResource("other", ideal("9:b_2=ONLINE")) // once this is ONLINE, the controller has run again
+		// When this resource is ONLINE, the controller has processed the earlier changes.
+		l.admin.AddResource("other", ideal("9:b_2=ONLINE"))
 		wait(l.T, true, func() bool { return slices.Contains(javaLog(p), "end 9 OFFLINE-ONLINE") })
 		if l.old() {
 			require.NotContains(l, javaLog(p), "begin 0 OFFLINE-ONLINE", "the new owner must wait until the old owner is OFFLINE")
@@ -171,7 +174,8 @@ func TestPartitionMovesBetweenGoAndJavaParticipants(t *testing.T) {
 	})
 }
 
-// HP15.
+// The ideal state is changed back while a transition is still running. The replica must end up in the state that was
+// requested last (conformance case HP15).
 func TestIdealStateRevertsDuringTransition(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -181,7 +185,8 @@ func TestIdealStateRevertsDuringTransition(t *testing.T) {
 		w.hold("0", "ONLINE", "OFFLINE")
 		l.admin.SetIdealState(topicA, ideal("0:a_1=OFFLINE"))
 		w.until("begin 0 ONLINE-OFFLINE")
-		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE")) // once 1 is ONLINE, the controller has processed the change
+		// When partition 1 is ONLINE, the controller has processed the change.
+		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
 		l.states(a, "0=ONLINE 1=ONLINE")
 		require.Len(l, l.tree.children("INSTANCES", a, "MESSAGES"), 1)
 		w.succeed("0", "ONLINE", "OFFLINE")
@@ -190,7 +195,7 @@ func TestIdealStateRevertsDuringTransition(t *testing.T) {
 	})
 }
 
-// HP16, HP17, HP18: the participant receives invalid messages while a Java controller is the leader.
+// The participant receives invalid messages while a Java controller is the leader (conformance cases HP16 to HP18).
 func TestGoParticipantIgnoresInvalidMessages(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -216,7 +221,7 @@ func TestGoParticipantIgnoresInvalidMessages(t *testing.T) {
 	})
 }
 
-// HP25, HP26.
+// The Go participant handles messages that contain the transitions of many partitions (conformance cases HP25, HP26).
 func TestGoParticipantHandlesBatches(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(200, 1000)

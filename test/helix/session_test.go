@@ -26,7 +26,7 @@ func (l *testEnv) proxy() *kafkatest.Proxy {
 	return p
 }
 
-// HP19.
+// After its ZooKeeper session expires, the Go participant rejoins with a new session (conformance case HP19).
 func TestGoParticipantRejoinsAfterSessionExpiry(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -51,7 +51,8 @@ func TestGoParticipantRejoinsAfterSessionExpiry(t *testing.T) {
 	})
 }
 
-// HP20.
+// After a short network outage, the Go participant keeps its ZooKeeper session and repeats no transition (conformance
+// case HP20).
 func TestGoParticipantReconnectsWithinSession(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -71,7 +72,8 @@ func TestGoParticipantReconnectsWithinSession(t *testing.T) {
 	})
 }
 
-// HP21: the first process dies without closing its session, and the second starts immediately.
+// A participant dies without closing its ZooKeeper session. Its replacement starts immediately and must wait for that
+// session to expire (conformance case HP21).
 func TestGoParticipantWaitsForPreviousSession(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -93,7 +95,8 @@ func TestGoParticipantWaitsForPreviousSession(t *testing.T) {
 	})
 }
 
-// HP22, HP23.
+// A restarted Go participant deletes the messages that were sent to its previous session (conformance cases HP22,
+// HP23).
 func TestGoParticipantRejoinsWithStaleMessages(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
@@ -112,7 +115,8 @@ func TestGoParticipantRejoinsWithStaleMessages(t *testing.T) {
 	})
 }
 
-// HP28.
+// The Java controller is killed while transitions are in progress. The Go participant must not run any transition twice
+// (conformance case HP28).
 func TestGoParticipantSurvivesJavaControllerCrash(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(150, 1000)
@@ -134,7 +138,7 @@ func TestGoParticipantSurvivesJavaControllerCrash(t *testing.T) {
 	})
 }
 
-// HP29: only newer Helix releases support canceling a transition.
+// A Java controller cancels a pending transition. Only newer Helix releases support this (conformance case HP29).
 func TestJavaControllerCancelsPendingTransition(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.admin.Do("setConfig", "STATE_TRANSITION_CANCELLATION_ENABLED=true")
@@ -150,7 +154,8 @@ func TestJavaControllerCancelsPendingTransition(t *testing.T) {
 	})
 }
 
-// HP30: Java formats session IDs of 2^63 and above as unsigned numbers.
+// Java formats session IDs of 2^63 and above as unsigned numbers, and the Go participant must do the same (conformance
+// case HP30).
 func TestSessionIdsWithTheHighestBit(t *testing.T) {
 	t.Parallel()
 	peers.Require(t)

@@ -60,7 +60,7 @@ func (s *script) hold(partition, from, to string) {
 // fail makes a transition of one partition fail.
 func (s *script) fail(partition, from, to string) { s.set(partition+" "+from+"-"+to, true) }
 
-// succeed undoes hold or fail.
+// succeed lets a transition that was blocked or set to fail complete normally.
 func (s *script) succeed(partition, from, to string) { s.set(partition+" "+from+"-"+to, false) }
 
 func (s *script) set(key string, fails bool) {
@@ -98,7 +98,7 @@ func (s *script) ran(partition string) []string {
 	return ran
 }
 
-// Transition runs the scripted transition.
+// Transition runs a state transition, which blocks, fails or succeeds as the test has specified.
 func (s *script) Transition(ctx context.Context, t helix.Transition) error {
 	return s.run(ctx, t.Name, string(t.From), string(t.To))
 }
@@ -135,7 +135,8 @@ func (l *testEnv) worker(instance string) *worker {
 func (l *testEnv) workerVia(addr, instance string, session time.Duration) *worker {
 	l.Helper()
 	cfg := helix.DefaultParticipantConfig()
-	cfg.Config, cfg.Instance, cfg.RetryMin = l.config(addr, session), instance, 0 // no automatic reset; the tests decide
+	// Disable the automatic reset of failed replicas, because the tests reset them explicitly.
+	cfg.Config, cfg.Instance, cfg.RetryMin = l.config(addr, session), instance, 0
 	require.NoError(l, cfg.Validate())
 	w := &worker{script: newScript(), l: l, done: make(chan error, 1)}
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: w.script, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})

@@ -75,7 +75,7 @@ func (b *Broker) startOnce(ctx context.Context) error {
 // the client's cached metadata is refreshed only every few minutes.
 func (b *Broker) registered(ctx context.Context, cl *kgo.Client) error {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none
+	req.Topics = []kmsg.MetadataRequestTopic{} // an empty list requests no topics
 	md, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
 	if err != nil {
 		return fmt.Errorf("request metadata: %w", err)

@@ -23,7 +23,7 @@ const (
 // different Java version. The zero value uses no archive.
 type classArchive struct {
 	dir    string
-	record bool // servers write the archives when stopped with SIGTERM
+	record bool // if set, servers write the archives when they are stopped with SIGTERM
 }
 
 // flags returns the JVM options that write or load the archive for a role.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// dropEmpty removes from ends the partitions that have no records left at or after the next offset, because compaction
-// has removed them. A consumer cannot distinguish this from a slow broker, so dropEmpty queries the leaders directly.
+// dropEmpty removes a partition from the map ends if compaction has removed all of its remaining unread records. A
+// consumer cannot distinguish this from a slow broker, so dropEmpty queries the partition leaders directly.
 func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends map[int32]int64) error {
 	// Use the last Fetch version with topic names, so that topic IDs are not needed.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.MaxVersions(kversion.V2_8_0()))

@@ -42,7 +42,7 @@ type Comparison struct {
 	Source, Target   []string // bootstrap addresses
 	Topic            string
 	ToTopic          string // the topic on the target; empty means Topic
-	IgnoreTimestamps bool   // for targets whose topic has log append time
+	IgnoreTimestamps bool   // set this if the target topic uses LogAppendTime
 	// Foreign is a header key. Target records with this header come from another producer and are skipped.
 	Foreign string
 }
@@ -95,7 +95,8 @@ func (d *Diff) partition(p int32, src, dst []recordHash) {
 	default:
 		d.note("partition %d: record at target offset %d differs from source offset %d", p, dst[0].offset, src[0].offset)
 	}
-	unmatched := make(map[uint64][]int, len(src)) // ascending indexes in src not yet found in dst
+	// For each hash, the ascending indexes of the source records not yet found on the target.
+	unmatched := make(map[uint64][]int, len(src))
 	for i, r := range src {
 		unmatched[r.sum] = append(unmatched[r.sum], i)
 	}

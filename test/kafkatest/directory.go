@@ -21,7 +21,7 @@ func newClusterDir() (string, error) {
 	for _, dir := range left {
 		var pid int
 		if _, err := fmt.Sscanf(filepath.Base(dir), dirPrefix+"%d-", &pid); err == nil && errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-			_ = os.RemoveAll(dir) // may belong to another user
+			_ = os.RemoveAll(dir) // ignore errors: the directory may belong to another user
 		}
 	}
 	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))

@@ -20,7 +20,7 @@ const (
 	Kafka1 = "1.1.1"
 	// Kafka2 is an old release without topic IDs and DescribeProducers.
 	Kafka2 = "2.4.1"
-	// Kafka3 is the release tested with ZooKeeper, the last line that has it.
+	// Kafka3 is the release tested with ZooKeeper. Kafka 3 is the last major version that supports ZooKeeper.
 	Kafka3 = "3.9.2"
 	// Kafka4 is the release tested with KRaft.
 	Kafka4 = "4.3.1"
@@ -102,7 +102,7 @@ func libsHome() (string, error) { return kafkad.Cache(os.Getenv("CAUSEWAY_KAFKA_
 // JDK returns the path of a JDK program such as java or javac, from JAVA_HOME if set and otherwise from PATH.
 func JDK(program string) (string, error) { return kafkad.JDK(os.Getenv("JAVA_HOME"), program) }
 
-// briefJVMs is set by UseBriefJVMs.
+// briefJVMs reports whether servers start with reduced JIT compilation. UseBriefJVMs sets it.
 var briefJVMs bool //nolint:gochecknoglobals // a property of the process, like testing.Testing
 
 // UseBriefJVMs makes a program start servers as a test binary does: with less JIT compilation, which saves CPU time but

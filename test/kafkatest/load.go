@@ -59,7 +59,7 @@ func Load(t testing.TB, bootstrap []string, opts LoadOptions) LoadResult {
 	return res
 }
 
-// Generate is Load for use outside a test. If ctx is canceled, it returns an error and the number of records
+// Generate is like Load, for use outside a test. If ctx is canceled, it returns an error and the number of records
 // acknowledged so far.
 func Generate(ctx context.Context, bootstrap []string, opts LoadOptions) (LoadResult, error) {
 	opts = opts.withDefaults()
@@ -182,7 +182,7 @@ func (g *generator) run(ctx context.Context) error {
 	return nil
 }
 
-// batch writes records low to high-1, in one transaction if transactions are enabled.
+// batch writes the records numbered from low to high-1, in one transaction if transactions are enabled.
 func (g *generator) batch(ctx context.Context, start time.Time, low, high int, abort bool) error {
 	txn := g.opts.TxnRecords > 0
 	if txn {

@@ -23,7 +23,8 @@ func MirrorMakerLibs(version string) (string, error) {
 
 func mirrorMakerName(version string) string { return "kafka-mirror-" + version }
 
-// RequireMirrorMaker is Require for tests that run a release's MirrorMaker 2 as well.
+// RequireMirrorMaker is like Require, and also skips or fails the test if the MirrorMaker 2 of a Kafka release cannot
+// run.
 func RequireMirrorMaker(t testing.TB, version string) {
 	t.Helper()
 	Require(t)

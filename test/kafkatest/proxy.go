@@ -22,10 +22,10 @@ type Proxy struct {
 
 	wg    sync.WaitGroup
 	mu    sync.Mutex
-	ln    net.Listener       // guarded by mu; nil while refusing and after Close
+	ln    net.Listener       // guarded by mu; nil while the proxy refuses connections, and after Close
 	links map[*link]struct{} // guarded by mu
 	delay time.Duration      // guarded by mu
-	open  [2]chan struct{}   // guarded by mu; by direction; closed while bytes flow
+	open  [2]chan struct{}   // guarded by mu; one channel per direction, which is closed while traffic is allowed
 	ended bool               // guarded by mu
 
 	newest     map[int16]int16 // guarded by mu; see LimitVersions
@@ -162,7 +162,7 @@ func (p *Proxy) connect(client net.Conn) {
 		l.reset()
 		return
 	}
-	if !l.join(server) { // cut while dialing
+	if !l.join(server) { // the connection was cut during the dial
 		return
 	}
 	fromClient, fromServer := p.rewriting(client, server)
@@ -195,7 +195,7 @@ type chunk struct {
 	bytes []byte
 }
 
-// pump copies src to dst until src is closed, then half-closes dst. A write error resets the link.
+// pump copies src to dst until src is closed, then half-closes dst. A write error resets both connections.
 func (p *Proxy) pump(l *link, direction int, dst, src net.Conn) {
 	queue := make(chan chunk, inFlight)
 	var reader sync.WaitGroup
@@ -218,7 +218,7 @@ func (p *Proxy) pump(l *link, direction int, dst, src net.Conn) {
 	}
 }
 
-// read fills the queue until src is closed or the link is cut.
+// read queues the data that it reads from src, until src is closed or the proxied connection is cut.
 func (p *Proxy) read(l *link, src net.Conn, queue chan<- chunk) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -239,7 +239,8 @@ func (p *Proxy) read(l *link, src net.Conn, queue chan<- chunk) {
 	}
 }
 
-// awaitDelivery waits until a chunk is due and the direction is not blocked. It returns false if the link is cut first.
+// awaitDelivery waits until a chunk's delay has passed and traffic in its direction is not blocked. It returns false if
+// the connection is cut first.
 func (p *Proxy) awaitDelivery(l *link, direction int, due time.Time) bool {
 	if wait := time.Until(due); wait > 0 {
 		timer := time.NewTimer(wait)
@@ -254,7 +255,7 @@ func (p *Proxy) awaitDelivery(l *link, direction int, due time.Time) bool {
 	open := p.open[direction]
 	p.mu.Unlock()
 	select {
-	case <-l.cut: // checked first, because a cut link must not deliver anything
+	case <-l.cut: // checked first, because a cut connection must not deliver anything
 		return false
 	default:
 	}
@@ -268,18 +269,19 @@ func (p *Proxy) awaitDelivery(l *link, direction int, due time.Time) bool {
 
 // link pairs a client connection with its connection to the target.
 type link struct {
-	cut chan struct{} // closed by reset
+	cut chan struct{} // closed when the connections are reset
 
 	mu   sync.Mutex
 	a, b net.Conn // guarded by mu
 }
 
-// join adds the connection to the target. If the link has been reset, it closes that connection and returns false.
+// join stores the connection to the target. If the client connection has already been reset, join closes the target
+// connection and returns false.
 func (l *link) join(server net.Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if closed(l.cut) {
-		_ = server.Close() // unused
+		_ = server.Close() // nothing was sent on this connection
 		return false
 	}
 	l.b = server

@@ -170,7 +170,8 @@ func TestClientsKeepUsingTheProxy(t *testing.T) {
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			kafkatest.Shared(t, version).Broker(0).Proxy().Blackhole() // another test's link
+			// Blocking another test's proxy must not affect this test.
+			kafkatest.Shared(t, version).Broker(0).Proxy().Blackhole()
 			c, topic := kafkatest.Shared(t, version), kafkatest.Name(t, "topic")
 			proxy := c.Broker(0).Proxy()
 			c.CreateTopic(t, topic, 1, nil)

@@ -28,7 +28,7 @@ func (p *Proxy) advertiseInsteadOf(port int) {
 	p.brokerPort = port
 }
 
-// rewriter changes one response frame, which includes its size. version is that of the request.
+// rewriter modifies one response frame, including its size prefix. version is the API version of the request.
 type rewriter func(frame []byte, version int16) []byte
 
 // rewriting wraps both ends of a connection to modify responses as configured by LimitVersions and advertiseInsteadOf.
@@ -61,7 +61,7 @@ type requestTap struct {
 	left      int // bytes of the current frame that were not read yet
 }
 
-// Read passes frames on unchanged.
+// Read returns the request bytes unchanged.
 func (r *requestTap) Read(b []byte) (int, error) {
 	if r.left == 0 {
 		head, err := r.in.Peek(12)
@@ -89,7 +89,7 @@ type responseTap struct {
 	changed []byte // the rest of a changed frame
 }
 
-// Read passes all other frames on unchanged.
+// Read returns the response bytes. Only the responses to the recorded requests are modified.
 func (r *responseTap) Read(b []byte) (int, error) {
 	if len(r.changed) == 0 && r.left == 0 {
 		if err := r.next(); err != nil {
@@ -126,13 +126,15 @@ func (r *responseTap) next() error {
 	return nil
 }
 
-// replacePort needs no decoding: in every version of these responses a broker's port follows its host as an int32.
+// replacePort replaces a broker's port in a response without decoding it. In every version of the affected responses,
+// the port follows the host as an int32.
 func replacePort(from, to int) rewriter {
 	encode := func(port int) []byte { return binary.BigEndian.AppendUint32([]byte("127.0.0.1"), uint32(port)) }
 	return func(frame []byte, _ int16) []byte { return bytes.ReplaceAll(frame, encode(from), encode(to)) }
 }
 
-// limitVersions leaves a response that it cannot decode unchanged. The header of ApiVersions is never flexible (KIP-511).
+// limitVersions lowers the maximum versions in an ApiVersions response. A response that cannot be decoded is left
+// unchanged. The ApiVersions response header never has tagged fields (KIP-511).
 func limitVersions(newest map[int16]int16) rewriter {
 	return func(frame []byte, version int16) []byte {
 		resp := kmsg.NewPtrApiVersionsResponse()

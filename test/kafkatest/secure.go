@@ -38,7 +38,8 @@ const (
 	securePassword = "let-me-through"
 )
 
-// Secure returns the cluster's SASL_SSL listener; the zero value without Options.Secure.
+// Secure returns the client settings for the cluster's SASL_SSL listener, or the zero value if Options.Secure is not
+// set.
 func (c *Cluster) Secure() Secure {
 	if !c.opts.Secure {
 		return Secure{}

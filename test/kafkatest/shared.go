@@ -20,28 +20,29 @@ const serversVariable = "CAUSEWAY_SHARED_SERVERS"
 // zooKeeperKey names the shared ZooKeeper in the registry. A broker's key is its Kafka version.
 const zooKeeperKey = "zookeeper"
 
-// shared holds the servers that the tests of this process use together. It is global because TestMain, which stops
-// them, and the tests share nothing else.
+// shared holds the servers that all tests of this process use. It is global because TestMain stops the servers and has
+// no other way to share state with the tests.
 var shared registry //nolint:gochecknoglobals // see above
 
-// server locates a shared server, which may belong to another process.
+// server holds the location of a shared server, which another process may have started.
 type server struct {
 	Port          int
-	ZooKeeperPort int    // of a broker's own ZooKeeper; 0 with KRaft
+	ZooKeeperPort int    // port of the broker's own ZooKeeper; 0 with KRaft
 	Dir           string // contains the server's logs
 }
 
 type registry struct {
 	mu      sync.Mutex
 	servers map[string]func() (server, error) // guarded by mu; each function starts its server at most once
-	stops   []func() error                    // guarded by mu; of the servers that this process started
+	stops   []func() error                    // guarded by mu; functions that stop the servers that this process started
 }
 
-// Shared returns a one-broker cluster of that Kafka version. Under `make test` all packages share the broker; in a plain
-// `go test` it starts at the first call and stops in Main. A test must not reconfigure the broker and cannot stop it.
-// It must use topics and groups that no other test of the module uses (see Name), and select no others.
+// Shared returns a one-broker cluster of the given Kafka version. Under `make test` all packages share the broker; in a
+// plain `go test` it starts at the first call and stops in Main. A test must not reconfigure the broker and cannot stop
+// it. A test must use topics and groups that no other test of the module uses (see Name), and its topic patterns must
+// match only those topics.
 //
-// The proxy (ProxyBootstrap, Broker(0).Proxy()) is private to this call, so link faults affect no other test.
+// Each call gets its own proxy (ProxyBootstrap, Broker(0).Proxy()), so network faults affect no other test.
 func Shared(t testing.TB, version string) *Cluster {
 	t.Helper()
 	s := useShared(t, version)
@@ -56,8 +57,8 @@ func Shared(t testing.TB, version string) *Cluster {
 	return c
 }
 
-// SharedZooKeeper returns a ZooKeeper server that is shared like the broker of Shared. A test cannot stop it, and must
-// keep to a chroot or names of its own. Its Proxy is private to this call.
+// SharedZooKeeper returns a ZooKeeper server that tests share in the same way as the broker that Shared returns. A test
+// cannot stop the server, and must use its own chroot or its own znode names. Each call gets its own Proxy.
 func SharedZooKeeper(t testing.TB) *ZooKeeper {
 	t.Helper()
 	z := &ZooKeeper{port: useShared(t, zooKeeperKey).Port}
@@ -171,7 +172,7 @@ func (r *registry) start(key string) (server, error) {
 		// No test kills this broker, and it must not lose its session on a busy machine.
 		"zookeeper.session.timeout.ms": "60000",
 		"broker.session.timeout.ms":    "60000",
-		// One test's slow requests must not hold up the others'.
+		// Extra threads keep one test's slow requests from delaying the requests of other tests.
 		"num.network.threads": "4",
 		"num.io.threads":      "8",
 	}})

@@ -31,7 +31,7 @@ type testEnv struct {
 	certs            string
 	source, target   *kafkatest.Cluster
 	trusted, unknown *testkit.Authority
-	began            time.Time // base of all timestamps
+	began            time.Time // reference time for all record timestamps
 }
 
 func newTestEnv(t *testing.T) *testEnv {
@@ -61,7 +61,7 @@ func newTestEnv(t *testing.T) *testEnv {
 
 func (l *testEnv) path(name string) string { return filepath.Join(l.certs, name) }
 
-// caseRun is one run of one case by one mirror.
+// caseRun is one execution of a test case by either Causeway or MirrorMaker 2.
 type caseRun struct {
 	*testEnv
 	*mirror
@@ -175,7 +175,7 @@ func (s *caseRun) equal(t *testing.T, topic string) {
 	s.compareWith(t, topic, texts(kafkatest.Records(t, s.source.Bootstrap(), s.topic(topic)), true), true)
 }
 
-// compareWith adds the differences between the target topic and want to the result.
+// compareWith adds the differences between the target topic and the expected records to the result.
 func (s *caseRun) compareWith(t *testing.T, topic string, want [][]string, timestamps bool) {
 	t.Helper()
 	got := texts(kafkatest.Records(t, s.target.Bootstrap(), s.topic(topic)), timestamps)

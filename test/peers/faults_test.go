@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// tooLarge is case C7. The topic has a record that fits only when compressed, a record too large for the target, and
-// ten small records. A second topic must not be affected.
+// tooLarge tests oversized records (case C7 in docs/guarantee-tests.md). The topic has a record that fits only when
+// compressed, a record too large for the target, and ten small records. A second topic must not be affected.
 func tooLarge(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.create(t, 1, map[string]string{"max.message.bytes": "5000000"}, "t")
@@ -54,7 +54,7 @@ func tooLarge(t *testing.T, s *caseRun) {
 	s.tooLargeCopied(t)
 }
 
-// tooLargeCopied checks the target topic of case C7.
+// tooLargeCopied checks the target topic after the test of oversized records.
 func (s *caseRun) tooLargeCopied(t *testing.T) {
 	t.Helper()
 	got, small, zeros := kafkatest.Records(t, s.target.Bootstrap(), s.topic("t"))[0], 0, false
@@ -87,12 +87,12 @@ type flow struct {
 	ended chan struct{}
 }
 
-// flow produces rate numbered records per second until end is called or the test ends.
+// flow produces numbered records at the given rate per second, until the end method is called or the test ends.
 func (s *caseRun) flow(t *testing.T, topic string, rate int) *flow {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	f := &flow{stop: stop, ended: make(chan struct{})}
-	go func() { // end and the test cleanup wait for this goroutine
+	go func() { // the end method and the test cleanup wait for this goroutine
 		defer close(f.ended)
 		for n := 0; ctx.Err() == nil; n++ {
 			opts := kafkatest.LoadOptions{Topic: s.topic(topic), First: n * rate, Records: rate, Rate: rate, ValueBytes: 100, Keys: 100}
@@ -158,7 +158,8 @@ func (s *caseRun) grows(t *testing.T, topic string, d time.Duration) bool {
 	return within(t, d, func() bool { return s.copied(t, topic) > from })
 }
 
-// restarted is case C11: the mirror is restarted repeatedly under load, first with SIGTERM and then with SIGKILL.
+// restarted restarts the mirror repeatedly under load, first with SIGTERM and then with SIGKILL (case C11 in
+// docs/guarantee-tests.md).
 func restarted(t *testing.T, s *caseRun) {
 	t.Helper()
 	const rate = 5000
@@ -182,12 +183,14 @@ func restarted(t *testing.T, s *caseRun) {
 	s.note("%d times SIGTERM, then %d times SIGKILL", *rounds, *rounds)
 	f.end()
 	s.awaitCopy(t, "t", logEnds(t, s.source, s.topic("t")))
-	s.awaitIdle(t, "t") // offset counts include transaction markers
+	// Wait until the target stops growing; its offsets cannot be used as a record count, because they include
+	// transaction markers.
+	s.awaitIdle(t, "t")
 	s.compare(t, "t")
 }
 
-// stalled is case C28: an ACL is revoked, the target presents an untrusted certificate, and packets to the source are
-// dropped.
+// stalled tests three faults: an ACL is revoked, the target presents an untrusted certificate, and packets to the
+// source are dropped (case C28 in docs/guarantee-tests.md).
 func stalled(t *testing.T, s *caseRun) {
 	t.Helper()
 	for i, k := range []*kafkatest.Cluster{s.source, s.target} {
@@ -229,7 +232,7 @@ func stalled(t *testing.T, s *caseRun) {
 // fault is a temporary failure that a test injects.
 type fault struct {
 	name          string
-	halted        []string // topics that may be halted individually
+	halted        []string // topics that the mirror is allowed to halt during the fault
 	reason        string   // pattern that matches the cause in the log
 	begin, finish func()
 }

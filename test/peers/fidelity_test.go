@@ -19,8 +19,8 @@ import (
 
 func sorted(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
-// abortedTransactions is case C1: 10 committed and 10 aborted transactions of 10 records each, and one transaction that
-// stays open and is committed later.
+// abortedTransactions mirrors 10 committed and 10 aborted transactions of 10 records each, and one transaction that
+// stays open and is committed later (case C1 in docs/guarantee-tests.md).
 func abortedTransactions(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true
@@ -44,7 +44,8 @@ func abortedTransactions(t *testing.T, s *caseRun) {
 	s.equal(t, "t")
 }
 
-// timestampTypes is case C4: CreateTime and LogAppendTime topics on either side, with and without compression.
+// timestampTypes mirrors between CreateTime and LogAppendTime topics, with and without compression (case C4 in
+// docs/guarantee-tests.md).
 func timestampTypes(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true
@@ -80,7 +81,8 @@ func timestampTypes(t *testing.T, s *caseRun) {
 	s.must(s.findLog("INVALID_TIMESTAMP|InvalidTimestamp") == "", "INVALID_TIMESTAMP")
 }
 
-// invisibleTail is case C29: logs that end with entries that consumers do not see.
+// invisibleTail mirrors logs that end with entries that consumers do not see, such as transaction markers (case C29 in
+// docs/guarantee-tests.md).
 func invisibleTail(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true

@@ -43,7 +43,7 @@ type mirror struct {
 
 	run  *kafkatest.Program // most recently started process; nil before the first start
 	seen int                // length of the log before the last start
-	mark int                // log offset at which searches start; reset by each start
+	mark int                // position in the process's log at which searches start; reset by each start
 }
 
 // endpoint holds the settings for connecting to a cluster.
@@ -132,8 +132,8 @@ func (m *mirror) stop(t *testing.T) {
 	require.NoError(t, m.run.Stop())
 }
 
-// findLog returns the first log line after the mark that matches pattern, without run-specific details. It returns ""
-// if no line matches.
+// findLog searches the process's log, from the saved search position, for the first line that matches pattern. It
+// returns the line without details that vary between runs, or "" if no line matches.
 func (m *mirror) findLog(pattern string) string {
 	line := regexp.MustCompile(`(?m)^.*(?:` + pattern + `).*$`).FindString(m.run.Log()[m.mark:])
 	return clean(line)

@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// testCase is a case that both mirrors run.
+// testCase is a scenario that is run with both Causeway and MirrorMaker 2.
 type testCase struct {
 	name string
 	// settings lists the extra MirrorMaker 2 configurations to try, one per run. The first is usually empty. SOURCE is
@@ -44,7 +44,7 @@ func testCases() []testCase {
 	}
 }
 
-// TestPeers runs all cases with both mirrors.
+// TestPeers runs all test cases with both Causeway and MirrorMaker 2.
 func TestPeers(t *testing.T) {
 	if !testkit.Long() {
 		t.Skip("MirrorMaker 2 takes minutes; set CAUSEWAY_LONG=1 to run this test")

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// purged is case C6: 100 of 1,000 records are copied, and the source deletes the records before offset 600 while the
-// mirror is stopped.
+// purged copies 100 of 1,000 records, and then deletes the source records before offset 600 while the mirror is stopped
+// (case C6 in docs/guarantee-tests.md).
 func purged(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.create(t, 1, nil, "t")
@@ -45,8 +45,8 @@ func purged(t *testing.T, s *caseRun) {
 	s.must(strings.Contains(partitions, "offsets 100 to 599 were skipped") || strings.Contains(tasks, "failed"), "not shown in the status")
 }
 
-// recreated is case C14: while the mirror is stopped, a topic is deleted and recreated with fewer or more records than
-// before.
+// recreated deletes a topic while the mirror is stopped, and recreates it with fewer or more records than before (case
+// C14 in docs/guarantee-tests.md).
 func recreated(t *testing.T, s *caseRun) {
 	t.Helper()
 	fresh := map[string]int{"short": 200, "long": 800}
@@ -87,8 +87,8 @@ func recreated(t *testing.T, s *caseRun) {
 	}
 }
 
-// grown is case C16: partitions are added under load. It also covers target topics with more or fewer partitions than
-// the source.
+// grown adds partitions under load (case C16 in docs/guarantee-tests.md). It also covers target topics with more or
+// fewer partitions than the source.
 func grown(t *testing.T, s *caseRun) {
 	t.Helper()
 	s.NoEvent = true

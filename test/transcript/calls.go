@@ -18,8 +18,8 @@ type Call struct {
 	Section     string         `json:"section"`
 	Method      string         `json:"method"`
 	Path        string         `json:"path"`
-	Accept      string         `json:"accept"` // empty: */*
-	Body        *string        `json:"body"`   // nil: none
+	Accept      string         `json:"accept"` // empty means */*
+	Body        *string        `json:"body"`   // nil if the request has no body
 	BodyType    string         `json:"bodyType"`
 	Note        string         `json:"note"`
 	Status      int            `json:"status"`
@@ -41,7 +41,7 @@ func (c Call) String() string {
 	return name
 }
 
-// Calls reads a file of calls.
+// Calls reads a file of recorded REST calls.
 func Calls(path string) ([]Call, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -52,7 +52,8 @@ func Differences(path string) ([]*Difference, error) {
 	return out, lines.Err()
 }
 
-// Unused returns the line numbers of the differences that no call needed.
+// Unused returns the line numbers of the entries in the list of allowed differences that were never needed to make a
+// response match its recording.
 func Unused(all []*Difference) (unused []int) {
 	for _, d := range all {
 		if !d.used {
@@ -66,8 +67,8 @@ func (d *Difference) concerns(c Call) bool {
 	return (d.Section == "*" || d.Section == c.Section) && d.Method == c.Method && d.Path == c.Path
 }
 
-// Compare describes how a response differs from the recording after the allowed differences are applied. It marks a
-// difference as needed if the response does not match without it.
+// Compare describes how a response differs from the recorded response after the allowed differences are applied. It
+// marks an allowed difference as used if the response would not match without it.
 func Compare(c Call, a Response, allowed []*Difference) (string, error) {
 	var mine []*Difference
 	for _, d := range allowed {
@@ -105,7 +106,7 @@ func compare(c Call, a Response, mine []*Difference) (string, error) {
 			c.JSON, c.Text = nil, value
 		case "prefix":
 			if !strings.HasPrefix(c.Text, value) {
-				continue // applies to another call with the same path
+				continue // this allowed difference is for another call with the same path
 			}
 			if !strings.HasPrefix(a.Body, value) {
 				return fmt.Sprintf("body %q, want it to begin with %q", a.Body, value), nil

@@ -2,6 +2,6 @@
 //
 // testdata/calls.jsonl contains the calls in order, one per line. They are grouped into sections by the cluster state
 // in which they were made. Two responses are equal if the status, content type, Allow header and body match; JSON
-// bodies are compared after parsing. testdata/differences.tsv lists every allowed difference with its reason. A line
-// that no call needs fails the test.
+// bodies are compared after parsing. testdata/differences.tsv lists every allowed difference with its reason. The test
+// fails if a listed difference never occurs.
 package transcript

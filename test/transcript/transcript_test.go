@@ -24,7 +24,7 @@ import (
 // stateTimeout is how long a GET may take to return the expected state.
 const stateTimeout = 20 * time.Second
 
-// worker is a participant that completes every transition immediately.
+// worker is a Helix participant that completes every state transition immediately.
 type worker struct{}
 
 func (worker) Transition(context.Context, helix.Transition) error { return nil }
@@ -101,8 +101,8 @@ func startWorker(t *testing.T, kafka *kafkatest.Cluster, cluster string) string 
 	)
 }
 
-// replay sends the calls of a section and compares the responses. It retries GET requests, because state changes are
-// asynchronous.
+// replay sends one section of the recorded calls and compares the responses with the recorded ones. It retries GET
+// requests, because state changes are asynchronous.
 func replay(t *testing.T, base string, calls []Call, allowed []*Difference) {
 	t.Helper()
 	for _, c := range calls {

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// oldCommit is the last commit before standalone mode became a controller and a worker.
+// oldCommit is the last commit before standalone mode was reimplemented as a controller and a worker in one process.
 const oldCommit = "9f0e7d31d0252e29dcb96140d919a5758ae1b5af"
 
 // currentPrograms is the directory of the programs under test.

@@ -26,18 +26,18 @@ import (
 const (
 	timeout    = 2 * time.Minute
 	poll       = 100 * time.Millisecond
-	partitions = 2 // of every topic
+	partitions = 2 // number of partitions of every topic
 )
 
-// The topics are named after the admin state that they have at the upgrade.
+// Each topic is named after its state at the time of the upgrade, such as paused or removed.
 const (
 	live    = "live" // receives records during the upgrade
 	paused  = "paused"
 	partial = "partial" // partition 1 is paused
 	limited = "slow"
 	later   = "later"   // created while no process runs
-	removed = "removed" // only in a cluster; the old standalone mode could not remove topics
-	manual  = "manual"  // only in a cluster; added by hand and not matched by route.topics.include
+	removed = "removed" // cluster mode only; the old standalone mode could not remove topics
+	manual  = "manual"  // cluster mode only; added by hand and not matched by route.topics.include
 )
 
 func TestUpgradeResumesWithoutDuplicates(t *testing.T) {
@@ -101,7 +101,7 @@ func upgrade(t *testing.T, d *deployment, old string, stop func(*kafkatest.Progr
 	d.awaitCopied(t, live, later) // Discovery has run, so it has had the chance to add the removed topic again.
 	requireAdminState(t, d)
 
-	// The checkpoints of the partitions that were held back must resume, too.
+	// The partitions that were paused or rate-limited must also resume from their checkpoints.
 	d.cli(t, "topics", "limit", d.name(limited), "--records-per-second", "0")
 	d.cli(t, "topics", "resume", d.name(paused))
 	d.cli(t, "partitions", "resume", "--topic", d.name(partial), "--partition", "1")
@@ -116,15 +116,15 @@ func upgrade(t *testing.T, d *deployment, old string, stop func(*kafkatest.Progr
 	}
 }
 
-// requireAdminState checks the effect of the commands that the old programs received. Each partition had 50 records
-// then, and has 550 now.
+// requireAdminState checks that the admin commands sent to the old release are still in effect. Each partition had 50
+// records when the commands were sent, and has 550 now.
 func requireAdminState(t *testing.T, d *deployment) {
 	t.Helper()
 	if d.cluster {
 		d.awaitCopied(t, manual)
 	}
 	d.awaitPaused(t)
-	// A limit lets the first fetch through and then waits, so only later records show its effect.
+	// A rate limit does not delay the first fetch, so only later records show its effect.
 	d.await(t, "the first fetch", func() bool { return slices.Max(d.copied(t, limited)) > 50 })
 	d.produce(t, 1000, limited, partial)
 	d.await(t, "the limit to hold records back", func() bool {
@@ -191,7 +191,7 @@ func newDeployment(t *testing.T, cluster bool) *deployment {
 
 func (d *deployment) name(topic string) string { return d.prefix + topic }
 
-// start runs the programs of a directory. They are killed when the test ends.
+// start runs the binaries in the given directory. They are killed when the test ends.
 func (d *deployment) start(t *testing.T, programs string) {
 	t.Helper()
 	d.programs, d.running = programs, nil
@@ -208,7 +208,7 @@ func (d *deployment) start(t *testing.T, programs string) {
 	}
 }
 
-// await polls in the test's goroutine, so done may use require.
+// await polls a condition in the test's goroutine, so the condition function may use require.
 func (d *deployment) await(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	ticker := time.NewTicker(poll)
@@ -312,7 +312,8 @@ func (d *deployment) copied(t *testing.T, topic string) []int64 {
 	return d.endOffsets(t, d.name(topic)+".copy")
 }
 
-// awaitCopied waits until the target has at least as many records as the source. Compare finds duplicates.
+// awaitCopied waits until the target has at least as many records as the source. It does not detect duplicates;
+// kafkatest.Compare does.
 func (d *deployment) awaitCopied(t *testing.T, topics ...string) {
 	t.Helper()
 	for _, topic := range topics {

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// Kafka 1.1.1 rejects the replication factor -1. Both releases have only the oldest of the three timestamp bounds.
+// Kafka 1.1.1 rejects the replication factor -1 in CreateTopics. Of the three topic configs that limit record
+// timestamps, Kafka 1 and Kafka 2 support only message.timestamp.difference.max.ms.
 func TestTargetTopicIsCreatedWithTheSourceConfigs(t *testing.T) {
 	t.Parallel()
 	onVersions(t, []string{kafkatest.Kafka1, kafkatest.Kafka2}, func(r *rig) {

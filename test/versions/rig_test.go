@@ -101,7 +101,7 @@ func (r *rig) start() {
 	c.Add(r.partition())
 }
 
-// values returns the n record values that start with the number first.
+// values returns n record values, numbered consecutively from first.
 func values(first, n int) []string {
 	all := make([]string, n)
 	for i := range all {

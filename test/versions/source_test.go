@@ -32,7 +32,7 @@ func TestRecreatedSourceIsNotSkipped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			onVersions(t, withoutTopicIDs(), func(r *rig) {
-				if tc.spill { // everything goes through the disk
+				if tc.spill { // all batches are spilled to disk before they are sent
 					r.cfg.Spill.Dir, r.cfg.Spill.MaxBytes, r.cfg.Spill.Limits.MemoryCapacity = r.t.TempDir(), 1<<30, 0
 				}
 				r.produce(0, 50)
@@ -87,7 +87,7 @@ func TestSourceRetentionIsNotARecreation(t *testing.T) {
 		r.produce(0, 50)
 		r.start()
 		r.awaitCopied(50)
-		for _, before := range []int64{15, 50} { // the first batch, then all batches
+		for _, before := range []int64{15, 50} { // delete the first batch, and then all batches
 			r.stop()
 			r.deleteRecords(r.source, before)
 			r.start()
@@ -104,7 +104,8 @@ func TestSourceCompactionIsNotARecreation(t *testing.T) {
 	t.Parallel()
 	onVersions(t, withoutTopicIDs(), func(r *rig) {
 		r.kafka.DeleteTopic(r.t, r.target)
-		r.kafka.CreateTopic(r.t, r.target, 1, map[string]string{"cleanup.policy": "compact"}) // its only segment is never cleaned
+		// The target's only segment is active, so it is never compacted.
+		r.kafka.CreateTopic(r.t, r.target, 1, map[string]string{"cleanup.policy": "compact"})
 		r.kafka.DeleteTopic(r.t, r.source)
 		r.kafka.CreateTopic(r.t, r.source, 1, map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
 		r.produce(0, 20)
@@ -113,7 +114,7 @@ func TestSourceCompactionIsNotARecreation(t *testing.T) {
 		r.stop()
 		r.produce(0, 3)   // replaces records of the first batch
 		r.produce(17, 3)  // replaces records of the last batch
-		r.produce(100, 1) // closes their segment
+		r.produce(100, 1) // rolls the segment that holds the replacing records
 		r.poll(10*pollTick, func() (bool, any) {
 			got := r.read(r.source)
 			return len(got) == 21, got
@@ -125,7 +126,8 @@ func TestSourceCompactionIsNotARecreation(t *testing.T) {
 	})
 }
 
-// The rate limit pauses the partition again and again, so that most fetches start with a probe of the source log.
+// Without topic IDs, the mirror fetches known batches again after a pause, to detect a recreated source topic. The rate
+// limit pauses the partition repeatedly, so this check runs before most fetches. It must not change the copy.
 func TestProbesDoNotChangeTheCopy(t *testing.T) {
 	t.Parallel()
 	onVersions(t, withoutTopicIDs(), func(r *rig) {
@@ -134,7 +136,7 @@ func TestProbesDoNotChangeTheCopy(t *testing.T) {
 			Topic: r.source, Records: 1000, ValueBytes: 400, Codec: "none", TxnRecords: 200, AbortEvery: 3,
 		})
 		r.start()
-		r.awaitCopied(1005) // five transaction markers
+		r.awaitCopied(1005) // the offset is 1,000 records plus five transaction markers
 		d := kafkatest.Compare(r.t, r.kafka.Bootstrap(), r.kafka.Bootstrap(), r.source, r.target)
 		require.True(r.t, d.Equal(), d.String())
 		require.Empty(r.t, r.events.Since(0))

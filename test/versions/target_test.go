@@ -49,7 +49,8 @@ func TestDeletedTargetDoesNotLookHealthy(t *testing.T) {
 	})
 }
 
-// The periodic check is off, so new records are the first sign of the recreated topic.
+// The periodic check of the target topic is disabled, so the mirror can notice the recreated topic only when it has new
+// records to send.
 func TestResendDoesNotDuplicateTheFirstBatchAfterRecreation(t *testing.T) {
 	t.Parallel()
 	for name, recheckAfter := range map[string]time.Duration{"checked-before-sending": time.Millisecond, "sent-unchecked": time.Hour} {

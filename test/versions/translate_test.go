@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The connector is suspended before each change, so that the lane cannot notice the change. The translation must notice it by itself.
+// The connector is suspended before each change to a topic, so that replication cannot detect the change. Offset
+// translation must detect the change by itself.
 func TestTranslateRejectsChangedLogs(t *testing.T) {
 	t.Parallel()
 	const copied = 20

@@ -17,7 +17,7 @@ type document struct {
 	blocks map[string][]block // command blocks, by the tag in their fence: "```sh test=TAG"
 }
 
-// block is the commands of one sh block.
+// block holds the commands of one sh code block.
 type block []command
 
 // command is one command line.

@@ -16,7 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/transcript"
 )
 
-// session is the ZooKeeper session timeout of the old processes. It is short so that their sessions expire quickly.
+// session is the ZooKeeper session timeout of the processes that stand in for uReplicator. It is short so that their
+// sessions expire quickly.
 const session = 6 * time.Second
 
 // writeLegacyOffsets writes the offsets that uReplicator had committed before the migration.

@@ -38,11 +38,11 @@ func TestDisasterRecoveryDrill(t *testing.T) {
 	write(home.Bootstrap(), 300)
 	there := s.start(t, "there", starts[0][0])
 	s.start(t, "back", starts[1][0])
-	s.write(t, ".") // commands read the files, too
+	s.write(t, ".") // the drill's CLI commands also need the configuration files, in their own working directory
 	s.do(t, steps[0])
 	require.FileExists(t, filepath.Join(s.dir, "before.json"))
 
-	write(home.Bootstrap(), 200) // some of these records are in flight at the kill
+	write(home.Bootstrap(), 200) // some of these records are in flight when the mirror is killed
 	require.NoError(t, there.Kill())
 	write(away.ListenAddrs(), 150)
 	s.do(t, steps[1])

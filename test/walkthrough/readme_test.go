@@ -47,7 +47,7 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	}
 	secure := quick[3][0]
 	secure.words = slices.Clone(secure.words)
-	secure.words[1], secure.body = "check", "" // check accepts the flags of standalone
+	secure.words[1], secure.body = "check", "" // `causeway check` accepts the same flags as `causeway standalone`
 	s.runToCompletion(t, secure)
 
 	file := fmt.Sprintf("route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders, payments.eu]}}\n", source, target)
@@ -62,7 +62,7 @@ func (s *site) requireOutput(t *testing.T, c command, text string) {
 	t.Helper()
 	run := s.start(t, strings.Join(c.words[1:], ""), c)
 	awaitLog(t, run, text)
-	require.NoError(t, run.Stop()) // a follower would fail if the test later serves TLS on the same port
+	require.NoError(t, run.Stop()) // a command that follows events would fail if the test later serves TLS on the same port
 }
 
 func awaitLog(t *testing.T, run *kafkatest.Program, text string) {

@@ -71,7 +71,7 @@ func TestReferenceExamples(t *testing.T) { // not parallel: it changes the envir
 
 	api := readDocument(t, "api.md").blocks
 	s.do(t, api["history"][0])
-	s.do(t, api["lists"][0][:2]) // the third call is a stream, which events --follow covers
+	s.do(t, api["lists"][0][:2]) // skip the third call, an event stream, which the test of `events --follow` covers
 	s.do(t, api["intro"][0])
 	s.do(t, api["intro"][1])
 	s.requireOutput(t, reads[len(reads)-1], "orders")
@@ -85,7 +85,8 @@ func TestReferenceExamples(t *testing.T) { // not parallel: it changes the envir
 	s.write(t, ".")
 	s.start(t, "guarded", mirrors[2])
 	pause := s.tagged(t, "token", 1)[0][0]
-	s.runToCompletion(t, command{words: append(slices.Clone(wait[0].words), pause.words[4:8]...)}) // with its --api and --api-ca
+	// Append the --api and --api-ca flags of the pause example.
+	s.runToCompletion(t, command{words: append(slices.Clone(wait[0].words), pause.words[4:8]...)})
 	s.runToCompletion(t, pause)
 }
 

@@ -42,7 +42,7 @@ func newSite(t *testing.T, name string, hosts ...string) *site {
 	return &site{document: readDocument(t, name), dir: t.ArtifactDir(), hosts: hosts, programs: map[string]string{}}
 }
 
-// siteToken is the API token of a site that uses one.
+// siteToken is the API token for the documented examples that use authentication.
 const siteToken = "s3cret"
 
 // useToken creates the token file that the document names, and sets CAUSEWAY_TOKEN_FILE as the document instructs.
@@ -54,7 +54,8 @@ func (s *site) useToken(t *testing.T) {
 	s.environ = append(s.environ, "CAUSEWAY_TOKEN_FILE="+path)
 }
 
-// tagged takes the blocks with a tag out of the document, so that blocks that no test runs are noticed.
+// tagged returns the code blocks that have a tag and removes them from the parsed document, so that any remaining
+// blocks can be reported as untested.
 func (s *site) tagged(t *testing.T, tag string, blocks int) []block {
 	t.Helper()
 	found := s.blocks[tag]
@@ -63,8 +64,8 @@ func (s *site) tagged(t *testing.T, tag string, blocks int) []block {
 	return found
 }
 
-// write writes the document's files to a program's directory. more holds extra replacement pairs, which take
-// precedence.
+// write writes the document's files to a program's directory. The argument more holds extra old/new replacement pairs,
+// which take precedence.
 func (s *site) write(t *testing.T, program string, more ...string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(s.dir, program)
@@ -109,7 +110,7 @@ func (s *site) start(t *testing.T, name string, c command, more ...string) *kafk
 	return run
 }
 
-// do runs the curl calls and the short-lived commands of a block, and checks their documented output.
+// do runs the curl calls and the short-lived commands of a code block, and checks their documented output.
 func (s *site) do(t *testing.T, b block) {
 	t.Helper()
 	for _, c := range b {

@@ -44,7 +44,8 @@ func TestTrialScript(t *testing.T) {
 	awaitLog(t, demo, " TARGET=")
 	clusters := regexp.MustCompile(`SOURCE=(\S+) TARGET=(\S+)`).FindStringSubmatch(demo.Log())
 	require.NotNil(t, clusters, demo.Log())
-	s.paste(t, "cli.md", "trial", clusters[1], clusters[2]) // fails unless its `verify` exits with 0
+	// The script fails unless its `causeway verify` exits with code 0.
+	s.paste(t, "cli.md", "trial", clusters[1], clusters[2])
 	require.NoError(t, demo.Stop())
 	if testkit.Long() { // cmd/causeway has shorter demo tests
 		kafkatest.Require(t)
@@ -62,7 +63,8 @@ func TestClusterTrialScript(t *testing.T) {
 	require.NoError(t, err)
 	ports, err := kafkad.FreePorts(4)
 	require.NoError(t, err)
-	hosts := []string{"$HOME/.cache/causeway/kafka-libs-" + kafkatest.Kafka3, libs, "orders", "tried"} // other tests use the topic orders on this broker
+	// Rename the topic, because other tests use a topic named orders on this broker.
+	hosts := []string{"$HOME/.cache/causeway/kafka-libs-" + kafkatest.Kafka3, libs, "orders", "tried"}
 	for i, port := range []string{"2181", "8090", "8091", "8092"} {
 		hosts = append(hosts, port, strconv.Itoa(ports[i]))
 	}

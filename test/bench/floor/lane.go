@@ -40,8 +40,8 @@ type sendQueue struct {
 	mu     sync.Mutex
 	cond   *sync.Cond
 	lanes  []*lane // guarded by mu
-	first  int     // guarded by mu; index of the first lane of the next request
-	ready  int     // guarded by mu; batches in all lanes
+	first  int     // guarded by mu; index of the partition that comes first in the next request
+	ready  int     // guarded by mu; number of queued batches over all partitions
 	closed bool    // guarded by mu
 }
 
@@ -87,8 +87,8 @@ func (o *sendQueue) close() {
 	o.cond.Signal()
 }
 
-// take waits for batches and returns those for the next request, at most one per lane. It returns nil when the queue is
-// closed and empty.
+// take waits for batches and returns those for the next request, at most one per partition. It returns nil when the
+// queue is closed and empty.
 func (o *sendQueue) take() []queuedBatch {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -26,7 +26,7 @@ type options struct {
 	mode      string
 	src, dst  []string
 	topic, to string
-	codec     string // mode kgo only
+	codec     string // compression codec; used only with -mode kgo
 	laneBytes int64  // mode raw: bytes buffered per partition
 	inFlight  int    // mode raw: produce requests in flight per target broker
 	linger    bool

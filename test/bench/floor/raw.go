@@ -169,7 +169,8 @@ func (p *copier) fetch(broker int32, lanes map[int32]*lane) error {
 	return nil
 }
 
-// fetchRequest builds a request for every lane that is not full. It blocks while all lanes are full.
+// fetchRequest builds a Fetch request for every partition whose buffer is not full. It blocks while all buffers are
+// full.
 func (p *copier) fetchRequest(lanes map[int32]*lane) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.SetVersion(11)
@@ -194,7 +195,8 @@ func (p *copier) fetchRequest(lanes map[int32]*lane) *kmsg.FetchRequest {
 	return req
 }
 
-// produce sends batches to one target broker. Each request contains the first batch of every non-empty lane.
+// produce sends batches to one target broker. Each request contains the first queued batch of every partition that has
+// one.
 func (p *copier) produce(broker int32, out *sendQueue) error {
 	conn, err := dial(p.target.addrs[broker], p.fail)
 	if err != nil {

@@ -40,7 +40,7 @@ func copyRecords(ctx context.Context, o options, c *counters) error {
 	return pump(ctx, [2]*kgo.Client{src, dst}, o.to, total, c)
 }
 
-// pump moves total records from the first client to the second.
+// pump consumes the given total number of records with the first client and produces them with the second.
 func pump(ctx context.Context, clients [2]*kgo.Client, to string, total int64, c *counters) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

@@ -16,7 +16,7 @@ import (
 
 const module = "github.com/causeway-mirror/causeway/"
 
-// row is one row of the table.
+// row is one row of the table of layers in ARCHITECTURE.md.
 type row struct {
 	layer int
 	name  string
@@ -53,7 +53,8 @@ func parse(document string) map[string]row {
 	return table
 }
 
-// check returns one line for each violation. Each line of imports is a package followed by the packages that it imports.
+// check returns one line for each import that violates the layering. Each line of the imports argument is a package
+// followed by the packages that it imports.
 func check(table map[string]row, imports string) (problems []string) {
 	unused := maps.Clone(table)
 	rowOf := func(pkg string) (row, bool) {

@@ -23,11 +23,11 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The suite is budgeted for two cores. Most tests on brokers wait rather than compute, so six run at the same time.
-// Many more would saturate the shared brokers, and tests would miss their deadlines.
+// These limits are chosen for two cores. Most tests that use brokers wait rather than compute, so six run at the same
+// time. Many more would saturate the shared brokers, and tests would miss their deadlines.
 const (
-	concurrentJobs = 2 // `go test` commands
-	parallelTests  = 3 // tests of one package
+	concurrentJobs = 2 // number of concurrent `go test` commands
+	parallelTests  = 3 // number of concurrent tests in one package
 )
 
 func main() {
@@ -83,7 +83,7 @@ func prepare(ctx context.Context, programs string) ([]string, error) {
 	return env, nil
 }
 
-// runJobs runs all jobs in order with the given concurrency. It continues after a job fails.
+// runJobs runs all `go test` commands in order with the given concurrency. It continues after a command fails.
 func runJobs(ctx context.Context, jobs []job, concurrency int, env []string) error {
 	errs := make([]error, len(jobs))
 	slots := make(chan struct{}, concurrency)
@@ -103,7 +103,7 @@ func runJob(ctx context.Context, j job, env []string) error {
 	cmd := exec.CommandContext(ctx, "go", j.args()...)
 	cmd.Env = append([]string{testkit.MarksVariable + "=" + j.marks.String()}, env...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	// `go test` does not pass signals on to the test binaries, so the whole process group gets them.
+	// `go test` does not pass signals on to the test binaries, so signals are sent to the whole process group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
 	cmd.WaitDelay = 10 * time.Second

@@ -20,18 +20,19 @@ import (
 
 const module = "github.com/causeway-mirror/causeway/"
 
-// integrationPackages belong to the integration tier as a whole. Elsewhere a test calls testkit.Integration.
+// integrationPackages lists the packages whose tests are all integration tests. In other packages, an integration test
+// calls testkit.Integration.
 func integrationPackages() []string {
 	return []string{"test/apifuzz", "test/gateway", "test/helix", "test/transcript", "test/ui", "test/versions", "test/walkthrough"}
 }
 
-// slowPackages start first, in this order, so that none of them runs by itself at the end.
+// slowPackages start first, in this order, so that no slow package is still running after all others have finished.
 func slowPackages() []string { return []string{"test/faults", "test/cluster", "connector"} }
 
-// marks determine how a test is run.
+// marks records whether a test is an integration test and whether it must run alone.
 type marks struct{ integration, alone bool }
 
-// String is the value of testkit.MarksVariable.
+// String formats the marks as the value of the environment variable testkit.MarksVariable.
 func (m marks) String() string {
 	var names []string
 	if m.integration {
@@ -46,8 +47,8 @@ func (m marks) String() string {
 // testPackage is a package with tests.
 type testPackage struct {
 	path   string             // relative to the module
-	base   marks              // of the tests that are not in marked
-	marked map[marks][]string // names of the tests whose marks differ from base
+	base   marks              // applies to every test that the marked field does not list
+	marked map[marks][]string // names of the tests that differ from the package's default (base)
 }
 
 // job is one `go test` command.
@@ -72,10 +73,12 @@ func (j job) args() []string {
 	return args
 }
 
-// plan returns the jobs of one tier. Unmarked tests are selected by skipping the marked ones, so every test, example
-// and fuzz seed is in exactly one job of exactly one tier.
+// plan returns the `go test` commands for one tier (default or integration). Tests that call neither
+// testkit.Integration nor testkit.Alone are selected by skipping those that do, so every test, example and fuzz seed
+// runs in exactly one command of exactly one tier.
 func plan(packages []testPackage, integration bool) (together, alone []job) {
-	rank := func(p testPackage) uint { return uint(slices.Index(slowPackages(), p.path)) } // -1 sorts last
+	// A package that is not listed has index -1, which sorts last as a uint.
+	rank := func(p testPackage) uint { return uint(slices.Index(slowPackages(), p.path)) }
 	slices.SortStableFunc(packages, func(a, b testPackage) int { return cmp.Compare(rank(a), rank(b)) })
 	tier, tierAlone := marks{integration: integration}, marks{integration: integration, alone: true}
 	unmarked := job{marks: tier} // one command for most packages, because each command takes time to start

@@ -41,7 +41,7 @@ func TestBoth(t *testing.T)        { testkit.Integration(t); testkit.Alone(t) }`
 		{"whole", "TestPlain", "Integration"},
 		{"whole", "TestIntegration", "Integration"},
 		{"whole", "TestAlone", "Integration,Alone"},
-		{"unmarked", "TestIntegration", ""}, // the same name as a marked test of another package
+		{"unmarked", "TestIntegration", ""}, // another package has an integration test with the same name
 	} {
 		var runs []string
 		for _, j := range jobs {

@@ -18,10 +18,11 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// readyWithin is how long a process may take to connect while other JVMs start on the same two cores.
+// readyWithin is how long a Java process may take to connect to the test while other JVMs start on the same two cores.
 const readyWithin = time.Minute
 
-// Peer is one Java process. Kill, Stop, Pause, Resume and Log act on its Program. It cannot be restarted.
+// Peer is one Java process that runs Helix. Kill, Stop, Pause, Resume and Log act on that process. It cannot be
+// restarted.
 type Peer struct {
 	*kafkatest.Program
 

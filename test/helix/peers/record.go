@@ -31,7 +31,8 @@ func (r Record) fields() []string {
 	return fields
 }
 
-// parseRecord is the inverse of fields. Empty input means that the record does not exist, and gives nil maps.
+// parseRecord decodes a record that the fields method encoded. Empty input means that the record does not exist, and
+// gives nil maps.
 func parseRecord(fields []string) Record {
 	if len(fields) == 0 {
 		return Record{}

@@ -74,7 +74,7 @@ func (p *Participant) Session() string {
 	return p.peer.must(p.t, "participant.session", p.id...)[0]
 }
 
-// Hold makes a transition of one partition wait until Fail or Succeed is called for it.
+// Hold makes a state transition of one partition block until Fail or Succeed is called for it.
 func (p *Participant) Hold(partition, from, to string) {
 	p.t.Helper()
 	p.behave(partition, from, to, "hold")
@@ -106,7 +106,8 @@ func (p *Participant) Transitions() []Transition {
 	})
 }
 
-// stop also works during test cleanup, when the test's context is already canceled.
+// stop disconnects a Java controller or participant. It also works during test cleanup, when the test's context is
+// already canceled.
 func stop(t testing.TB, p *Peer, verb string, id []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), readyWithin)

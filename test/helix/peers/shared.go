@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// sharedSession is the session timeout of the shared processes. They are never killed, so it only needs to be long
-// enough for a busy machine.
+// sharedSession is the ZooKeeper session timeout of the shared Java processes. They are never killed, so the timeout
+// only needs to be long enough for a busy machine.
 const sharedSession = 20 * time.Second
 
 // shared holds the processes that all tests of this binary use. It is global so that TestMain can stop them.
@@ -50,7 +50,7 @@ func (r *registry) get(version, addr string) (*Peer, error) {
 		return nil, fmt.Errorf("create directory of helix peer: %w", err)
 	}
 	r.root = append(r.root, dir)
-	p, err := open(context.Background(), dir, version, addr, sharedSession) // outlives the test that starts it
+	p, err := open(context.Background(), dir, version, addr, sharedSession) // the process outlives the test that starts it
 	if err != nil {
 		return nil, err
 	}
