@@ -62,7 +62,7 @@ func dashboard() object {
 
 func gridPos(x, y, width, height int) object { return object{"x": x, "y": y, "w": width, "h": height} }
 
-// source refers to the data source that the user has selected.
+// source returns a reference to the Prometheus data source that the user has selected in the dashboard.
 func source() object { return object{"type": "prometheus", "uid": "${source}"} }
 
 // variables returns the dashboard's selectors: data source, route, process and topic.
@@ -81,7 +81,7 @@ func variables() []object {
 	}
 }
 
-// annotations marks events on the graphs.
+// annotations returns the Grafana annotations that mark events on the graphs.
 func annotations() []object {
 	mark := func(name, color, types string) object {
 		return object{

@@ -20,7 +20,7 @@ type panel struct {
 // query is a PromQL expression and its legend format.
 type query struct{ expr, legend string }
 
-// rate is the range selector that Grafana derives from the zoom level and the scrape interval.
+// rate is the PromQL range selector for rates. Grafana derives its length from the zoom level and the scrape interval.
 const rate = "[$__rate_interval]"
 
 // Label selectors for the selected routes, processes and topics.
@@ -144,7 +144,8 @@ func spill() row {
 	}}
 }
 
-// gateway ignores the route, process and topic selectors, because a gateway does not belong to a route.
+// gateway returns the panels about the gateway. They ignore the dashboard's route, process and topic selectors, because
+// a gateway does not belong to a route.
 func gateway() row {
 	const all = `{route="gateway"}`
 	return row{"Gateways", []panel{

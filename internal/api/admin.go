@@ -76,7 +76,8 @@ func (l leadership) Admin() (Admin, bool) {
 
 // Leader implements Leadership.
 func (l leadership) Leader(ctx context.Context) (id, address string) {
-	leader, _ := l.controller.Leader(ctx) // Mirror.Snapshot reports the error
+	// The error is ignored here, because Mirror.Snapshot reports it.
+	leader, _ := l.controller.Leader(ctx)
 	return leader.ID, leader.Address
 }
 
@@ -87,7 +88,7 @@ type Worker struct {
 	Partitions       int     `json:"partitions"`
 	RecordsPerSecond float64 `json:"records_per_second"`
 	BytesPerSecond   float64 `json:"bytes_per_second"`
-	Reason           string  `json:"reason"` // why the worker is considered silent
+	Reason           string  `json:"reason"` // why the worker is considered unresponsive
 }
 
 // Worker states.
@@ -95,7 +96,7 @@ const (
 	WorkerActive   = "active"
 	WorkerStandby  = "standby"
 	WorkerDraining = "draining"
-	WorkerSilent   = "silent" // has a session but does not respond
+	WorkerSilent   = "silent" // has a ZooKeeper session but does not respond
 	WorkerGone     = "gone"
 )
 
@@ -279,8 +280,8 @@ func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	writeResult(w, http.StatusCreated, body, err)
 }
 
-// checkPartitionCount rejects a partition count that exceeds that of the source topic, if the latter is known. The
-// extra partitions could not be mirrored, and the count cannot be reduced later.
+// checkPartitionCount rejects a partition count that is higher than the source topic's partition count, if that count
+// is known. The extra partitions could not be mirrored, and the count cannot be reduced later.
 func checkPartitionCount(ctx context.Context, admin Admin, topic string, partitions int32) error {
 	n, err := admin.InSource(ctx, topic)
 	switch {
@@ -341,7 +342,8 @@ func restore(r *http.Request, admin Admin) error {
 		return err
 	}
 	var saved controller.Saved
-	if err := json.Unmarshal(body, &saved); err != nil { // unlike decode, it accepts the fields of a newer release
+	// Unlike the decode function, json.Unmarshal accepts unknown fields, which a backup from a newer release can have.
+	if err := json.Unmarshal(body, &saved); err != nil {
 		return fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err)
 	}
 	return admin.Restore(r.Context(), saved)

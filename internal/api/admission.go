@@ -28,7 +28,7 @@ func newAdmission(cfg Config, deps Deps) *admission {
 // decompresses batches, and that memory counts against the same budget as mirroring.
 const maxScans = 2
 
-// scan runs a request that reads Kafka logs. It waits until fewer than maxScans are running.
+// scan runs a request that reads Kafka logs. It first waits until fewer than maxScans such requests are running.
 func (a *admission) scan(ctx context.Context, read func() error) error {
 	select {
 	case a.scans <- struct{}{}:
@@ -39,9 +39,9 @@ func (a *admission) scan(ctx context.Context, read func() error) error {
 	return read()
 }
 
-// poolOf returns the pool in which a request needs a slot. Long polls can last for minutes, so they have their own pool
-// and cannot starve other requests. For health probes and metric scrapes it returns nil, because they must work even
-// when the process is overloaded.
+// poolOf returns the semaphore that limits the concurrency of this kind of request. Long polls can last for minutes, so
+// they have their own semaphore and cannot starve other requests. For health probes and metric scrapes poolOf returns
+// nil, because they must work even when the process is overloaded.
 func (a *admission) poolOf(r *http.Request) *network.Pool {
 	switch r.URL.Path {
 	case "/healthz", "/readyz", "/metrics":
@@ -52,7 +52,7 @@ func (a *admission) poolOf(r *http.Request) *network.Pool {
 	return a.requests
 }
 
-// rejectBusy responds to a request whose pool is full.
+// rejectBusy responds with an error to a request that exceeds the limit of concurrent requests.
 func rejectBusy(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
 	writeError(w, http.StatusServiceUnavailable, "busy", "too many concurrent requests; retry later")

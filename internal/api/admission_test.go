@@ -42,7 +42,7 @@ func TestFullPoolRejectsRequestsButNotProbes(t *testing.T) {
 		require.Equal(t, "1", header.Get("Retry-After"))
 		return true
 	}
-	for range 3 { // each request releases its slot
+	for range 3 { // a finished request no longer counts toward the concurrency limit
 		require.False(t, busy("/api/v1/status"))
 		require.False(t, busy("/api/v1/events"))
 	}

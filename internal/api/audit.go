@@ -20,18 +20,18 @@ const (
 	rejectionLogInterval = time.Second // minimum time between log lines for rejected writes
 )
 
-// audit logs the client, the request and the response status of each write. Writes that the guard rejects are logged at
-// most once per second, so that an unauthenticated client cannot fill the disk.
+// audit logs the client, the request and the response status of each write request. Write requests that fail
+// authorization are logged at most once per second, so that an unauthenticated client cannot fill the disk.
 type audit struct {
 	log hclog.Logger
 
 	mu         sync.Mutex
 	lastLogged time.Time // when a rejection was last logged; guarded by mu
-	suppressed int       // rejections not logged since then; guarded by mu
+	suppressed int       // rejections not logged since lastLogged; guarded by mu
 }
 
-// begin wraps r.Body to capture its first bytes. Call the returned function after the response is written, with the
-// response status and whether the guard accepted the request.
+// begin wraps r.Body to capture its first bytes for the audit log. Call the returned function after the response is
+// written, with the response status and whether the request passed authorization.
 func (a *audit) begin(r *http.Request) (finish func(status int, admitted bool)) {
 	if !isWrite(r.Method) {
 		return func(int, bool) {}
@@ -50,7 +50,8 @@ func (a *audit) begin(r *http.Request) (finish func(status int, admitted bool)) 
 			return
 		}
 		args := []any{"method", method, "uri", redact.Text(uri[:min(len(uri), maxLoggedPath)]), "status", status, "client", r.RemoteAddr}
-		if forwardedFor := r.Header.Get("X-Forwarded-For"); forwardedFor != "" { // set by a standby, but any client can forge it
+		// A standby controller sets this header when it forwards a request, but any client can forge it.
+		if forwardedFor := r.Header.Get("X-Forwarded-For"); forwardedFor != "" {
 			args = append(args, "for", printable(forwardedFor[:min(len(forwardedFor), maxLoggedPath)]))
 		}
 		if len(body.read) > 0 {

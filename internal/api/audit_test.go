@@ -65,8 +65,8 @@ func TestAuditRateLimitsRejectedWrites(t *testing.T) {
 	})
 }
 
-// On uReplicator's paths the method can be any token up to the header size limit. Without truncation, an
-// unauthenticated client could log a megabyte per second.
+// On the paths of uReplicator's API, the HTTP method can be any string up to the header size limit. If the audit log
+// did not truncate the method, an unauthenticated client could add a megabyte per second to the log.
 func TestAuditTruncatesLongMethod(t *testing.T) {
 	t.Parallel()
 	s, log := auditedServer(t)

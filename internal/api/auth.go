@@ -64,8 +64,9 @@ func (g *guard) allows(w http.ResponseWriter, r *http.Request) bool {
 	return g.authenticate(w, r)
 }
 
-// dropWrongToken removes the Authorization header unless it holds this server's token. Peers can only be verified
-// against that token, so any other credential must not be forwarded.
+// dropWrongToken removes the Authorization header unless it holds this server's token. Before a request is forwarded,
+// the server verifies that the receiver already knows that token. No such check is possible for other credentials, so
+// they must not be forwarded.
 func (g *guard) dropWrongToken(r *http.Request) {
 	if given, ok := bearerToken(r); ok {
 		if token, err := g.token(); err == nil && constantTimeEqual(given, token) {
@@ -75,8 +76,8 @@ func (g *guard) dropWrongToken(r *http.Request) {
 	r.Header.Del("Authorization")
 }
 
-// isStatic reports whether the request is for a file that is the same in every installation. The web UI must load
-// before it can prompt for the token.
+// isStatic reports whether the request is for a static file that is the same in every installation. Such files need no
+// token, because the web UI must load before it can prompt for the token.
 func isStatic(r *http.Request) bool {
 	path := r.URL.Path
 	return path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/") || path == "/api/v1/openapi.yaml"

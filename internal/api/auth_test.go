@@ -85,7 +85,7 @@ func TestEveryDocumentedWriteRequiresToken(t *testing.T) {
 			}
 			writes++
 			path := strings.NewReplacer("{topic}", "orders", "{partition}", "3", "{id}", "w1").Replace(o.path)
-			if !slices.Contains(o.roles, role) { // this role does not serve the operation
+			if !slices.Contains(o.roles, role) { // a process with this role does not serve the endpoint
 				require.Contains(t, []int{http.StatusNotFound, http.StatusMethodNotAllowed}, send(t, s, o.method, path).Code, "%s: %s %s", role, o.method, path)
 				continue
 			}
@@ -132,7 +132,8 @@ func TestUReplicatorAPIRequiresToken(t *testing.T) {
 	require.InDelta(t, 5, rate, 0)
 }
 
-// A rotated token takes effect immediately. While the file is unreadable or empty, all writes are rejected.
+// A rotated token takes effect immediately. While the token file is unreadable or empty, all write requests are
+// rejected.
 func TestTokenRotationTakesEffectImmediately(t *testing.T) {
 	t.Parallel()
 	path := tokenFile(t, "first")

@@ -67,8 +67,8 @@ func retryPartition(r *http.Request, admin Admin, p route.Partition) error {
 	return admin.Retry(r.Context(), p)
 }
 
-// resetPartition rejects an offset below the last known log start offset immediately. The log start offset only
-// increases, so such a reset could never succeed.
+// resetPartition handles a request to reset a partition's offset. It immediately rejects an offset below the last known
+// log start offset. The log start offset only increases, so such a reset could never succeed.
 func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition) error {
 	to, err := readResetTarget(r)
 	if err != nil {
@@ -108,12 +108,14 @@ func readResetTarget(r *http.Request) (control.OffsetSpec, error) {
 	return to, nil
 }
 
-// decode reads a JSON body and rejects unknown fields. An empty body leaves into unchanged.
+// decode reads a JSON request body and rejects unknown fields. If the body is empty, the destination value is
+// unchanged.
 func decode(r *http.Request, into any) error {
 	decoder := json.NewDecoder(r.Body)
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(into)
-	wrong, wrongType := errors.AsType[*json.UnmarshalTypeError](err) // its message names Go types
+	// The message of this error names Go types, so it is replaced below.
+	wrong, wrongType := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil

@@ -70,7 +70,7 @@ type operatorAdmin struct {
 	*fakeOperator
 }
 
-// operatorServer returns a leading server that sends admin commands to o.
+// operatorServer returns the API server of a leader. The server passes admin commands to o.
 func operatorServer(t *testing.T, o *fakeOperator) *Server {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
@@ -147,7 +147,7 @@ func TestDeadLetterReplayReturnsCounts(t *testing.T) {
 	require.Contains(t, body, "this is why")
 }
 
-// Dead letters are listed in log order. An invalid query is rejected before they are read.
+// Dead letters are listed in offset order. An invalid query is rejected before the dead-letter topic is read.
 func TestDeadLetterListIsPaginated(t *testing.T) {
 	t.Parallel()
 	o := &fakeOperator{}

@@ -26,8 +26,8 @@ type DeadLetters struct {
 	Foreign         int64  `json:"foreign"`  // records skipped because they are not dead letters of this topic
 }
 
-// DeadLetter is a record that the target rejected and that has not been replayed. An offset or partition is -1 if the
-// dead letter does not contain it.
+// DeadLetter is a record that the target rejected and that has not been replayed. An offset or partition field is -1 if
+// the record in the dead-letter topic does not contain that value.
 type DeadLetter struct {
 	DeadLetterTopic     string    `json:"dead_letter_topic"`
 	DeadLetterPartition int32     `json:"dead_letter_partition"`
@@ -45,7 +45,7 @@ type DeadLetter struct {
 
 func deadLetterLister() lister[DeadLetter] {
 	return lister[DeadLetter]{
-		// Zero-padded so that the keys sort numerically.
+		// The numbers are zero-padded so that the pagination keys sort numerically.
 		key: func(l *DeadLetter) string {
 			return fmt.Sprintf("%010d/%020d", l.DeadLetterPartition, l.DeadLetterOffset)
 		},
@@ -60,12 +60,13 @@ func deadLetterLister() lister[DeadLetter] {
 	}
 }
 
-// listDeadLetters reads all dead letters of the topic for each page. There are normally only a few.
+// listDeadLetters responds with one page of a topic's dead letters. It reads all of the topic's dead letters for every
+// page, which is acceptable because there are normally only a few.
 func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
 	s.extendDeadline(w, s.cfg.MaxWait)
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
-	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // validate the query before the slow scan
+	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // validate the query before the slow read from Kafka
 		return
 	}
 	var letters []DeadLetter

@@ -118,7 +118,8 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request, since int64, wan
 		found = s.deps.Events.Since(since)
 		return len(found) > 0
 	}
-	for r.Context().Err() == nil && s.leads() { // the events of a former leader are incomplete
+	// The stream ends if this controller loses leadership, because it then no longer receives all events.
+	for r.Context().Err() == nil && s.leads() {
 		s.extendDeadline(w, heartbeat) // with HTTP/2 the write deadline also closes an idle stream
 		if control.Flush() != nil {
 			return

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// recordedPeer is an HTTP server that stands in for a process registered in ZooKeeper. It records the headers of every
-// request.
+// recordedPeer is an HTTP server that simulates a process whose address is registered in ZooKeeper. It records the
+// headers of every request.
 type recordedPeer struct {
 	*httptest.Server
 

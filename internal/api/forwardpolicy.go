@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// authorize verifies the leader before a request that carries the token is forwarded to it. If verification fails, a
-// read is forwarded without the token and a write is rejected. If authorize returns false, it has written the error
-// response.
+// authorize runs before a request that carries the API token is forwarded to the leader. It verifies that the leader
+// already knows the token. If verification fails, a read is forwarded without the token and a write is rejected. If
+// authorize returns false, it has written the error response.
 //
 // The guard has already removed any Authorization header that does not hold this server's token.
 func (s *Server) authorize(w http.ResponseWriter, r *http.Request, via http.RoundTripper, leader *url.URL) bool {
@@ -39,8 +39,8 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request, via http.Roun
 	return false
 }
 
-// forwardedRequestHeaders returns the headers that the leader needs. The others can hold credentials, such as cookies
-// or the headers of an authenticating proxy.
+// forwardedRequestHeaders returns the request headers that are forwarded to the leader. Other headers are dropped
+// because they can hold credentials, such as cookies or the headers of an authenticating proxy.
 func forwardedRequestHeaders(in http.Header) http.Header {
 	return selectHeaders(in, "Accept", "Authorization", "Content-Type", "Last-Event-Id", "User-Agent")
 }

@@ -144,7 +144,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 	remaining := result.lag
 	switch {
 	case err != nil && ctx.Err() == nil:
-		// If the offsets cannot be listed because the topic does not exist, add that reason.
+		// If the offsets cannot be listed because the topic does not exist, say so in the error message.
 		writeError(w, http.StatusServiceUnavailable, "unavailable", withReason(err.Error(), selectionObstacle(s.deps.Mirror.Snapshot(), topic)))
 	case result.ok:
 		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: remaining, Warnings: result.warnings})
@@ -203,7 +203,8 @@ func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
 
 // extendDeadline sets the write deadline of a long-running request to wait plus the normal write timeout.
 func (s *Server) extendDeadline(w http.ResponseWriter, wait time.Duration) {
-	// This fails for writers that do not support deadlines, such as test recorders, which need none.
+	// Setting the deadline fails for writers that do not support deadlines, such as test recorders. Those writers do
+	// not need a deadline, so the error is ignored.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + s.cfg.WriteTimeout))
 }
 

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Limits of the metric history. Each topic has a ring of historySamples × 4 float64 values, so historyTopics topics use
-// less than 13 MB. Rings are allocated on demand.
+// Limits of the metric history. Each topic has a ring buffer of historySamples × 4 float64 values, so the maximum
+// number of topics (historyTopics) uses less than 13 MB. Ring buffers are allocated on demand.
 const (
 	historyInterval = 10 * time.Second
 	historySpan     = time.Hour
@@ -39,10 +39,11 @@ const (
 // taken.
 type sampleValues [lagSeconds + 1]float64
 
-// ring holds the samples of one topic or of the whole route, indexed by tick modulo historySamples.
+// ring is a ring buffer with the samples of one topic or of the whole route. It is indexed by the tick (the number of
+// the sampling interval) modulo historySamples.
 type ring struct {
 	samples [historySamples]sampleValues
-	last    int // tick of the newest sample
+	last    int // number of the sampling interval of the newest sample
 }
 
 func newRing() *ring {
@@ -53,7 +54,8 @@ func newRing() *ring {
 	return r
 }
 
-// put stores the sample for a tick, and marks the ticks since the previous sample as missing.
+// put stores the sample for a sampling interval (tick). Intervals that were skipped since the previous sample are
+// marked as missing.
 func (r *ring) put(tick int, m sampleValues) {
 	for gap := max(r.last+1, tick-historySamples+1); gap < tick; gap++ {
 		r.samples[gap%historySamples][0] = math.NaN()
@@ -64,7 +66,7 @@ func (r *ring) put(tick int, m sampleValues) {
 // History is the response of GET /api/v1/history.
 type History struct {
 	Metric          string   `json:"metric"`
-	Topic           string   `json:"topic"` // empty for the total route
+	Topic           string   `json:"topic"` // empty for the totals of the whole route
 	IntervalSeconds float64  `json:"interval_seconds"`
 	Items           []Sample `json:"items"` // oldest first
 }
@@ -79,10 +81,10 @@ type Sample struct {
 type history struct {
 	// mu guards all fields below.
 	mu     sync.Mutex
-	tick   int // tick of the newest sample
+	tick   int // number of the sampling interval of the newest sample
 	times  [historySamples]time.Time
 	total  *ring
-	topics map[string]*ring // at most historyTopics
+	topics map[string]*ring // at most historyTopics entries
 }
 
 func newHistory() *history { return &history{total: newRing(), topics: map[string]*ring{}} }
@@ -211,7 +213,7 @@ func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if hourAgo := now.Add(-historySpan); since.Before(hourAgo) {
-		since = hourAgo // the rings can hold older samples if sampling was interrupted
+		since = hourAgo // the history can hold older samples if sampling was interrupted
 	}
 	items, found := s.history.read(topic, metric, since)
 	switch {

@@ -62,7 +62,7 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 			Partition{Topic: "b", LagRecords: 5, LagSeconds: 3, BytesPerSecond: 7})
 		go s.sample(ctx)
 		start := time.Now()
-		time.Sleep(historyInterval) // fake time
+		time.Sleep(historyInterval) // advances the simulated clock
 		synctest.Wait()
 		for query, want := range map[string]float64{
 			"metric=records_per_second": 3, "metric=bytes_per_second": 7, "metric=lag_records": 9, "metric=lag_seconds": 9,

@@ -19,7 +19,8 @@ const (
 	OpenWritesFix = "set server.auth.token_file or server.read_only in the --config file, or listen on 127.0.0.1"
 )
 
-// protect returns the handler for a listener at addr, and logs a warning if anyone on the network can write.
+// protect returns the HTTP handler for a listener at addr. It logs a warning if anyone on the network can send write
+// requests without a token.
 func (s *Server) protect(addr net.Addr) http.Handler {
 	if s.cfg.TokenFile == "" && !s.cfg.ReadOnly && !isLoopback(addr) {
 		s.deps.Log.Warn(OpenWrites, "listen", addr.String(), "fix", OpenWritesFix)
@@ -60,7 +61,9 @@ type HostFilter struct {
 // NewHostFilter returns the filter for a listener at addr. It allows IP addresses, localhost, the machine's host name,
 // and the patterns in allowed. A pattern is a host name, *.DOMAIN, or * for any host.
 func NewHostFilter(addr net.Addr, allowed []string) HostFilter {
-	machine, _ := os.Hostname() // an empty pattern only matches a missing Host header, which browsers always send
+	// After an error the name is empty. That is safe: an empty pattern matches only requests without a Host header, and
+	// browsers always send that header.
+	machine, _ := os.Hostname()
 	f := HostFilter{loopback: isLoopback(addr)}
 	for _, pattern := range append([]string{"", "localhost", "*.localhost", machine}, allowed...) {
 		f.patterns = append(f.patterns, normalizeHost(pattern))
@@ -101,6 +104,6 @@ func isProbe(r *http.Request) bool {
 
 // mayRead reports whether the response to a probe may include details, such as topic names and broker addresses.
 func (s *Server) mayRead(r *http.Request) bool {
-	_, authenticated := bearerToken(r) // the guard has removed a wrong token
+	_, authenticated := bearerToken(r) // an invalid token was already removed from the request
 	return r.Context().Value(foreignHostKey{}) == nil && (authenticated || !s.cfg.ProtectReads)
 }

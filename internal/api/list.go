@@ -12,7 +12,7 @@ import (
 
 const (
 	defaultLimit = 100
-	maxLimit     = 100_000 // high enough to list everything at once, since each page rebuilds the whole list
+	maxLimit     = 100_000 // high enough to fetch all items in one page, because every page request rebuilds the list
 )
 
 // page holds the pagination, sort and filter parameters of a list request.
@@ -51,7 +51,7 @@ func rejectRepeated(q url.Values) error {
 type lister[T any] struct {
 	key   func(*T) string              // unique key, which defines the default order
 	text  func(*T) []string            // the fields that the filter searches
-	sorts map[string]func(a, b *T) int // by JSON field name
+	sorts map[string]func(a, b *T) int // comparison functions, keyed by JSON field name
 }
 
 // list returns one page of items. The filter is a case-insensitive substring match on the fields that l.text returns.
@@ -144,7 +144,7 @@ func topicLister() lister[Topic] {
 
 func partitionLister() lister[Partition] {
 	return lister[Partition]{
-		// Zero-padded so that the keys sort numerically.
+		// The numbers are zero-padded so that the pagination keys sort numerically.
 		key:  func(p *Partition) string { return p.Topic + "/" + strconv.FormatInt(1e10+int64(p.Partition), 10)[1:] },
 		text: func(p *Partition) []string { return []string{p.id().String(), p.TargetTopic, p.State} },
 		sorts: map[string]func(a, b *Partition) int{

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The controller requests this list from each worker every few seconds.
+// This benchmarks the list that the controller requests from each worker every few seconds.
 func BenchmarkListOf10000Partitions(b *testing.B) {
 	parts := make([]Partition, 0, 10_000)
 	for i := range cap(parts) {

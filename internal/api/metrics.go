@@ -67,8 +67,8 @@ func (c healthCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// count records one response. The label is the route pattern, because clients control the path and could create an
-// unlimited number of series.
+// count increments the response counter. The metric label is the URL pattern of the handler and not the request path,
+// because clients control the path and could create an unlimited number of series.
 func (m *metrics) count(pattern string, code int) {
 	m.requests.WithLabelValues(pattern, strconv.Itoa(code)).Inc()
 }

@@ -127,7 +127,7 @@ func (d fakeTranslator) TranslateGroup(ctx context.Context, group string) (all [
 	return all, nil
 }
 
-// leader is the Leadership of a leading controller.
+// leader implements Leadership for a controller that is the leader.
 type leader struct{ admin Admin }
 
 func (l leader) Admin() (Admin, bool)                      { return l.admin, true }
@@ -292,7 +292,8 @@ func requestFor(t *testing.T, o operation, status int) request {
 	return r
 }
 
-// The test triggers every documented response for every role and validates it against the document.
+// The test triggers every response that the OpenAPI document lists, for every process role, and validates the response
+// against the document.
 func TestResponsesMatchOpenAPI(t *testing.T) {
 	t.Parallel()
 	d, operations := readDescription(t)

@@ -32,7 +32,8 @@ func (d description) resolve(node map[string]any) (map[string]any, error) {
 	return d.resolve(at)
 }
 
-// keywords returns the schema keywords that the document may use. check would silently ignore any others.
+// keywords returns the schema keywords that the OpenAPI document may use. The check function would silently ignore any
+// other keyword.
 func keywords() []string {
 	return []string{
 		"$ref", "type", "format", "enum", "minimum", "maximum", "default", "description", "example", "properties", "required", "additionalProperties", "items", "nullable", "minProperties",

@@ -23,20 +23,21 @@ const (
 )
 
 const (
-	// keyIterations slows down offline guessing of the token from a captured challenge. It is part of the protocol.
+	// keyIterations is the PBKDF2 iteration count. It slows down offline guessing of the token from a captured
+	// challenge. All processes of a cluster must use the same value.
 	keyIterations = 200_000
 	// maxHealthBody is the number of bytes of a /healthz response that are read so that the connection can be reused.
 	maxHealthBody = 1 << 10
 )
 
-// ErrUnverified means that the token must not be sent to an address.
+// ErrUnverified means that the process at an address was not verified, so the API token must not be sent there.
 var ErrUnverified = errors.New("unverified address")
 
 // PeerVerifier checks that the process at an address already has the token, before the token is sent there. Addresses
 // come from ZooKeeper, where an unauthenticated party may be able to write them. The zero value is ready to use, and
 // it is safe for concurrent use.
 type PeerVerifier struct {
-	last atomic.Pointer[derivedKey] // derivation is slow by design, and the token rarely changes
+	last atomic.Pointer[derivedKey] // cached, because key derivation is slow and the token rarely changes
 }
 
 type derivedKey struct {
@@ -71,9 +72,10 @@ func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *
 	return nil
 }
 
-// prove returns the proof for a challenge, or "" if the challenge was not made with this token for this address. The
-// address prevents an impostor from relaying the challenge to a real member. Checking the challenge first means that
-// an anonymous caller gets nothing to guess the token against.
+// prove returns the response to an authentication challenge, or "" if the challenge was not computed from this token
+// and this address. Including the address prevents an impostor from relaying the challenge to a real cluster member.
+// Because the challenge is checked first, a caller without the token never receives a MAC that it could use to guess
+// the token offline.
 func (v *PeerVerifier) prove(challenge, token, address string) string {
 	nonce, mac, _ := strings.Cut(challenge, ".")
 	if !constantTimeEqual(mac, v.mac(token, challengeHeader, address, nonce)) {
@@ -82,7 +84,8 @@ func (v *PeerVerifier) prove(challenge, token, address string) string {
 	return v.mac(token, proofHeader, address, nonce)
 }
 
-// mac includes the purpose so that a challenge cannot be returned as its own proof.
+// mac computes the HMAC of a challenge or of its response. The purpose argument differs between the two, so an attacker
+// cannot send a challenge back as the response.
 func (v *PeerVerifier) mac(token, purpose, address, nonce string) string {
 	derived := v.last.Load()
 	if derived == nil || !constantTimeEqual(derived.token, token) {
@@ -109,7 +112,7 @@ func parseOrigin(address string) (*url.URL, bool) {
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, true
 }
 
-// addProof responds to the challenge of a PeerVerifier, if the request has one.
+// addProof adds the response to a PeerVerifier's authentication challenge, if the request contains a challenge.
 func (s *Server) addProof(w http.ResponseWriter, r *http.Request) {
 	challenge := r.Header.Get(challengeHeader)
 	own, advertised := parseOrigin(s.deps.Address)
@@ -121,9 +124,9 @@ func (s *Server) addProof(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// WithToken returns a transport for a member's own reads from other members. It adds the token of cfg to a request if
-// the peer passes verification. Otherwise it sends the request without the token, which is enough for a peer that does
-// not protect reads, such as one of an older release.
+// WithToken returns an HTTP transport for the read requests that one cluster member sends to another. It adds the token
+// of cfg to a request if the peer proves that it already knows the token. Otherwise it sends the request without the
+// token. That works if the peer does not require the token for reads, as in older releases.
 func WithToken(peers http.RoundTripper, cfg Config) http.RoundTripper {
 	return &tokenTransport{next: peers, tokenFile: cfg.TokenFile, requireTLS: cfg.CertFile != ""}
 }
@@ -138,7 +141,9 @@ type tokenTransport struct {
 // RoundTrip implements http.RoundTripper for requests without a body.
 func (t *tokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	token, err := readToken(t.tokenFile)
-	if err != nil { // no token is configured, or the server reports the unreadable file
+	// Either no token is configured, or the token file is unreadable. The API server reports an unreadable file, so it
+	// is not reported here.
+	if err != nil {
 		return t.next.RoundTrip(r)
 	}
 	switch err = t.verifier.Verify(r.Context(), t.next, r.URL, token, t.requireTLS); {

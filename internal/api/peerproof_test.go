@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// memberWith serves a leading controller that has the token, protects reads, and knows its own address.
+// memberWith starts the API of a controller that is the leader, requires the token for reads too, and knows its own
+// address.
 func memberWith(t *testing.T, token string) *recordedPeer {
 	t.Helper()
 	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) {

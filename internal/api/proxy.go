@@ -26,7 +26,7 @@ const (
 	lookupTimeout = 2 * time.Second
 )
 
-// leads reports whether this process serves the route itself.
+// leads reports whether this process handles requests about the route itself, instead of forwarding them to the leader.
 func (s *Server) leads() bool {
 	if s.deps.Leadership == nil {
 		return true
@@ -46,14 +46,14 @@ func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// rejectLeaderless responds to a request that no controller can serve.
+// rejectLeaderless responds with an error when there is no leader to handle the request.
 func (s *Server) rejectLeaderless(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Retry-After", "1")
 	message := "no leading controller is available to serve this request"
 	writeError(w, http.StatusServiceUnavailable, "no_leader", withReason(message, s.deps.Mirror.Snapshot().Reason))
 }
 
-// forward proxies a request to the leader. It calls leaderless instead if the leader's address is unknown.
+// forward proxies a request to the leader. If the leader's address is unknown, it calls the leaderless handler instead.
 func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http.HandlerFunc) {
 	leader, ok := s.leaderURL(r)
 	if !ok {
@@ -83,12 +83,13 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 	}
 }
 
-// leaderURL returns the base URL to forward a request to. It returns false if this process is registered as the leader,
-// which happens at the start and at the end of its term.
+// leaderURL returns the base URL to forward a request to. It returns false if this process is itself registered as the
+// leader, which happens briefly while it gains or loses leadership.
 func (s *Server) leaderURL(r *http.Request) (*url.URL, bool) {
 	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
 	defer cancel()
-	_, address := s.deps.Leadership.Leader(ctx) // the ID is no use: controllers on one host have the same default ID
+	// The leader's ID is ignored, because controllers on the same host have the same default ID.
+	_, address := s.deps.Leadership.Leader(ctx)
 	if r.Header.Get(forwardedHeader) != "" || address == s.deps.Address {
 		return nil, false
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// standby is the Leadership of a standby controller.
+// standby implements Leadership for a standby controller.
 type standby struct{ leader string }
 
 func (standby) Admin() (Admin, bool) { return nil, false }
@@ -59,7 +59,7 @@ func TestRequestIsForwardedAtMostOnce(t *testing.T) {
 	defer server.Close()
 	second = standbyOf(t, server.URL, unchanged)
 	for _, c := range []http.Handler{
-		second, // forwards to itself, and must not forward a second time
+		second, // this server forwards to itself, and must not forward the request again
 		standbyOf(t, "", unchanged),
 		standbyOf(t, "http://127.0.0.1:1", unchanged),
 		standbyOf(t, "no url", unchanged),
@@ -70,7 +70,8 @@ func TestRequestIsForwardedAtMostOnce(t *testing.T) {
 	}
 }
 
-// Regression test: at the start or end of its term, the registered leader forwarded writes to itself in a loop.
+// Regression test: while it was gaining or losing leadership, the controller that was registered as the leader
+// forwarded writes to itself in a loop.
 func TestControllerDoesNotForwardToItself(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8080"}, unchanged)
 	s.deps.Address = "http://me:8080"
@@ -107,7 +108,8 @@ func (p *deadlineRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, errors.New("connection closed")
 }
 
-// Regression test: a long wait through a standby failed with no_leader after 30 seconds.
+// Regression test: a long poll that a standby controller forwarded to the leader failed with no_leader after 30
+// seconds.
 func TestForwardedWaitHonorsRequestedTimeout(t *testing.T) {
 	for query, least := range map[string]time.Duration{
 		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": defaultWaitTimeout, "wait?topic=x&timeout=long": forwardTimeout - time.Second,
@@ -168,8 +170,8 @@ func (s threePartitionAdmin) Expand(_ context.Context, topic string, n int32) er
 	return nil
 }
 
-// Regression test: partitions that did not exist on the source halted the whole topic, and the partition count could
-// not be reduced.
+// Regression test: a topic could be given more partitions than it has on the source. That halted the whole topic, and
+// the partition count could not be reduced again.
 func TestPartitionCountAboveSourceIsRejected(t *testing.T) {
 	var calls []string
 	s := serverOf(t, "controller", leader{threePartitionAdmin{calls: &calls}}, unchanged)

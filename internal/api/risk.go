@@ -5,15 +5,18 @@ import "fmt"
 // maxWarnings bounds the number of warnings of one kind in a response.
 const maxWarnings = 20
 
-// DegradedOnlyByRisk reports whether the partition would be mirroring if it had no risk.
+// DegradedOnlyByRisk reports whether the partition is degraded only because data may be missing from the target (see
+// Partition.Risk). Its state would otherwise be "mirroring".
 func (p *Partition) DegradedOnlyByRisk() bool {
 	return p.State == StateDegraded && p.Risk != "" && p.Reason == p.Risk
 }
 
-// AllAtRisk returns the status reason for a route that is degraded only because all of its n partitions are at risk.
+// AllAtRisk returns the status reason for a route that is degraded only because all of its n partitions may be missing
+// data on the target.
 func AllAtRisk(n int) string { return "the data of " + allPartitions(n) + " is at risk" }
 
-// riskWarnings counts the partitions that are at risk, and returns one warning for each of their topics.
+// riskWarnings counts the partitions that may be missing data on the target, and returns one warning for each of their
+// topics.
 func riskWarnings(parts []Partition) (atRisk int, warnings []string) {
 	var firsts []*Partition
 	counts := map[string]int{}
@@ -39,7 +42,7 @@ func riskWarnings(parts []Partition) (atRisk int, warnings []string) {
 	return atRisk, warnings
 }
 
-// selectionWarnings describes the topics and patterns that are ignored or match nothing.
+// selectionWarnings describes the configured topic names and patterns that are ignored or match no source topic.
 func selectionWarnings(s Snapshot) (warnings []string) {
 	for _, problem := range s.Selection[:min(len(s.Selection), maxWarnings)] {
 		warnings = append(warnings, problem.String())

@@ -159,7 +159,8 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 		WriteTimeout:      s.cfg.WriteTimeout,
 		IdleTimeout:       s.cfg.IdleTimeout,
 		ErrorLog:          s.deps.Log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
-		// Requests inherit ctx, so that long polls end with it; Shutdown alone would wait for them.
+		// Request contexts derive from ctx, so that long polls end when ctx is canceled. Shutdown alone would wait for
+		// them.
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	served := make(chan error, 1)
@@ -225,7 +226,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if s.leads() {
 			s.deps.Fallback.ServeHTTP(w, r)
 		} else {
-			s.forward(w, r, s.deps.Fallback.ServeHTTP) // without a leader, Fallback writes the error in uReplicator's format
+			// If there is no leader, the Fallback handler writes the error in uReplicator's format.
+			s.forward(w, r, s.deps.Fallback.ServeHTTP)
 		}
 		s.metrics.count("compatible", counted.status())
 		return
@@ -235,8 +237,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.metrics.count(pattern, counted.status())
 }
 
-// isNative reports whether a request is for this package rather than for Deps.Fallback. The root path is native only
-// for browsers. Other clients get the same 404 as from uReplicator.
+// isNative reports whether a request is for Causeway's own API rather than for Deps.Fallback (uReplicator's API). A
+// request for the root path is native only if it comes from a browser. Other clients get the same 404 as from
+// uReplicator.
 func isNative(r *http.Request) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch first {
@@ -258,7 +261,7 @@ func (*Server) rejectUnrouted(w http.ResponseWriter, r *http.Request, h http.Han
 		writeError(w, recorded.code, "method_not_allowed", r.Method+" is not allowed for this path; allowed methods: "+allow)
 	case http.StatusNotFound:
 		writeError(w, recorded.code, "not_found", "no such path: "+r.URL.Path)
-	default: // a redirect to the clean path
+	default: // the mux redirects to the normalized path
 		h.ServeHTTP(w, r)
 	}
 }

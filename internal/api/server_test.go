@@ -186,7 +186,7 @@ func TestWaitTimesOutWithCurrentLag(t *testing.T) {
 	require.Contains(t, body, "source unreachable")
 }
 
-// The wait can time out before the source has returned its log end offsets.
+// A wait request can time out before the source has returned its log end offsets.
 func TestWaitReportsUnknownLagOnEarlyTimeout(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
@@ -278,7 +278,8 @@ func TestWaitTimeoutNamesHaltedPartitions(t *testing.T) {
 	}
 }
 
-// Regression test: /api/v1/excluded-topics showed the reason, but the 404 responses for the topic did not.
+// Regression test: /api/v1/excluded-topics showed why a topic was not mirrored, but the 404 responses for that topic
+// did not.
 func TestNotFoundIncludesExclusionReason(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

@@ -17,15 +17,15 @@ import (
 )
 
 // certificate is the server's TLS certificate. Its files are read at each handshake, so a renewed certificate applies
-// to every new connection. The certificate and key files are not replaced atomically, so the last valid pair is used
-// while they do not match.
+// to every new connection. The certificate file and the key file cannot be replaced atomically, so the last valid key
+// pair is used while the two files do not match.
 type certificate struct {
 	certFile, keyFile string
 	log               hclog.Logger
 
 	// mu guards all fields below.
 	mu        sync.Mutex
-	text      [2][]byte // contents of the files from which pair was loaded
+	text      [2][]byte // contents of the certificate file and the key file
 	pair      *tls.Certificate
 	lastError string // the last reload error that was logged
 }

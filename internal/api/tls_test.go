@@ -188,7 +188,7 @@ func TestConnectionLimitIsPerAddress(t *testing.T) {
 	require.NoError(t, first.Close())
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		if _, ok = healthy("127.0.0.1"); ok {
-			break // the closed connection has released its slot
+			break // the closed connection no longer counts toward the connection limit
 		}
 		require.True(t, time.Now().Before(deadline))
 	}
@@ -211,7 +211,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 	_, err = conn.Write([]byte("HEAD /healthz HTTP/1.1\r\nHost: x\r\n\r\n"))
 	require.NoError(t, err)
 	var all bytes.Buffer
-	_, err = all.ReadFrom(conn) // returns when the server closes
+	_, err = all.ReadFrom(conn) // returns when the server closes the connection
 	require.NoError(t, err)
 	require.Contains(t, all.String(), "200 OK")
 }
@@ -252,7 +252,7 @@ func TestLongPollsAndStreamsWorkOverHTTP2(t *testing.T) {
 
 	resp = get("text/event-stream")
 	defer resp.Body.Close()
-	timer := time.NewTimer(3 * cfg.WriteTimeout) // outlast the write timeout of a normal response
+	timer := time.NewTimer(3 * cfg.WriteTimeout) // wait longer than the normal write timeout
 	<-timer.C
 	h.log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "new"})
 	line, err := bufio.NewReader(resp.Body).ReadString('\n')

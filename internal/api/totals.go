@@ -162,8 +162,9 @@ func partitionsOf(parts []Partition, topic string) []Partition {
 }
 
 // readiness determines whether load balancers and rolling updates may treat this process as ready. One halted partition
-// must not take the process out of service, so halted partitions are only listed. If all partitions are halted, the
-// process is not ready. A partition at risk is treated like a halted one.
+// must not take the process out of service, so halted partitions are listed in the response but do not affect the
+// result. The exception is that the process is not ready if all partitions are halted. A partition that may be missing
+// data on the target is treated like a halted partition.
 func readiness(s Snapshot) Readiness {
 	r := Readiness{Halted: []string{}}
 	for i := range s.Partitions {

@@ -35,7 +35,8 @@ type Translation struct {
 type translations struct {
 	List[Translation]
 
-	Partial bool `json:"partial,omitempty"` // a worker lists only its own partitions of a group
+	// Partial is set by a worker, which translates a consumer group's offsets only for the partitions that it mirrors.
+	Partial bool `json:"partial,omitempty"`
 }
 
 func translationLister() lister[Translation] {

@@ -15,9 +15,10 @@ type Mirror interface {
 	Snapshot() Snapshot
 	// Excluded lists the source topics that are not mirrored, each with the reason.
 	Excluded() []Excluded
-	// WaitCaughtUp blocks until the acknowledged offsets of a topic ("" means all topics) are within lag records of the
-	// source's log end offsets at the time of the call. If ctx ends first, ok is false and remaining is the current
-	// lag. An error means that the lag could not be determined, unless it is an *ObstacleError.
+	// WaitCaughtUp blocks until the acknowledged offsets of a topic ("" means all topics) are at most lag records
+	// behind the log end offsets that the source had at the time of the call. If ctx ends first, ok is false and
+	// remaining is the current lag. An error means that the lag could not be determined, unless it is an
+	// *ObstacleError.
 	WaitCaughtUp(ctx context.Context, topic string, lag int64) (remaining int64, ok bool, err error)
 }
 
@@ -25,8 +26,9 @@ type Mirror interface {
 type Events interface {
 	// Since returns the retained events whose ID is greater than id, oldest first.
 	Since(id int64) []events.Event
-	// Await calls ready immediately and after each event of the given type ("" means any type). It returns true as soon
-	// as ready does. It returns false if ctx ends or limit elapses first. A limit of 0 means no timeout.
+	// Await calls the ready function immediately, and again after each event of the given type ("" means any type). It
+	// returns true as soon as ready returns true. It returns false if ctx ends or limit elapses first. A limit of 0
+	// means no timeout.
 	Await(ctx context.Context, limit time.Duration, of events.Type, ready func() bool) bool
 }
 
@@ -37,7 +39,7 @@ type Snapshot struct {
 	Partitions []Partition
 	// Unreachable is "source" or "target" if the route is degraded because a worker cannot reach that cluster.
 	Unreachable string
-	// Selection lists the topics and patterns that are ignored or match nothing.
+	// Selection lists the configured topic names and patterns that are ignored or match no source topic.
 	Selection []selection.Problem
 }
 
@@ -45,13 +47,13 @@ type Snapshot struct {
 const (
 	StateStarting  = "starting"
 	StateMirroring = "mirroring"
-	StatePaused    = "paused" // partitions only
+	StatePaused    = "paused" // only a partition can have this state
 	StateSuspended = "suspended"
 	StateHalted    = "halted"
 	StateDegraded  = "degraded"
 	StateDraining  = "draining"
 	StateStopped   = "stopped"
-	StateStandby   = "standby" // routes only, on a standby controller
+	StateStandby   = "standby" // the route's state on a standby controller
 
 	StateUnassigned = "unassigned" // cluster mode only: not assigned to any worker
 )
@@ -72,19 +74,21 @@ type Partition struct {
 
 	LogOffsets
 
-	Position         route.Offset `json:"position"`
-	Acked            route.Offset `json:"acked"`
-	Committed        route.Offset `json:"committed"`
-	TargetEnd        route.Offset `json:"target_end"`
-	LagRecords       int64        `json:"lag_records"`
-	LagBytes         int64        `json:"lag_bytes"`         // estimate
-	HeldBackRecords  int64        `json:"held_back_records"` // held back by open source transactions; not part of the lag
-	LagSeconds       float64      `json:"lag_seconds"`
-	RecordsPerSecond float64      `json:"records_per_second"`
-	BytesPerSecond   float64      `json:"bytes_per_second"`
-	SpilledBytes     int64        `json:"spilled_bytes"` // on the worker's disk
-	Path             string       `json:"path"`          // raw or rewrite
-	LastError        string       `json:"last_error"`
+	Position   route.Offset `json:"position"`
+	Acked      route.Offset `json:"acked"`
+	Committed  route.Offset `json:"committed"`
+	TargetEnd  route.Offset `json:"target_end"`
+	LagRecords int64        `json:"lag_records"`
+	LagBytes   int64        `json:"lag_bytes"` // estimate
+	// HeldBackRecords counts the records that open transactions on the source make unreadable. They are not part of the
+	// lag.
+	HeldBackRecords  int64   `json:"held_back_records"`
+	LagSeconds       float64 `json:"lag_seconds"`
+	RecordsPerSecond float64 `json:"records_per_second"`
+	BytesPerSecond   float64 `json:"bytes_per_second"`
+	SpilledBytes     int64   `json:"spilled_bytes"` // bytes buffered on the worker's disk
+	Path             string  `json:"path"`          // raw (forwarded unchanged) or rewrite (re-encoded)
+	LastError        string  `json:"last_error"`
 }
 
 // LogOffsets holds the log start offset, log end offset and last stable offset of a source partition.
@@ -106,7 +110,7 @@ type Topic struct {
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
 	Partitions       []Partition    `json:"partitions,omitempty"` // only in the response for a single topic
-	Trend            []*float64     `json:"trend,omitempty"`      // only if requested
+	Trend            []*float64     `json:"trend,omitempty"`      // recent metric samples; only if requested
 }
 
 // Status is the response of GET /api/v1/status.
@@ -115,7 +119,7 @@ type Status struct {
 	Role          string  `json:"role"`
 	Version       string  `json:"version"`
 	Leader        string  `json:"leader"`
-	LeaderAddress string  `json:"leader_address"` // always empty; older releases referred clients to the leader
+	LeaderAddress string  `json:"leader_address"` // always empty; older releases put the leader's address here
 	Route         Route   `json:"route"`
 	Workers       int     `json:"workers"`
 	UptimeSeconds float64 `json:"uptime_seconds"`
@@ -131,9 +135,11 @@ type Route struct {
 	LagRecords       int64          `json:"lag_records"`           // -1 = unknown; see lagSum
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
-	SpilledBytes     int64          `json:"spilled_bytes"`     // on the workers' disks
-	HeldBackRecords  int64          `json:"held_back_records"` // held back by open source transactions; not part of the lag
-	Warnings         []string       `json:"warnings"`          // why data may be missing from the target although the route runs
+	SpilledBytes     int64          `json:"spilled_bytes"` // bytes buffered on the workers' disks
+	// HeldBackRecords counts the records that open transactions on the source make unreadable. They are not part of the
+	// lag.
+	HeldBackRecords int64    `json:"held_back_records"`
+	Warnings        []string `json:"warnings"` // why data may be missing from the target although the route runs
 }
 
 // Excluded is a source topic that is not mirrored.
@@ -161,7 +167,7 @@ type WaitResponse struct {
 	Message    string   `json:"message,omitempty"`
 	Topic      string   `json:"topic"`
 	LagRecords int64    `json:"lag_records"`
-	Warnings   []string `json:"warnings,omitempty"` // topics and patterns that are ignored or match nothing
+	Warnings   []string `json:"warnings,omitempty"` // configured topics and patterns that have no effect
 }
 
 // Readiness is the response of GET /readyz.
@@ -169,7 +175,7 @@ type Readiness struct {
 	Ready  bool     `json:"ready"`
 	Reason string   `json:"reason"`
 	Halted []string `json:"halted"`            // halted partitions, listed even if Ready is true
-	AtRisk []string `json:"at_risk,omitempty"` // partitions at risk, listed even if Ready is true
+	AtRisk []string `json:"at_risk,omitempty"` // partitions that may be missing data; listed even if Ready is true
 }
 
 // Identity describes the process that serves the API.

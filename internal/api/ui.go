@@ -14,7 +14,7 @@ var web embed.FS
 const uiContentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// ui serves the embedded web UI under /ui/. `make ui` builds the web directory from the ui directory, and the result is
+// ui serves the embedded web UI under /ui/. `make ui` builds the sources in ui/ into the directory web/, which is
 // checked in.
 func ui() http.Handler {
 	pages, err := fs.Sub(web, "web")

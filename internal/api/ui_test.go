@@ -12,8 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The test compares the UI sources and the built files with the checksums from the last build, so that neither changes
-// without the other. `make ui-check`, which needs Node.js, verifies that the build reproduces the files.
+// The test compares the UI sources and the built files with the checksums from the last build. It fails if the sources
+// were changed without a rebuild, or if the built files were edited. `make ui-check`, which needs Node.js, verifies
+// that the build reproduces the files.
 func TestBuiltUIMatchesSources(t *testing.T) {
 	t.Parallel()
 	const uiDir = "ui"

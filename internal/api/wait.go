@@ -11,15 +11,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Backoff between checks when the offsets have been reached but an obstacle remains. Each check sends requests to the
-// source cluster.
+// Backoff between repeated checks when the mirror has reached the source's log end offsets but cannot be reported as
+// caught up for another reason (see Obstacle). Each check sends requests to the source cluster.
 const (
 	minRecheck = 50 * time.Millisecond
 	maxRecheck = 2 * time.Second
 )
 
-// ObstacleError is an error of Mirror.WaitCaughtUp. The offsets are reached, but the remaining checks were skipped
-// because of an Obstacle. The API repeats the wait, even if the obstacle has cleared in the meantime.
+// ObstacleError is returned by Mirror.WaitCaughtUp if the mirror has reached the source's log end offsets, but another
+// problem, such as a halted partition, prevents it from being reported as caught up (see Obstacle). WaitCaughtUp has
+// skipped its remaining checks in that case, so the API calls it again, even if the problem has been resolved in the
+// meantime.
 type ObstacleError struct{ Reason string }
 
 func (e *ObstacleError) Error() string { return e.Reason }
@@ -28,11 +30,11 @@ func (e *ObstacleError) Error() string { return e.Reason }
 type waitResult struct {
 	lag      int64
 	ok       bool
-	obstacle string // why the wait failed although the offsets were reached
+	obstacle string // why the mirror is not caught up although it reached the log end offsets
 	warnings []string
 }
 
-// awaitCaughtUp waits until the mirror has reached the source's log end offsets and no obstacle remains.
+// awaitCaughtUp waits until the mirror has reached the source's log end offsets and Obstacle reports no other problem.
 //
 // Offsets alone do not prove that the target has the data. For example, a partition that halted because the source log
 // was truncated has a checkpoint past the log end offset, and so has no lag.
@@ -44,7 +46,7 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 		case blocked:
 			last = waitResult{lag: remaining, obstacle: obstacle.Reason}
 		case err != nil && ctx.Err() != nil && last.obstacle != "":
-			return last, nil // the timeout interrupted a repeated check
+			return last, nil // the timeout expired during a retry, so return the previous result
 		case err != nil || !ok:
 			return waitResult{lag: remaining}, err
 		default:
@@ -65,7 +67,7 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 // Obstacle returns a reason why a topic ("" means all topics) must not be reported as caught up, regardless of its
 // offsets. It returns "" if there is no such reason.
 func Obstacle(s Snapshot, topic string) string {
-	// A route can be degraded by the partitions of another topic.
+	// When the caller asks about one topic, a degraded route is ignored, because the cause may be a different topic.
 	if s.State != StateMirroring && (topic == "" || s.State != StateDegraded) {
 		return withReason("the route is "+s.State, s.Reason)
 	}
@@ -93,8 +95,8 @@ func Obstacle(s Snapshot, topic string) string {
 	return first
 }
 
-// selectionObstacle returns why a topic that the operator selected ("" means any topic) is not completely mirrored, or
-// "".
+// selectionObstacle returns the reason why a topic that the operator configured is not completely mirrored. An empty
+// topic name checks all topics. It returns "" if there is no such reason.
 func selectionObstacle(s Snapshot, topic string) string {
 	for _, problem := range s.Selection {
 		if problem.Blocking && (topic == "" || topic == problem.Text) {
@@ -113,7 +115,8 @@ func unknownTopicHint(s Snapshot, topic string) string {
 	return selection.NameHint(topic, slices.Compact(names))
 }
 
-// obstacle returns why the partition must not be reported as caught up, regardless of its offsets, or "".
+// obstacle returns a reason why the partition must not be reported as caught up, regardless of its offsets. It returns
+// "" if there is no such reason.
 func (p *Partition) obstacle() string {
 	switch {
 	case p.State != StateMirroring && (p.State != StatePaused || p.LagRecords != 0):
@@ -133,7 +136,8 @@ func withReason(text, reason string) string {
 	return text + ": " + reason
 }
 
-// heldBack returns a clause about the records that open transactions hold back, or "" if there are none.
+// heldBack returns message text about the records that cannot be mirrored yet because of open transactions on the
+// source. It returns "" if there are no such records.
 func heldBack(parts []Partition) string {
 	var total int64
 	var largest *Partition

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The fake mirror reports that all offsets are reached, so only the states can make these waits fail.
+// The fake mirror reports that it has reached all log end offsets, so these wait requests can fail only because of the
+// state of the route or of a partition.
 func TestWaitDoesNotSucceedOnOffsetsAlone(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

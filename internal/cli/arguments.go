@@ -17,7 +17,8 @@ func argsFromUsage(cmd *cobra.Command, args []string) error {
 		errs = append(errs, fmt.Errorf("%s: is required", name))
 	}
 	for i, name := range names[:min(len(args), len(names))] {
-		// "." and ".." would change the meaning of the URL path that the argument becomes part of.
+		// The arguments "." and ".." are rejected, because the argument becomes a segment of a URL path, where they
+		// have a special meaning.
 		if args[i] == "" || name != "FILE" && (args[i] == "." || args[i] == "..") {
 			errs = append(errs, fmt.Errorf("%s %q: is not a valid name", name, args[i]))
 		}

@@ -33,7 +33,7 @@ func TestBlockedOutputDoesNotBlockMirror(t *testing.T) {
 	out := blockedWriter{make(chan struct{})}
 	t.Cleanup(func() { close(out.free) })
 	done := make(chan int, 1)
-	go func() { // ends with ctx; the test waits for done
+	go func() { // exits when ctx is canceled; the test waits for the done channel
 		done <- Run(ctx, []string{
 			"standalone", "--listen", listen, "--state", filepath.Join(t.TempDir(), "state"), "--topics", "orders", "--log-level", "trace",
 			"--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
@@ -61,7 +61,8 @@ func TestFailedProcessExitsDespiteBlockedOutput(t *testing.T) {
 	out := blockedWriter{make(chan struct{})}
 	t.Cleanup(func() { close(out.free) })
 	done := make(chan int, 1)
-	go func() { done <- Run(t.Context(), []string{"standalone", "--no-such-flag"}, out, out) }() // the test waits for done
+	// The test waits for this goroutine through the done channel.
+	go func() { done <- Run(t.Context(), []string{"standalone", "--no-such-flag"}, out, out) }()
 	select {
 	case code := <-done:
 		require.Equal(t, exitUsage, code)

@@ -31,7 +31,7 @@ func newCheck(stdout io.Writer) *cobra.Command {
 		Example: `  causeway check --config causeway.yaml`,
 		RunE:    action(c.run),
 	}
-	c.flags.registerAll(cmd) // check accepts the same flags as standalone
+	c.flags.registerAll(cmd) // `causeway check` accepts the same flags as `causeway standalone`
 	c.out.flag(cmd)
 	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Minute, "time limit for the whole check")
 	return cmd

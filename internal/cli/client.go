@@ -55,7 +55,7 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 	}
 }
 
-// open returns an API client. Flags that are not set take their values from the mirror's configuration file.
+// open returns an API client. For flags that are not set, it uses the values from the mirror's configuration file.
 func (f *apiFlags) open() (*client.Client, error) {
 	isSet, s := f.cmd.Flags().Changed, standaloneDefaults()
 	address, err := f.address()
@@ -98,7 +98,7 @@ func (f *apiFlags) address() (string, error) {
 	return base, nil
 }
 
-// localAPI returns the URL of the API of a mirror with this configuration that runs on this host.
+// localAPI returns the API URL of a mirror that runs on this host with the given configuration.
 func localAPI(s *config.File) (string, error) {
 	host, port, err := net.SplitHostPort(s.Server.Listen)
 	if err != nil {

@@ -61,7 +61,7 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// registerAll registers all flags of standalone on cmd.
+// registerAll registers all flags of the standalone command on cmd.
 func (f *settingFlags) registerAll(cmd *cobra.Command) {
 	f.clusterFlags(cmd)
 	f.mirrorFlags(cmd)

@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// settingFlags holds the flags of standalone. Flags that are set override the values from the configuration file.
+// settingFlags holds the flags of the standalone command. Flags that are set override the values from the configuration
+// file.
 type settingFlags struct {
 	set      *pflag.FlagSet
 	config   string
@@ -91,12 +92,13 @@ func logChoices(cmd *cobra.Command) {
 	choices(cmd, "log-format", "text", "json")
 }
 
-// load returns the effective configuration of standalone, and all errors in the file and the flags.
+// load returns the effective configuration of the standalone command, and all errors in the file and the flags.
 func (f *settingFlags) load() (config.File, error) {
 	return f.loadFor(standaloneDefaults(), validateStandalone)
 }
 
-// loadAny is like load, but also accepts the configuration file of a worker or controller, which has other defaults.
+// loadAny is like load, but also accepts the configuration file of a worker or controller. Such a file has different
+// defaults than standalone mode.
 func (f *settingFlags) loadAny() (config.File, error) {
 	s, err := f.loadFor(standaloneDefaults(), validateAny)
 	if s.Clustered() {
@@ -114,7 +116,9 @@ func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) er
 		fileErr = s.Load(f.config)
 	}
 	flagErr := errors.Join(f.applyClusters(&s), f.applyMirror(&s))
-	if s.Route.Topics.Rename == "" { // an empty template keeps the topic names; show that explicitly
+	// An empty rename template keeps the topic names. Replace it with the equivalent explicit template, so that the
+	// printed configuration shows this.
+	if s.Route.Topics.Rename == "" {
 		s.Route.Topics.Rename = handler.DefaultConfig().Rename
 	}
 	// Report parse errors and validation errors together. Do not report a value as missing if it may be in a part of

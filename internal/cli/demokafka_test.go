@@ -32,7 +32,7 @@ func TestDemoOnRealBrokers(t *testing.T) {
 	}
 }
 
-// After kill -9, only the kernel can stop the demo's brokers.
+// If the demo is killed with SIGKILL, it cannot stop its brokers, so the kernel must kill them.
 func TestKilledDemoLeavesNoBroker(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

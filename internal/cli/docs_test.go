@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-// documents lists the files whose commands are checked against the program.
+// documents lists the documentation files whose example commands are checked against the CLI.
 var documents = []string{
 	"README.md", "docs/cli.md", "docs/events.md", "docs/api.md", "docs/cluster.md", "docs/gateway.md", "docs/migrate-from-ureplicator.md", "docs/migrate-from-mirrormaker2.md",
 	"docs/operations.md", "docs/runbook.md", "docs/troubleshooting.md", "docs/comparison.md", "docs/concepts.md", "docs/deploy.md", "docs/guarantees.md",
@@ -60,7 +60,7 @@ func typedLines(text string) []string {
 	return lines
 }
 
-// mentionedLines returns the causeway commands in inline code.
+// mentionedLines returns the causeway commands that appear in Markdown inline code.
 func mentionedLines(text string) []string {
 	var lines []string
 	for _, inline := range regexp.MustCompile("`(causeway [a-z][^`]*)`").FindAllStringSubmatch(text, -1) {
@@ -157,7 +157,7 @@ func TestCompleteFileIsComplete(t *testing.T) {
 	compare("", shown, written)
 }
 
-// The event types are read from the source code, so a new type cannot be missed.
+// The test reads the event types from the source code, so it covers new types automatically.
 func TestEveryEventIsDocumented(t *testing.T) {
 	t.Parallel()
 	source := document(t, "internal/events/events.go")

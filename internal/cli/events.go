@@ -135,8 +135,8 @@ func eventText(e *events.Event) string {
 	return text
 }
 
-// parseSince parses an event ID, a duration ago or a time. Event IDs only roughly follow the clock, so a time is not
-// converted to an ID.
+// parseSince parses an event ID, a duration before now, or a time. A time is not converted to an event ID, because
+// event IDs correspond only roughly to timestamps.
 func parseSince(text string, now time.Time) (id int64, from time.Time, err error) {
 	if text == "" {
 		return 0, time.Time{}, nil

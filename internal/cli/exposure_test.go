@@ -33,7 +33,7 @@ func startMirror(t *testing.T, host string, flags ...string) runningMirror {
 	ctx, cancel := context.WithCancel(t.Context())
 	output := make(chan string, 1)
 	args := append([]string{"standalone", "--state", t.TempDir(), "--listen", fmt.Sprintf("%s:%d", host, ports[0])}, flags...)
-	go func() { // stop waits for it
+	go func() { // the stop function waits for this goroutine
 		_, stdout, stderr := command(ctx, args...)
 		output <- stdout + stderr
 	}()
@@ -46,7 +46,8 @@ func startMirror(t *testing.T, host string, flags ...string) runningMirror {
 	return m
 }
 
-// request returns status 0 if there is no response. An empty host means the mirror's address.
+// request sends an HTTP request to the mirror, and returns status 0 if there is no response. If host is empty, the Host
+// header is the mirror's address.
 func (m runningMirror) request(t *testing.T, method, path, host string) (status int, body string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+m.address+path, http.NoBody)
@@ -113,7 +114,7 @@ func TestGatewayDoesNotLendItsCertificateToAnonymousClients(t *testing.T) {
 		"ssl.keystore.location=" + store,
 		"ssl.keystore.key=" + oneLine(pem(key)) + "\nssl.keystore.certificate.chain=" + oneLine(pem(cert)),
 	} {
-		// The invalid --listen stops a gateway that would otherwise start.
+		// The --listen address is invalid on purpose, so that the gateway exits instead of starting.
 		base := []string{
 			"gateway", "--upstream", "kafka:9093", "--advertise", "gate", "--listen", "256.0.0.1:1",
 			"--upstream-config", writeFile(t, "security.protocol=SSL\nssl.keystore.type=PEM\n"+keys),

@@ -32,8 +32,10 @@ type fakeOperator struct {
 	settings map[string]control.Topic
 	resets   map[route.Partition]control.OffsetSpec
 	retried  map[route.Partition]bool
-	log      *events.Log // receives reset events, as from the connector; nil if a separate worker would emit them
-	mirror   api.Mirror  // nil means a mirror without partitions
+	// log receives the offset reset events that the connector would emit. It is nil if the test simulates a separate
+	// worker that emits them.
+	log    *events.Log
+	mirror api.Mirror // nil means a mirror without partitions
 }
 
 func newFakeOperator() fakeOperator {
@@ -283,13 +285,14 @@ type leadership struct {
 func (l leadership) Admin() (api.Admin, bool)                 { return l.fleet, l.fleet != nil }
 func (l leadership) Leader(context.Context) (id, addr string) { return "c1", l.leader }
 
-// apiOf returns a real API server for a role. backend is a leadership, a *fakeOperator or nil.
+// apiOf returns a real API server for a process role. The backend argument is a value of type leadership, a
+// *fakeOperator or nil.
 func apiOf(t *testing.T, role string, backend any, change ...func(*api.Config)) *api.Server {
 	t.Helper()
 	return apiAt(t, "", role, backend, change...)
 }
 
-// apiAt is apiOf for a cluster member that publishes an address.
+// apiAt is like apiOf, for a cluster member that publishes its address.
 func apiAt(t *testing.T, address, role string, backend any, change ...func(*api.Config)) *api.Server {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}

@@ -16,7 +16,7 @@ import (
 // repeat the whole argument, which can hold a secret, as in -pSECRET or ---token=SECRET.
 func flagError(cmd *cobra.Command, err error) error {
 	if words := cmd.Flags().Args(); cmd.HasSubCommands() && len(words) > 0 {
-		return knownCommand(cmd, words) // the flags belong to a command whose name is mistyped
+		return knownCommand(cmd, words) // the subcommand is mistyped, so its flags are unknown here
 	}
 	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		name := e.GetSpecifiedName()
@@ -56,7 +56,8 @@ func parseErrorReason(kind string, err error) string {
 	}
 }
 
-// withoutValue returns the reason of an error without the value, for messages that already quote it.
+// withoutValue returns the reason of a parse error without the invalid value. It is for messages that already quote the
+// value.
 func withoutValue(err error) string {
 	if invalid, ok := errors.AsType[*conf.ValueError](err); ok {
 		return invalid.Reason

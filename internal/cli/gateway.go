@@ -36,7 +36,7 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
   causeway gateway --upstream kafka-1:9092 --listen :9093 --advertise kafka.lan --broker-names 'b{id}.kafka.lan' --tls-cert g.pem --tls-key g.key`,
 	}
 	cmd.RunE = action(func(ctx context.Context) error {
-		err := c.run(ctx, stdout, stderr) // may set logFormat from the file
+		err := c.run(ctx, stdout, stderr) // this call may set logFormat from the configuration file
 		return program.WithLogFormat(c.logFormat, err)
 	})
 	set := cmd.Flags()

@@ -41,7 +41,7 @@ func TestAuditLogIgnoresLogLevel(t *testing.T) {
 
 func TestLogSuppressesRepeatedWarningsButNotEvents(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { // so that no timer outlives it
+	synctest.Test(t, func(t *testing.T) { // synctest ensures that no timer outlives the test
 		var text bytes.Buffer
 		log := (&config.File{}).Logger("causeway", &text)
 		eventLog := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())

@@ -86,7 +86,7 @@ func (number) Type() string { return "number" }
 func (n number) Set(text string) error {
 	v, err := strconv.ParseInt(text, 10, 32)
 	if errors.Is(err, strconv.ErrRange) {
-		return err // flagError reports this as it does for other numeric flags
+		return err // flagError rewrites this error, as for other numeric flags
 	}
 	if err != nil || v < int64(n.minimum) {
 		return fmt.Errorf("must be an integer of at least %d", n.minimum)

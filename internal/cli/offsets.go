@@ -202,7 +202,9 @@ func readExportFile(file string) (exportFile, error) {
 // exportEntry returns the entry of a partition in an exported file.
 func exportEntry(p *api.Partition) committedOffset {
 	saved := committedOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed}
-	if p.Acked >= 0 { // a partition that has not started shows the current topic ID, which may not be that of its checkpoint
+	// A partition that has not started reports the source topic's current ID. Its checkpoint may refer to an earlier
+	// topic with the same name, so the ID is not exported.
+	if p.Acked >= 0 {
 		saved.TopicID = p.SourceTopicID
 	}
 	return saved
@@ -229,8 +231,8 @@ func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 	return errors.Join(errs...)
 }
 
-// importWarnings names the partitions that an import rewinds, and the topics whose ID could not be compared. parts is
-// the state before the import.
+// importWarnings lists the partitions whose offset an import moves backward, and the topics whose topic ID could not be
+// compared with the ID in the file. parts is the state before the import.
 func importWarnings(entries []committedOffset, parts []api.Partition) (warnings []string) {
 	copied, handled := map[route.Partition]route.Offset{}, map[string]bool{}
 	for i := range parts {

@@ -168,8 +168,8 @@ func seconds(s float64) string {
 	return d.Round(time.Second).String()
 }
 
-// lagDuration formats how long a partition or topic has been lagging. If the lag is unknown (-1), it returns "-"
-// instead of a misleading zero.
+// lagDuration formats the lag of a partition or topic as a duration. If the lag is unknown (-1), it returns "-" instead
+// of a misleading zero.
 func lagDuration(lag int64, s float64) string {
 	if lag < 0 && s == 0 {
 		return "-"

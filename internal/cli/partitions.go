@@ -68,11 +68,11 @@ func partitionRows(t *table, parts []api.Partition) {
 	}
 }
 
-// partitionMutation is a mutation of the partition that --topic and --partition select.
+// partitionMutation is a command that changes the partition that --topic and --partition select.
 type partitionMutation struct {
 	use, short string
 	example    string
-	args       cobra.PositionalArgs     // checks in addition to --topic and --partition
+	args       cobra.PositionalArgs     // argument checks in addition to those for --topic and --partition
 	flags      func(cmd *cobra.Command) // registers additional flags; may be nil
 	do         func(ctx context.Context, c *client.Client, p route.Partition) (done string, err error)
 }

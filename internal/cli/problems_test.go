@@ -41,7 +41,8 @@ func TestStatusShowsTheReasonOnTheStateLine(t *testing.T) {
 			kfake.User("PLAIN", "mirror", "s3cret", describe, configs))
 		require.NoError(t, err)
 		t.Cleanup(c.Close)
-		if rejectLogin { // respond like Kafka; kfake would only close the connection
+		// Reject the login with an error response, as Kafka does. kfake would only close the connection.
+		if rejectLogin {
 			c.ControlKey(int16(kmsg.SASLAuthenticate), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				c.KeepControl()
 				resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
@@ -74,7 +75,7 @@ func TestStatusShowsTheReasonOnTheStateLine(t *testing.T) {
 			target := embedded(t)
 			require.NoError(t, target.CreateTopic("orders", 2, map[string]string{"max.message.bytes": "1000"}))
 			value := make([]byte, 5000)
-			_, _ = rand.Read(value) // incompressible
+			_, _ = rand.Read(value) // random data does not compress
 			return []string{"--source", withRecords(t, kgo.Record{Value: value}), "--target", target.ListenAddrs()[0]}
 		}, `orders-0 is halted.*max\.message\.bytes`},
 	} {

@@ -53,7 +53,7 @@ func (p *progress) line(s api.Snapshot, now time.Time) string {
 	}
 	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, human.Plural(n, "partition"), lagLabel, compactNumber(records), human.Throughput(bytes))
 	switch {
-	case s.State != api.StateMirroring || lagLabel == "unknown": // the lag is stale or unknown, so do not estimate
+	case s.State != api.StateMirroring || lagLabel == "unknown": // without a current lag, the catch-up time cannot be estimated
 	case unknown > 0 && lag == 0:
 		text += "  lag unknown for " + human.Plural(unknown, "partition")
 	default:

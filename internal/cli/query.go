@@ -52,7 +52,7 @@ func (q query[T]) command(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// watch calls show at an interval until ctx ends.
+// watch calls the show function periodically until ctx ends.
 func watch(ctx context.Context, stdout io.Writer, out output, show func() error) {
 	for again := true; again; again = backoff.Sleep(ctx, watchInterval) {
 		if isTerminal(stdout) {

@@ -36,7 +36,7 @@ func TestStandaloneCopiesEveryKindOfRecord(t *testing.T) {
 		_, stdout, _ = command(t.Context(), "partitions", "list", "--api", api)
 	}
 	require.Equal(t, 0, code, stdout+stderr+p.errs.String())
-	transact(t, source, "transactions") // while it runs
+	transact(t, source, "transactions") // write more transactions while the mirror runs
 	code, stdout, stderr = command(t.Context(), "wait", "--timeout", "20s", "--api", api)
 	require.Equal(t, 0, code, stdout+stderr+p.errs.String())
 	for _, topic := range []string{"plain", "transactions", "compacted", "stamped"} {

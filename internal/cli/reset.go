@@ -34,8 +34,9 @@ func newPartitionsReset(stdout io.Writer) *cobra.Command {
 	}.command(stdout)
 }
 
-// reset requests a reset and returns a description of the result. If the worker has already applied the reset, its
-// event supplies the new offset. Otherwise the description says that the reset is pending.
+// reset requests an offset reset and returns a description of the result. If the worker has already applied the reset,
+// the description includes the new offset from the worker's event. Otherwise the description says that the reset is
+// pending.
 func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTarget) (done string, err error) {
 	var before api.List[events.Event]
 	newest := url.Values{"sort": {"-id"}, "limit": {"1"}}

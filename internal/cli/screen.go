@@ -19,9 +19,10 @@ const clearLine = "\r\x1b[K"
 // terminal, each update of the status line is printed as a new line.
 type screen struct {
 	out      io.Writer // the underlying output, used to query the terminal
-	to       io.Writer // receives the writes: out, or a queue in front of it
+	to       io.Writer // receives the output: either out itself, or a queue that writes to out
 	terminal bool
-	// json is set with --log-format json. It then receives every line, and nothing is redrawn.
+	// json is a logger that is set only with --log-format json. Every line is then written through this logger, and the
+	// status line is not redrawn.
 	json hclog.Logger
 
 	mu sync.Mutex // guards line and serializes writes
@@ -31,8 +32,8 @@ type screen struct {
 
 func newScreen(out io.Writer) *screen { return &screen{out: out, to: out, terminal: isTerminal(out)} }
 
-// openConsole returns the screen and the log writer of a long-running command. Both are queued, so a blocked reader
-// cannot block the process. Call finish to flush the queues.
+// openConsole returns the screen and the log writer of a long-running command. Both write through a queue, so a blocked
+// stdout or stderr cannot block the process. Call finish to flush the queues.
 func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.Writer, finish func()) {
 	shown, logged := lines.NewQueue(), lines.NewQueue()
 	finishShown, finishLogged := shown.Serve(), logged.Serve()
@@ -44,10 +45,11 @@ func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.
 	}
 	s = newScreen(stdout)
 	s.to = shown.To(stdout)
-	if logFormat == "json" { // like the text lines, these do not depend on the log level
+	// As in text format, progress messages are printed regardless of the configured log level.
+	if logFormat == "json" {
 		s.terminal, s.json = false, lines.NewLogger("causeway", "info", logFormat, s.to)
 	}
-	if s.terminal && isTerminal(stderr) { // almost certainly the same terminal
+	if s.terminal && isTerminal(stderr) { // stdout and stderr are almost certainly the same terminal
 		return s, &logWriter{screen: s, w: shown.To(stderr)}, finish
 	}
 	return s, logged.To(stderr), finish

@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// canary is the secret in every case. Some settings change the case of a value, so outputs are searched in lower case.
+// canary is the secret that every test case uses. Some settings change the letter case of a value, so the output is
+// converted to lower case before it is searched.
 const canary = "c4Nary7Qx"
 
 func requireNoCanary(t *testing.T, output string) {
@@ -39,7 +40,7 @@ func TestNoOutputContainsASecret(t *testing.T) {
 	fill := strings.NewReplacer("${CANARY_SECRET}", "${CANARY_SECRET}", "SECRET", canary, "ECHO", echo, "CERT", strings.ReplaceAll(string(ca), "\n", " "),
 		"PEMKEY", "-----BEGIN PRIVATE KEY----- AAAA/"+canary+" -----END PRIVATE KEY-----").Replace
 	route := []string{"--source", brokers.ListenAddrs()[0], "--target", "127.0.0.1:2", "--topics", "orders"}
-	// Each helper returns the command lines that could print a secret in that form.
+	// Each helper takes one way of configuring a secret, and returns the command lines that could print that secret.
 	configured := func(flags ...string) [][]string {
 		return [][]string{
 			append([]string{"config", "show"}, flags...), append([]string{"config", "show", "-o", "json"}, flags...),

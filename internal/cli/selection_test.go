@@ -15,7 +15,7 @@ import (
 // runningRoute is a standalone mirror between two embedded clusters.
 type runningRoute struct {
 	api   string
-	flags []string // clusters and topics, for check and verify
+	flags []string // the cluster and topic flags, for the check and verify commands
 }
 
 func startRoute(t *testing.T, source *kfake.Cluster, config string) runningRoute {

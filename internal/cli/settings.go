@@ -6,17 +6,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 )
 
-// standaloneDefaults returns the defaults of standalone. Workers and controllers use config.Default.
+// standaloneDefaults returns the default configuration of standalone mode. Workers and controllers use config.Default.
 func standaloneDefaults() config.File {
 	s := config.Default()
 	s.Offsets.Store, s.Server.Listen = config.StoreFile, "127.0.0.1:8080"
 	return s
 }
 
-// validateStandalone reports every setting that is invalid for standalone.
+// validateStandalone reports every setting that is invalid in standalone mode.
 func validateStandalone(s *config.File) error { return validate(s, requireTopics(s), config.StoreFile) }
 
-// validateAny is validateStandalone for a file that may also belong to a cluster's workers and controllers.
+// validateAny is like validateStandalone, but also accepts a configuration file for the workers and controllers of
+// cluster mode.
 func validateAny(s *config.File) error {
 	modeErr := requireTopics(s)
 	if s.Clustered() {

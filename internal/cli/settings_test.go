@@ -113,8 +113,8 @@ func TestConfigShowMasksSecrets(t *testing.T) {
 	}
 }
 
-// Regression test: a cluster's file was shown with the defaults of standalone, and offsets.store: zookeeper was
-// rejected.
+// Regression test: a configuration file for cluster mode was shown with the defaults of standalone mode, and
+// offsets.store: zookeeper was rejected.
 func TestClusterConfigIsShownWithClusterDefaults(t *testing.T) {
 	t.Parallel()
 	const route = "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\ncoordination: {zookeeper: zk1}\n"
@@ -186,7 +186,7 @@ log: {level: loud}
 	require.NotContains(t, err.Error(), "route.source", "the misspelled key may be the missing one")
 }
 
-// A value that cannot be parsed suppresses the "missing" error for its own key only.
+// If a value cannot be parsed, its key is not also reported as missing. Other missing keys are still reported.
 func TestUnreadableValuesHideNothingElse(t *testing.T) {
 	t.Parallel()
 	_, err := load(t, "--config", writeFile(t, "route:\n  source: {name: sjc1, bootstrap: ['${CAUSEWAY_NO_SUCH_VARIABLE}']}\n"))

@@ -73,7 +73,9 @@ func TestSignals(t *testing.T) {
 		require.Equal(t, 0, p.wait(t), p.errs.String())
 		require.Contains(t, p.errs.String(), "draining")
 	})
-	t.Run("a crash is not a usage error", func(t *testing.T) { // Go's default exit code is 2, which systemd is configured not to restart
+	// A crashing Go program exits with code 2 by default. That is also the code of a usage error, after which systemd
+	// is configured not to restart the process.
+	t.Run("a crash is not a usage error", func(t *testing.T) {
 		t.Parallel()
 		p := launch(t, append(args, "--state", filepath.Join(t.TempDir(), "state"))...)
 		p.api(t)
@@ -88,18 +90,18 @@ func TestSignals(t *testing.T) {
 	}
 }
 
-// requireExitOnSecondSignal blocks the shutdown drain and sends a second signal. If soon is true, the second signal
-// follows the first immediately, and must not be lost while the first is being handled.
+// requireExitOnSecondSignal blocks the graceful shutdown, sends a second signal, and asserts that the process exits. If
+// soon is true, the second signal follows the first immediately, and must not be lost while the first is being handled.
 func requireExitOnSecondSignal(t *testing.T, source *kfake.Cluster, args []string, soon bool) {
 	t.Helper()
-	// Use one partition. With more, the delayed response would close the connection, and the drain would have nothing
-	// left to wait for.
+	// Use one partition. With more partitions, the delayed response would cause the connection to close, and the
+	// shutdown would have no in-flight request to wait for.
 	topic := "alone" + strconv.FormatBool(soon)
 	require.NoError(t, source.CreateTopic(topic, 1, nil))
 	fill(t, source, topic, kgo.Record{Value: []byte("one")})
 	silent := embedded(t)
 	release := make(chan struct{})
-	t.Cleanup(func() { close(release) }) // before the cluster closes
+	t.Cleanup(func() { close(release) }) // must run before the cluster is closed
 	asked := make(chan struct{}, 100)
 	silent.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 		silent.KeepControl()
@@ -108,7 +110,7 @@ func requireExitOnSecondSignal(t *testing.T, source *kfake.Cluster, args []strin
 		return nil, nil, false
 	})
 	p := launch(t, append(slices.Replace(slices.Clone(args), 2, 3, topic), "--target", silent.ListenAddrs()[0], "--state", filepath.Join(t.TempDir(), "state"))...)
-	<-asked // a Produce request is in flight without a response, so the drain blocks
+	<-asked // a Produce request is in flight without a response, so the graceful shutdown blocks
 	began := time.Now()
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
 	if !soon {
@@ -120,7 +122,8 @@ func requireExitOnSecondSignal(t *testing.T, source *kfake.Cluster, args []strin
 	require.Less(t, time.Since(began), 5*time.Second)
 }
 
-// eventually polls ok. Unlike require.Eventually, it lets the caller build the failure message after the timeout.
+// eventually polls the ok function until it returns true. Unlike require.Eventually, it lets the caller build the
+// failure message after the timeout.
 func eventually(ok func() bool, within time.Duration) bool {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()

@@ -91,7 +91,8 @@ func TestStandaloneReloadsOnSIGHUP(t *testing.T) {
 	reload("route: {topics: {include: [.*], exclude: [orders], mapping: {clicks: views}}}", events.ConfigReloaded, 1)
 	r.require(t, exitOK, "caught up", "wait")
 	r.require(t, exitOK, "clicks -> views", "topics", "describe", "clicks")
-	r.require(t, exitOK, "discovered", "topics", "describe", "orders") // --exclude overrides the file
+	// The --exclude flag overrides the exclude list in the configuration file.
+	r.require(t, exitOK, "discovered", "topics", "describe", "orders")
 	require.NotNil(t, target.TopicInfo("views"))
 	require.Nil(t, target.TopicInfo("secret"))
 

@@ -80,7 +80,7 @@ func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
 		api := p.api(t)
 		code, stdout, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "30s", "--api", api)
 		require.Equal(t, 0, code, stdout+stderr+p.errs.String())
-		fill(t, source, "orders", sampleRecords()...) // while it runs
+		fill(t, source, "orders", sampleRecords()...) // produce more records while the mirror runs
 		code, stdout, stderr = command(t.Context(), "wait", "--topic", "orders", "--timeout", "10s", "--api", api)
 		if code != 0 {
 			_, parts, _ := command(t.Context(), "partitions", "list", "-o", "json", "--api", api)
@@ -102,7 +102,7 @@ func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
 	}
 }
 
-// A topic whose renamed target is too long is reported as halted. The other topics are still mirrored.
+// A topic is reported as halted if its name is too long after renaming. The other topics are still mirrored.
 func TestStandaloneHaltsTopicsWithInvalidTargetName(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("l", 245)
@@ -204,8 +204,8 @@ func TestDemoReusesItsDirectory(t *testing.T) {
 	require.Greater(t, seen[1], seen[0], "the second demo resumes where the first one stopped")
 }
 
-// Embedded clusters track one epoch per producer, so a reset would make them reject the batches of all other
-// partitions.
+// The embedded test clusters track one epoch per producer instead of per partition. An offset reset bumps the epoch of
+// one partition, so they would then reject the batches of all other partitions.
 func TestEmbeddedDemoRejectsResets(t *testing.T) {
 	t.Parallel()
 	p := start(t, "demo", "--listen", "127.0.0.1:0")

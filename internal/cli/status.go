@@ -19,7 +19,7 @@ import (
 
 const recentEvents = "5"
 
-// problemStates are the partition states that stop mirroring without an operator's request, most severe first.
+// problemStates are the states in which a partition is not mirrored although no operator paused it, most severe first.
 var problemStates = []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended}
 
 // statusView is the output of `status`: the API's status response and the most recent events.
@@ -51,8 +51,8 @@ func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusVi
 	return view, err
 }
 
-// sampleProblems returns one partition with a reason for each problem state that occurs in counts. It reads one page
-// per state, so that status stays cheap for a large route.
+// sampleProblems returns one example partition, with its reason, for each of the problemStates that occurs in counts.
+// It reads only one page of partitions per state, so that the status command stays fast for a large route.
 func sampleProblems(ctx context.Context, c *client.Client, counts map[string]int) ([]api.Partition, error) {
 	var samples []api.Partition
 	for _, state := range problemStates {
@@ -66,7 +66,7 @@ func sampleProblems(ctx context.Context, c *client.Client, counts map[string]int
 		for i := range page.Items {
 			p := &page.Items[i]
 			p.Reason = cmp.Or(p.Reason, p.LastError)
-			if p.State == state && p.Reason != "" { // the filter also matches topic names
+			if p.State == state && p.Reason != "" { // check the state, because the API's text filter also matches topic names
 				samples = append(samples, *p)
 				break
 			}
@@ -110,8 +110,8 @@ func withProblems(line string, problems []api.Partition) string {
 	return line
 }
 
-// routeState formats the state of the route. A route is "mirroring" as long as any partition is, so the text also
-// counts the partitions that are not.
+// routeState formats the state of the route. A route is "mirroring" as long as at least one partition is mirroring, so
+// the text also shows how many partitions are in other states.
 func routeState(state, reason string, partitions map[string]int) string {
 	if reason != "" {
 		return state + ": " + reason

@@ -28,7 +28,7 @@ type table struct {
 	blocks   []block
 }
 
-// block is a run of rows with the same number of columns.
+// block is a sequence of consecutive table rows with the same number of columns.
 type block [][]string
 
 func newTable(w io.Writer) *table {
@@ -48,7 +48,7 @@ func (t *table) row(cells ...string) {
 	t.blocks = append(t.blocks, block{shown})
 }
 
-// flush writes all rows. The last column is never shortened, because it holds the reasons and does not affect
+// flush writes all rows. The last column is never shortened, because it holds the error reasons and does not affect
 // alignment.
 func (t *table) flush() error {
 	w := tabwriter.NewWriter(t.w, 0, 4, columnGap, ' ', 0)
@@ -102,8 +102,8 @@ func (b block) width(limit int) int {
 	return total
 }
 
-// shortenMiddle replaces the middle of text with an ellipsis. Topic names often differ only at the end, and the
-// partition number is there too.
+// shortenMiddle replaces the middle of text with an ellipsis. The end is kept, because topic names often differ only at
+// the end, and the partition number follows the name.
 func shortenMiddle(text string, limit int) string {
 	runes := []rune(text)
 	if len(runes) <= limit {

@@ -84,7 +84,9 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		return err
 	}
 	if t.group != "" {
-		var status api.Status // its role also identifies a worker of an older release, whose response has no "partial"
+		// A worker translates only its own partitions. Check the server's role, because workers of older releases do
+		// not set the "partial" field in their response.
+		var status api.Status
 		if err = c.Get(ctx, "/api/v1/status", nil, &status); err != nil {
 			return err
 		}

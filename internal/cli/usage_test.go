@@ -37,7 +37,8 @@ func TestUsageErrorsAreReported(t *testing.T) {
 	}
 }
 
-// A mistyped group name looks like a group without offsets, and a script must not continue in that case.
+// A mistyped consumer group name looks like a group without committed offsets. The command must fail in that case, so
+// that a script does not continue.
 func TestAGroupWithoutOffsetsIsAFailure(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -84,7 +84,7 @@ func (v *verifyCommand) settings() (config.File, error) {
 	if s.Clustered() && v.from == "checkpoint" {
 		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper; use --from earliest"))
 	}
-	if s.Clustered() { // a cluster's file does not have to list topics, but verify needs them
+	if s.Clustered() { // a configuration for cluster mode may list no topics, but verify needs them
 		errs = append(errs, requireTopics(&s))
 	}
 	return s, errors.Join(errs...)
@@ -93,7 +93,8 @@ func (v *verifyCommand) settings() (config.File, error) {
 func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
 	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample}
 	if v.from == "checkpoint" {
-		if _, err = os.Stat(filepath.Join(s.Offsets.Dir, bolt.FileName)); err != nil { // Open would create the file
+		// Check that the checkpoint file exists, because opening the store would create it.
+		if _, err = os.Stat(filepath.Join(s.Offsets.Dir, bolt.FileName)); err != nil {
 			return found, fmt.Errorf("no checkpoints in --state %s: %w", s.Offsets.Dir, err)
 		}
 		store, err := bolt.Open(s.Offsets.Dir)

@@ -19,7 +19,8 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")
 	fill(t, source, "orders", sampleRecords()...)
-	// The target has one foreign record, followed by the copy from the source's third record.
+	// The target has one record from another producer, followed by copies of the source's records from the third record
+	// on.
 	fill(t, target, "orders", kgo.Record{Key: []byte("foreign")})
 	fill(t, target, "orders", sampleRecords()[2:]...)
 	dir := filepath.Join(t.TempDir(), "state")
@@ -76,7 +77,8 @@ func TestVerifyWithoutRecordsIsNotEqual(t *testing.T) {
 	require.Empty(t, stdout)
 }
 
-// Regression test: with a cluster's file, verify silently skipped a manually added topic and reported "equal".
+// Regression test: with a configuration file for cluster mode, verify silently skipped a manually added topic and
+// reported "equal".
 func TestVerifyWarnsAboutManuallyAddedTopics(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "causeway.yaml")

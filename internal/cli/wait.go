@@ -25,8 +25,8 @@ const (
 	retryPause = 250 * time.Millisecond
 )
 
-// singleCheckTimeout is the time that the mirror gets with --timeout 0s. The mirror must query the source's log end
-// offsets before it can respond.
+// singleCheckTimeout is how long the wait command waits for the mirror's response with --timeout 0s. It cannot be zero,
+// because the mirror must query the source's log end offsets before it can respond.
 const singleCheckTimeout = 2 * time.Second
 
 type waitCommand struct {

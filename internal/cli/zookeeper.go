@@ -32,8 +32,8 @@ func newZooKeeperSecure(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// secureZooKeeper applies the configured ACL to the coordination tree and the offsets tree. It fails if either tree
-// cannot be secured.
+// secureZooKeeper applies the configured ACL to the znodes that hold the coordination data and the offsets. It fails if
+// the ACL cannot be applied to either tree of znodes.
 func secureZooKeeper(ctx context.Context, stdout io.Writer, path, oldPasswordFile string) error {
 	if path == "" {
 		return &exitError{exitUsage, errors.New("--config: is required")}

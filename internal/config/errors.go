@@ -32,11 +32,12 @@ func JoinFileErrors(path string, fileErr, validationErr error) error {
 	return errors.Join(fileErr, PrefixEach(StripFlagNames(DropFollowUpErrors(validationErr, fileErr)), path+": "))
 }
 
-// DropFollowUpErrors removes the "missing value" errors from the joined error err that may only be a consequence of the
-// parse errors in fileErr.
+// DropFollowUpErrors removes "missing value" errors from the joined error err if the parse errors in fileErr may have
+// caused them.
 //
-// A value that could not be parsed suppresses the errors for its own key. Any other parse error, such as a misspelled
-// key, suppresses all "missing value" errors, because any of the values could be in the part that was not parsed.
+// If a value could not be parsed, only the error for the same key is removed. After any other parse error, such as a
+// misspelled key, all "missing value" errors are removed, because any of the values could be in the part that was not
+// parsed.
 func DropFollowUpErrors(err, fileErr error) error {
 	var unread []string
 	anything := false

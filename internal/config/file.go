@@ -171,7 +171,7 @@ type Backup struct {
 
 // MarshalYAML masks the credentials in the repository's URL.
 func (b Backup) MarshalYAML() (any, error) {
-	type masked Backup // has no methods, which prevents endless recursion
+	type masked Backup // this type has no MarshalYAML method, which prevents endless recursion
 	b.Git = redact.Text(b.Git)
 	return masked(b), nil
 }
@@ -297,13 +297,15 @@ func (f *File) Handler() (*handler.Handler, error) {
 	return h, TopicErrors(err)
 }
 
-// WorkerID returns worker.id, or else the host name, or else fallback.
+// WorkerID returns worker.id if it is set, otherwise the host name. If the host name is unknown, it returns fallback.
 func (f *File) WorkerID(fallback string) string { return HostName(f.Worker.ID, fallback) }
 
-// ControllerID returns controller.id, or else the host name, or else fallback.
+// ControllerID returns controller.id if it is set, otherwise the host name. If the host name is unknown, it returns
+// fallback.
 func (f *File) ControllerID(fallback string) string { return HostName(f.Controller.ID, fallback) }
 
-// HostName returns name if it is not empty, else the name of this host, else fallback.
+// HostName returns name if it is not empty, otherwise the name of this host. If that is unknown too, it returns
+// fallback.
 func HostName(name, fallback string) string {
 	host, _ := os.Hostname() // empty after an error
 	return cmp.Or(name, host, fallback)

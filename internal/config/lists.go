@@ -7,10 +7,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// IncludeKey is how messages name the list of included topics.
+// IncludeKey is the name that messages use for the setting that lists the included topics.
 const IncludeKey = "route.topics.include (--topics)"
 
-// topicLists returns every place in which the file refers to source topics.
+// topicLists returns all settings of the configuration file that refer to source topics.
 func (f *File) topicLists() selection.Lists {
 	t := &f.Route.Topics
 	return selection.Lists{

@@ -32,7 +32,7 @@ func TestSkipReason(t *testing.T) {
 	}{
 		{"orders", false, ""},
 		{"bills", false, ""},
-		{"orders2", false, "matches no include pattern"}, // whole name, also with an alternation
+		{"orders2", false, "matches no include pattern"}, // the whole name must match, even if the pattern contains |
 		{"my-bills", false, "matches no include pattern"},
 		{"pay.eu", false, ""},
 		{"payXeu", false, "matches no include pattern"},

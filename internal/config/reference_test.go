@@ -48,8 +48,8 @@ func TestReferenceMatchesStructComments(t *testing.T) {
 	require.Equal(t, text, string(have), "run `go test ./internal/config -run Reference -update` to regenerate the file")
 }
 
-// reference generates the document. It takes keys, types and defaults from reflection, and descriptions from the
-// comments in the source files.
+// reference generates docs/configuration.md. It takes keys, types and defaults from reflection, and descriptions from
+// the comments in the source files.
 type reference struct {
 	t            *testing.T
 	declared     map[string]*ast.TypeSpec // by package.Name
@@ -57,7 +57,7 @@ type reference struct {
 	undocumented []string // keys without a description
 }
 
-// walk writes the keys of a struct, recursively.
+// walk writes the documentation of a struct's keys, recursively.
 func (r *reference) walk(prefix string, v reflect.Value) {
 	for i := range v.NumField() {
 		field, value := v.Type().Field(i), v.Field(i)

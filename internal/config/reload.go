@@ -7,14 +7,14 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 )
 
-// RestartKeys returns the keys that differ in next and that a running process cannot apply. It returns no values,
-// because some are secrets.
+// RestartKeys returns the configuration keys whose values differ in the new configuration and that take effect only
+// after a restart. It does not return the values, because some are secrets.
 func (f *File) RestartKeys(next *File) []string {
 	return changedKeys("", reflect.ValueOf(f.withoutReloadable()), reflect.ValueOf(next.withoutReloadable()))
 }
 
-// withoutReloadable returns a copy in which the keys that SIGHUP reloads are empty. A new key therefore needs a restart
-// until it is listed here.
+// withoutReloadable returns a copy of the configuration in which the keys that SIGHUP reloads are cleared. A newly
+// added key therefore requires a restart, unless this function clears it.
 func (f *File) withoutReloadable() File {
 	rest := *f
 	rest.Log.Level, rest.Route.Limits = "", Limits{}
@@ -36,7 +36,7 @@ func changedKeys(key string, a, b reflect.Value) []string {
 			return nil
 		}
 		if key == "route.topics.overrides" {
-			key += ".*.replicas" // withoutReloadable has cleared the other fields
+			key += ".*.replicas" // the other fields of an override can be reloaded
 		}
 		return []string{key}
 	}

@@ -65,7 +65,8 @@ func (f *File) ValidateRoute() error {
 	return errors.Join(errs...)
 }
 
-// validateReplicationFactor also accepts -1, which means the broker's default in Kafka and MirrorMaker 2.
+// validateReplicationFactor validates the replication factor. It accepts -1, which means the broker's default, as in
+// Kafka and MirrorMaker 2.
 func validateReplicationFactor(n int) error {
 	if n >= -1 && n <= math.MaxInt16 {
 		return nil
@@ -136,7 +137,7 @@ func validateRate(key string, perSecond float64) error {
 	return InvalidValue(key, strconv.FormatFloat(perSecond, 'g', -1, 64), "must be 0 (no limit) or more")
 }
 
-// validateDeadLetter validates the name template by substituting a placeholder topic name.
+// validateDeadLetter validates the name template of dead-letter topics by substituting an example topic name.
 func validateDeadLetter(topic string) error {
 	name := strings.ReplaceAll(topic, "{topic}", "t")
 	if !plainName.MatchString(name) || name == "." || name == ".." || topic == "{topic}" {
@@ -227,7 +228,8 @@ func (f *File) validateSpill() error {
 	return errors.Join(errs...)
 }
 
-// minSessionTimeout is the shortest session timeout that a busy host can meet.
+// minSessionTimeout is the lowest allowed ZooKeeper session timeout. With a shorter timeout, sessions would expire on a
+// busy host.
 const minSessionTimeout = conf.Duration(time.Second)
 
 // ValidateCoordination validates the coordination section.

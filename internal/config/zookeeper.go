@@ -40,7 +40,8 @@ func (a ZooKeeperAuth) digest(key string) (*zkconn.Digest, error) {
 	}
 	var errs []error
 	if a.Username == "" || strings.Contains(a.Username, ":") {
-		// The value is not shown, because "user:password" is a likely mistake.
+		// The error does not show the user name, because an operator could have written "user:password" there by
+		// mistake.
 		errs = append(errs, errors.New(key+".username: must be set and must not contain a colon"))
 	}
 	password, err := conf.SecretOr(a.Password.Reveal(), a.PasswordFile)
@@ -76,13 +77,14 @@ func (z ZooKeeperSecurity) Resolve(section, address string, coordination Coordin
 	return s, err
 }
 
-// ZooKeeperTrees are the two places in ZooKeeper that a route uses, each with its effective security settings.
+// ZooKeeperTrees are the two znode trees that a route uses, one for coordination and one for offsets, each with its
+// effective security settings.
 type ZooKeeperTrees struct {
 	Coordination zkconn.Tree
 	Offsets      zkconn.Tree // has no address if the offsets are not stored in ZooKeeper
 }
 
-// InUse returns the trees that have an address.
+// InUse returns the znode trees for which a ZooKeeper address is configured.
 func (t ZooKeeperTrees) InUse() []zkconn.Tree {
 	if t.Offsets.Address == "" {
 		return []zkconn.Tree{t.Coordination}

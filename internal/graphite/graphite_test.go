@@ -23,7 +23,7 @@ func TestSamplesAreSentAsPlaintextLines(t *testing.T) {
 	r.now = func() time.Time { return time.Unix(1_700_000_000, 0) }
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); r.Run(ctx) }() // the test waits for ended
+	go func() { defer close(ended); r.Run(ctx) }() // the test waits for this goroutine
 	for range 2 {                                  // each report uses a new connection
 		conn, err := l.Accept()
 		require.NoError(t, err)
@@ -49,7 +49,7 @@ func TestUnreachableGraphiteIsLoggedOnce(t *testing.T) {
 	r := New(Config{Address: l.Addr().String(), Prefix: "p", Interval: time.Millisecond}, log, func() []Sample { return nil })
 	require.Error(t, r.send(ctx))
 	ended := make(chan struct{})
-	go func() { defer close(ended); r.Run(ctx) }() // the test waits for ended
+	go func() { defer close(ended); r.Run(ctx) }() // the test waits for this goroutine
 	time.AfterFunc(300*time.Millisecond, cancel)
 	<-ended
 	require.Equal(t, 1, strings.Count(text.String(), "failed to send"), text.String())

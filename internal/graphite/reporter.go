@@ -88,7 +88,8 @@ func (r *Reporter) text() string {
 	return b.String()
 }
 
-// clean replaces white space and control characters, which would end the name, with hyphens.
+// clean replaces white space and control characters in a metric name with hyphens, because Graphite would treat them as
+// the end of the name.
 func clean(name string) string {
 	return strings.Map(func(c rune) rune {
 		if c <= ' ' {

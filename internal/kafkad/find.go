@@ -10,7 +10,7 @@ import (
 	"strconv"
 )
 
-// oldest is the first Kafka release in which KRaft is production ready (KIP-833).
+// oldest is the oldest supported Kafka release. It is the first release in which KRaft is production ready (KIP-833).
 const oldest = "3.3"
 
 // Cache returns the directory for downloaded jars: override if it is set, otherwise causeway in the user's cache

@@ -31,7 +31,7 @@ func TestFetchedSelectsNewestRelease(t *testing.T) {
 	require.Error(t, err, "too old to run without ZooKeeper")
 	libs(t, filepath.Join(cache, "kafka-libs-4.9.0"), "4.9.0")
 	want := libs(t, filepath.Join(cache, "kafka-libs-4.10.1"), "4.10.1")
-	require.NoError(t, os.Mkdir(filepath.Join(cache, "kafka-libs-9.9.9"), 0o750)) // empty
+	require.NoError(t, os.Mkdir(filepath.Join(cache, "kafka-libs-9.9.9"), 0o750)) // a directory without jars
 	dir, release, err := Fetched(cache)
 	require.NoError(t, err)
 	require.Equal(t, want, dir)

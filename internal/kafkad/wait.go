@@ -19,7 +19,7 @@ const (
 	tailLines = 40
 )
 
-// Until waits until probe succeeds. It fails immediately if the process exits.
+// Until waits until the given readiness check succeeds. It fails immediately if the process exits.
 func (p *Process) Until(ctx context.Context, probe func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -49,7 +49,8 @@ func (p *Process) LostSession() bool {
 	return strings.Contains(log, "Session expired either before or while waiting") || strings.Contains(log, "KeeperErrorCode = Session expired")
 }
 
-// Poll calls probe until it returns nil. If ctx is canceled or within has passed, it returns the last error from probe.
+// Poll calls the probe function until it returns nil. If ctx is canceled or the time limit expires, Poll returns the
+// function's last error.
 func Poll(ctx context.Context, within time.Duration, probe func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

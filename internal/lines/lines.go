@@ -11,8 +11,8 @@ import (
 // Capacity is the maximum number of bytes in a Queue. It is enough for several thousand lines.
 const Capacity = 1 << 20
 
-// Queue buffers lines for one or more writers, in a single order. A blocked writer delays the lines of the other
-// writers, so use a separate Queue for writers that can block independently.
+// Queue buffers lines for one or more writers, and writes them in the order in which they were queued. A blocked writer
+// delays the lines of the other writers, so use a separate Queue for writers that can block independently.
 type Queue struct {
 	mu     sync.Mutex
 	more   *sync.Cond // signalled when a line is queued or the queue is closed
@@ -21,7 +21,7 @@ type Queue struct {
 	closed bool       // guarded by mu
 }
 
-// line is the text of one Write or, if text is nil, a marker for dropped lines.
+// line is the text of one Write call. If text is nil, it is a placeholder for lines that were dropped.
 type line struct {
 	to      io.Writer
 	text    []byte
@@ -61,11 +61,11 @@ func (e *queueWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// Serve starts writing in the background. The caller must call finish, which waits up to timeout for the queued lines
-// to be written. Lines that are queued after that may be lost.
+// Serve starts writing the queued lines in the background. The caller must call the returned finish function, which
+// waits up to timeout for the queued lines to be written. Lines that are queued after that may be lost.
 func (q *Queue) Serve() (finish func(timeout time.Duration)) {
 	done := make(chan struct{})
-	go func() { // finish stops this goroutine
+	go func() { // the returned finish function stops this goroutine
 		defer close(done)
 		q.serve()
 	}()

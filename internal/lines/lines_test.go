@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// stuck is a writer that blocks until free is closed.
+// stuck is a writer that blocks until its channel "free" is closed.
 type stuck struct {
 	bytes.Buffer
 
@@ -20,7 +20,7 @@ type stuck struct {
 
 func newStuck() *stuck { return &stuck{entered: make(chan struct{}, 1), free: make(chan struct{})} }
 
-// Write blocks until free is closed.
+// Write blocks until the channel "free" is closed.
 func (s *stuck) Write(text []byte) (int, error) {
 	select {
 	case s.entered <- struct{}{}:

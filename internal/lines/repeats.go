@@ -9,23 +9,23 @@ import (
 
 const (
 	repeatWindow = time.Minute
-	maxRepeats   = 10   // lines of one kind per window
-	maxKinds     = 1000 // distinct kinds per window; further kinds share one counter
+	maxRepeats   = 10   // maximum log lines with the same message per repeatWindow
+	maxKinds     = 1000 // maximum distinct messages counted per repeatWindow; the rest share one counter
 )
 
-// repeats counts the lines of each kind in a time window. It has a timer only while a summary is due, so it does not
-// need to be closed.
+// repeats counts how often each message is logged in a time window. Its timer runs only while a summary of suppressed
+// lines is pending, so it does not need to be closed.
 type repeats struct {
 	log hclog.Logger // not rate-limited
 
 	mu         sync.Mutex // guards the fields below
 	counts     map[kind]int
 	ends       time.Time
-	summaryDue bool // lines were suppressed, and summarize will end the window
+	summaryDue bool // lines were suppressed, and a call to summarize is scheduled
 }
 
-// kind identifies repetitions of a line. It excludes the fields, because they vary; each connection has a different
-// port, for example.
+// kind is the key by which log lines are recognized as repetitions. It excludes the structured log fields, because they
+// vary. For example, each connection has a different port.
 type kind struct {
 	level         hclog.Level
 	name, message string
@@ -53,7 +53,7 @@ func (r *repeats) allow(k kind) bool {
 	return false
 }
 
-// summarize ends the window and logs how many lines of each kind were suppressed.
+// summarize ends the current rate-limiting interval and logs how many times each message was suppressed.
 func (r *repeats) summarize() {
 	r.mu.Lock()
 	counts := r.counts

@@ -16,7 +16,7 @@ func TestRepeatedLinesAreSuppressedAndCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
 		log := NewLogger("causeway", "info", "text", &text).Named("gateway")
-		for range 2 { // the counts are reset for each window
+		for range 2 { // the counts are reset for each rate-limiting interval
 			text.Reset()
 			for port := range 100 {
 				log.With("client", port).Warn("refused")

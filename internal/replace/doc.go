@@ -1,4 +1,5 @@
-// Package replace writes files whole: a reader sees the old one or the new one, also after a crash of the machine.
+// Package replace replaces files atomically. A reader sees either the old content or the new content, even after the
+// machine crashes.
 //
-// It has no goroutines and imports the standard library alone.
+// The package starts no goroutines and imports only the standard library.
 package replace

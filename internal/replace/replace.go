@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 )
 
-// File writes a file so that a reader, also after a crash of the machine, sees the old one or the new one, whole. What was there before is what a
-// failed call leaves.
+// File replaces a file atomically. A reader sees either the complete old content or the complete new content, even
+// after the machine crashes. A failed call never leaves a partially written file at path.
 func File(path string, content []byte) error {
 	next, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {

@@ -20,7 +20,7 @@ func Entries(key string, texts ...string) []Entry {
 	return entries
 }
 
-// Lists are all places in which an operator refers to source topics.
+// Lists holds all settings in which an operator refers to source topics.
 type Lists struct {
 	Include, Exclude []Entry // RE2 patterns that must match the whole name
 	Added            []Entry // names of topics that are mirrored without a pattern
@@ -35,13 +35,13 @@ type Source struct {
 	SkipReason func(topic string) string
 }
 
-// Reasons that callers distinguish.
+// Values of Problem.Reason that callers check for.
 const (
 	ReasonMissing  = "does not exist on the source"
 	ReasonInternal = "is an internal topic of the brokers and cannot be mirrored"
 )
 
-// Problem is an entry that does not have the effect that the operator probably intended.
+// Problem is a configured topic name or pattern that does not have the effect that the operator probably intended.
 type Problem struct {
 	Entry
 
@@ -61,11 +61,12 @@ func (p Problem) String() string {
 	return text
 }
 
-// maxHints bounds the work of one check: a hint compares its entry with every topic, and a mapping file that several
-// routes share can have thousands of unused entries.
+// maxHints limits the number of corrections that one check suggests. Each suggestion compares an entry with every
+// topic, and a mapping file that several routes share can have thousands of unused entries.
 const maxHints = 20
 
-// Check returns the entries that are ignored or match nothing. Each alternative of a|b is checked separately.
+// Check returns the configured topic names and patterns that are ignored or match no source topic. Each alternative of
+// a pattern such as a|b is checked separately.
 func (l Lists) Check(source Source) []Problem {
 	c := checker{Source: source, seen: map[Entry]bool{}}
 	for _, e := range l.Include {
@@ -99,11 +100,11 @@ func (c *checker) exists(topic string) bool {
 	return found
 }
 
-// add records a problem once. hint may be nil.
+// add records a problem, unless it was already recorded. The hint function may be nil.
 func (c *checker) add(p Problem, hint func(text string, topics []string) string) {
 	id := p.Entry
 	if p.Blocking {
-		id.Key = "" // a topic can be both included and added
+		id.Key = "" // report a topic once, even if several settings name it
 	}
 	if c.seen[id] {
 		return
@@ -137,7 +138,9 @@ func (c *checker) include(e Entry) {
 	}
 	found := matching(e.Text, c.Topics)
 	switch {
-	case isName && len(found) == 0: // otherwise its dots match other characters, so it is a pattern
+	// Treat the entry as a literal topic name only if it matches no topic. If it matches a topic, its dots act as
+	// wildcards, so it is a pattern.
+	case isName && len(found) == 0:
 		c.required(Entry{Key: e.Key, Text: name})
 	case len(found) == 0:
 		c.add(Problem{Entry: e, Reason: "matches no topic on the source"}, patternHint)
@@ -161,7 +164,8 @@ func (c *checker) exclude(e Entry) {
 	}
 }
 
-// glob reports a pattern such as orders*, which matches the topic orders but was probably also meant to match orders-eu.
+// glob reports a problem for a pattern such as orders*. As a regular expression it matches the topic orders, but it was
+// probably meant as a glob that also matches orders-eu.
 func (c *checker) glob(e Entry, found []string) {
 	meant, ok := fromGlob(e.Text)
 	if !ok {

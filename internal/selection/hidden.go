@@ -5,8 +5,9 @@ import "context"
 // HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.
 type HiddenTopics func(ctx context.Context, topics ...string) (map[string]error, error)
 
-// ExplainHidden corrects the problems of named topics that seem to be missing only because the principal lacks the
-// Describe ACL. Brokers omit such topics from their topic list. If the request fails, the problems stay unchanged.
+// ExplainHidden corrects the reported reason for configured topics that seem to be missing only because the principal
+// lacks the Describe ACL. Brokers omit such topics from their topic list. If the ACL check fails, the problems stay
+// unchanged.
 func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics) {
 	var missing []string
 	for _, p := range problems {
@@ -17,7 +18,7 @@ func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics)
 	if len(missing) == 0 {
 		return
 	}
-	denied, _ := hidden(ctx, missing...) // the next discovery tries again
+	denied, _ := hidden(ctx, missing...) // after an error, the next topic discovery retries
 	for i := range problems {
 		if p := &problems[i]; p.Reason == ReasonMissing && denied[p.Text] != nil {
 			p.Reason, p.Hint = "cannot be described: "+denied[p.Text].Error(), ""

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// topicName matches every legal topic name. A pattern of this form is meant as a name, even if it contains dots.
+// topicName matches every legal topic name. A pattern that looks like a topic name is treated as a literal name, even
+// if it contains dots.
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
 // internalTopics are the topics that brokers mark as internal. Many ways of listing topics omit them.
@@ -17,8 +18,8 @@ func internalTopics() []string {
 // Internal reports whether Kafka brokers mark the topic as internal.
 func Internal(topic string) bool { return slices.Contains(internalTopics(), topic) }
 
-// Reserved reports whether a topic is mirrored only if it is named literally. By convention, a name that starts with two
-// underscores belongs to infrastructure such as Kafka Connect.
+// Reserved reports whether a topic is mirrored only if the configuration lists its exact name. By convention, a name
+// that starts with two underscores belongs to infrastructure such as Kafka Connect.
 func Reserved(topic string) bool { return strings.HasPrefix(topic, "__") }
 
 // Named reports whether a pattern, or one of its alternatives, is the literal name of the topic.

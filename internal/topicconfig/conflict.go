@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Effect is the consequence of a conflict.
+// Effect is what happens to the mirrored data because a config of the target topic conflicts with the source topic.
 type Effect int
 
 // The effects, least severe first.
 const (
-	// KeepsMore means that the target has another cleanup.policy, but loses no data because of it.
+	// KeepsMore means that the target has a different cleanup.policy than the source, but loses no data because of it.
 	KeepsMore Effect = iota + 1
 	// RejectsSome means that the target rejects some records that the source accepts.
 	RejectsSome
@@ -23,10 +23,10 @@ const (
 	DeletesEarlier
 )
 
-// Conflict is one dangerous config of a target topic.
+// Conflict is a config of a target topic that puts the mirrored data at risk.
 type Conflict struct {
 	Key    string
-	Value  string // on the target
+	Value  string // the value on the target
 	Want   string // a value that resolves the conflict
 	Effect Effect
 	Reason string // what the target does because of Value
@@ -37,7 +37,7 @@ func (c Conflict) String() string {
 	return fmt.Sprintf("%s=%s %s (set it to %s)", c.Key, c.Value, c.Reason, c.Want)
 }
 
-// IntendedHint is the advice for a conflict that is intended.
+// IntendedHint is the advice that is shown to an operator who configured the target topic differently on purpose.
 const IntendedHint = "if the difference is intended, add the config to route.sync.configs.overrides or route.sync.configs.exclude"
 
 // Describe returns one line about the conflicts of a target topic, or "" if there are none.
@@ -57,8 +57,9 @@ func Deleting(conflicts []Conflict) []Conflict {
 	return slices.DeleteFunc(slices.Clone(conflicts), func(c Conflict) bool { return c.Effect != DeletesEarlier })
 }
 
-// Conflicts lists the configs with which the target deletes data earlier than the sources, or rejects their records.
-// An excluded key has no conflict. An overridden key has one only if the target is also stricter than the override.
+// Conflicts lists the target topic configs that make the target delete data earlier than the source topics do, or
+// reject their records. Keys that the policy excludes are never reported. A key that the policy overrides is reported
+// only if the target's value is also stricter than the override.
 func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 	c := comparison{policy: p, want: merge(sources, target.Partitions), have: target.Configs}
 	c.compareCleanup()
@@ -71,7 +72,7 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 		}
 		c.atLeast(SegmentBytes, largest, RejectsSome, reason)
 	}
-	if target.Configs[TimestampType] != "LogAppendTime" { // with LogAppendTime, the broker ignores the bounds
+	if target.Configs[TimestampType] != "LogAppendTime" { // with LogAppendTime, the broker ignores the timestamp limits
 		c.compareTimestampBounds(sources)
 	}
 	if legacyFormat(target.Configs) {
@@ -149,14 +150,16 @@ func (c *comparison) compareTimestampBounds(sources []Source) {
 		return
 	}
 	c.atLeast(before, past, RejectsSome, "rejects old timestamps that the source topic can contain")
-	// Kafka 4 limits future timestamps to one hour by default, and older releases have no limit. Reporting that would
-	// flag every topic of such a route, although only a producer with a wrong clock is affected.
+	// Kafka 4 limits future timestamps to one hour by default, and older releases have no limit. That difference is not
+	// reported, because it would affect every topic that is mirrored from an older release to Kafka 4, although it
+	// matters only if a producer's clock is wrong.
 	if future < unlimited || limitOrUnlimited(c.have, after) < time.Hour.Milliseconds() {
 		c.atLeast(after, future, RejectsSome, "rejects future timestamps that the source accepts")
 	}
 }
 
-// activeBound returns the key that a broker applies for a timestamp bound: that key, or the deprecated one.
+// activeBound returns the config key that a broker enforces for a timestamp limit. That is either the given key or the
+// deprecated message.timestamp.difference.max.ms.
 func activeBound(configs map[string]string, key string) string {
 	if limitOrUnlimited(configs, key) == unlimited && limitOrUnlimited(configs, TimestampDifferenceMaxMs) < unlimited {
 		return TimestampDifferenceMaxMs
@@ -164,7 +167,7 @@ func activeBound(configs map[string]string, key string) string {
 	return key
 }
 
-// atLeast records a conflict if a limit of the target is below want.
+// atLeast records a conflict if a limit on the target topic is lower than the required value.
 func (c *comparison) atLeast(key string, want int64, effect Effect, reason string) {
 	want = min(want, limitOrUnlimited(c.policy.Overrides, key))
 	if limitOrUnlimited(c.have, key) < want {

@@ -25,21 +25,24 @@ type Target struct {
 // but it cannot split a single record that was just below the source's limit.
 const rewriteHeadroom = 64 << 10
 
-// Desired returns the configs to set on a target topic. target.Configs holds the values that apply if nothing is set:
-// for a new topic the result of BrokerDefaults, or nil if they are unknown.
+// Desired returns the configs to set on a target topic. target.Configs holds the values that apply if nothing is set.
+// For a new topic, pass the result of BrokerDefaults, or nil if the defaults are unknown.
 func (p Policy) Desired(sources []Source, target Target) map[string]string {
 	desired := merge(sources, target.Partitions)
 	policy, overridden := p.Overrides[CleanupPolicy]
 	mayDelete := p.excludes(CleanupPolicy) || overridden && parseCleanup(policy).deletes
-	if mayDelete && desired[CleanupPolicy] == "compact" { // the source's retention has no effect on the source
+	// The source is only compacted, so it ignores its retention configs. The target may delete by retention, so its
+	// retention must be unlimited.
+	if mayDelete && desired[CleanupPolicy] == "compact" {
 		desired[RetentionMs], desired[RetentionBytes] = "-1", "-1"
 	}
 	if n, known := limit(desired, MaxMessageBytes); known && slices.ContainsFunc(sources, Source.reencoded) {
 		desired[MaxMessageBytes] = formatLimit(MaxMessageBytes, min(add(n, rewriteHeadroom), math.MaxInt32))
 	}
 	desired[TimestampType] = "CreateTime"
-	// The source checked a timestamp when the record was produced. The target checks it when the record is mirrored,
-	// which can be any time later, and against another clock. No finite bound is therefore wide enough.
+	// The source broker validated a record's timestamp when the record was produced. The target broker validates it
+	// again when the record is mirrored, which can be any time later, and it uses a different clock. Any finite
+	// timestamp limit on the target could therefore reject a valid record.
 	for _, key := range boundsToLift(target.Configs) {
 		desired[key] = Unlimited
 	}
@@ -53,7 +56,8 @@ func (p Policy) Desired(sources []Source, target Target) map[string]string {
 
 func (s Source) reencoded() bool { return s.Rewritten || legacyFormat(s.Configs) }
 
-// boundsToLift returns the timestamp bounds that a target with these defaults supports, or all if that is unknown.
+// boundsToLift returns the timestamp limit configs to set to unlimited on a target with these broker defaults. If it is
+// unknown which of these configs the target supports, it returns all of them.
 func boundsToLift(defaults map[string]string) []string {
 	switch difference := defaults[TimestampDifferenceMaxMs]; {
 	case defaults[TimestampBeforeMaxMs] != "" && (difference == "" || difference == Unlimited):
@@ -66,8 +70,8 @@ func boundsToLift(defaults map[string]string) []string {
 	}
 }
 
-// merge returns the copied configs of a topic that keeps everything that any of the sources keeps. For one source with
-// the same number of partitions, these are the source's values.
+// merge combines the configs of several source topics, so that the target topic retains every record that any of the
+// sources retains. For a single source with the same partition count as the target, the result is the source's values.
 func merge(sources []Source, partitions int32) map[string]string {
 	merged := map[string]string{}
 	policy, known := commonCleanup(sources)
@@ -85,13 +89,13 @@ func merge(sources []Source, partitions int32) map[string]string {
 			mergeKey(merged, key, s, partitions)
 		}
 	}
-	if known && policy == (cleanup{}) { // some source never deletes, and some source never compacts
+	if known && policy == (cleanup{}) { // the sources share no cleanup policy, so the target must keep everything
 		merged[RetentionMs], merged[RetentionBytes] = "-1", "-1"
 	}
 	return merged
 }
 
-// commonCleanup returns the kinds of cleanup that every source performs.
+// commonCleanup returns the cleanup policies (compact, delete) that all source topics have in common.
 func commonCleanup(sources []Source) (common cleanup, known bool) {
 	common = cleanup{compacts: true, deletes: true}
 	for _, s := range sources {
@@ -103,7 +107,7 @@ func commonCleanup(sources []Source) (common cleanup, known bool) {
 	return common, known
 }
 
-// mergeKey widens one merged value so that it also covers the source s.
+// mergeKey raises one merged config value, if necessary, so that it is also sufficient for the source topic s.
 func mergeKey(merged map[string]string, key string, s Source, partitions int32) {
 	if codec := s.Configs[key]; key == CompressionType && codec != "" {
 		if merged[key] != "" && merged[key] != codec {
@@ -117,7 +121,8 @@ func mergeKey(merged map[string]string, key string, s Source, partitions int32) 
 		return
 	}
 	before, _ := limit(merged, key)
-	if key == RetentionBytes { // it applies per partition, and one target partition can hold several source partitions
+	// retention.bytes applies per partition, and one target partition can hold several source partitions.
+	if key == RetentionBytes {
 		sharing := (int64(s.Partitions)-1)/int64(max(partitions, 1)) + 1
 		n = add(before, multiply(n, max(sharing, 1)))
 	}

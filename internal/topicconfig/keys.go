@@ -21,7 +21,8 @@ const (
 	SegmentBytes       = "segment.bytes"
 	TimestampType      = "message.timestamp.type"
 	// Kafka 3.6 added TimestampBeforeMaxMs and TimestampAfterMaxMs (KIP-937). Kafka 4.0 removed
-	// TimestampDifferenceMaxMs. The releases in between use it for each of the two newer bounds that is unlimited.
+	// TimestampDifferenceMaxMs. In the releases in between, if one of the two newer configs is unlimited, the broker
+	// uses TimestampDifferenceMaxMs in its place.
 	TimestampBeforeMaxMs     = "message.timestamp.before.max.ms"
 	TimestampAfterMaxMs      = "message.timestamp.after.max.ms"
 	TimestampDifferenceMaxMs = "message.timestamp.difference.max.ms"
@@ -30,9 +31,9 @@ const (
 )
 
 const (
-	// unlimited is the numeric value of a limit that does not apply.
+	// unlimited is the number that represents "no limit" in this package.
 	unlimited = math.MaxInt64
-	// Unlimited is how Kafka writes a compaction lag or timestamp bound that does not apply.
+	// Unlimited is the config value that Kafka uses for "no limit" in the compaction lag and timestamp configs.
 	Unlimited = "9223372036854775807"
 	// batchFormat is the oldest message.format.version that accepts the batches of an idempotent producer.
 	batchFormat = "0.11.0"
@@ -92,7 +93,8 @@ func limit(configs map[string]string, key string) (n int64, known bool) {
 	return n, err == nil
 }
 
-// limitOrUnlimited is limit for a config that does not apply on a broker that lacks it.
+// limitOrUnlimited parses a numeric config, and returns unlimited if the config is missing. Use it for limits that
+// older brokers do not have and therefore do not enforce.
 func limitOrUnlimited(configs map[string]string, key string) int64 {
 	if n, known := limit(configs, key); known {
 		return n

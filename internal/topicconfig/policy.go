@@ -41,7 +41,8 @@ func (p Policy) Validate() error {
 	return errors.Join(errs...)
 }
 
-// ownedByTarget matches the other topic configs of Apache Kafka. They are never copied, so excluding one is harmless.
+// ownedByTarget matches the Apache Kafka topic configs that are never copied from the source. Excluding such a config
+// is harmless.
 var ownedByTarget = regexp.MustCompile(`^(min\.insync\.replicas|unclean\.leader\.election\.enable|preallocate|` +
 	`min\.cleanable\.dirty\.ratio|index\.interval\.bytes|file\.delete\.delay\.ms|message\.downconversion\.enable|` +
 	`(segment|flush|local\.retention|remote|compression\.\w+|(leader|follower)\.replication)\.[a-z.]+)$`)
@@ -78,13 +79,15 @@ func invalidValue(key, value string) string {
 
 func (p Policy) excludes(key string) bool { return slices.Contains(p.Exclude, key) }
 
-// NeedsSource reports whether any value comes from the source. If none does, the source's configs need not be read.
+// NeedsSource reports whether any config of the target topic is copied from the source topic. If none is copied, the
+// source's configs need not be read.
 func (p Policy) NeedsSource() bool {
 	return slices.ContainsFunc(copiedKeys(), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
 }
 
-// RetainedSince returns the timestamp, in milliseconds, from which time-based retention must keep the copied records of
-// a source topic. It is 0 if all records must be kept. known is false if the policy or the configs allow an empty target.
+// RetainedSince returns a timestamp in milliseconds. The target's time-based retention must keep all mirrored records
+// of the source topic from that timestamp on. The timestamp is 0 if all records must be kept. The result "known" is
+// false if the policy or the configs allow the target to delete all records.
 func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestamp int64, known bool) {
 	policy, override := source[CleanupPolicy], p.Overrides[CleanupPolicy]
 	switch {
@@ -94,15 +97,17 @@ func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestam
 		return 0, false
 	case !parseCleanup(policy).deletes:
 		return 0, true
-	case source[RetentionBytes] == "0", p.Overrides[RetentionBytes] == "0": // any larger limit keeps at least one segment
+	// Only retention.bytes=0 can empty a partition. Any larger limit keeps at least one segment.
+	case source[RetentionBytes] == "0", p.Overrides[RetentionBytes] == "0":
 		return 0, false
 	}
 	retention, known := limit(source, RetentionMs)
 	return max(0, now.UnixMilli()-min(retention, limitOrUnlimited(p.Overrides, RetentionMs))), known
 }
 
-// DeadLetter returns the policy and the source for a dead-letter topic. A dead letter can be the only remaining copy of
-// a record, so the topic never deletes or compacts. Overrides apply only if they do not affect that.
+// DeadLetter returns the Policy and the Source from which the configs of a dead-letter topic are derived. A dead letter
+// can be the only remaining copy of a record, so the topic has no retention limit and no compaction. Overrides of the
+// configs that Keys lists, which include retention and cleanup.policy, are ignored.
 func (p Policy) DeadLetter() (Policy, Source) {
 	overrides := maps.Clone(p.Overrides)
 	maps.DeleteFunc(overrides, func(key, _ string) bool { return slices.Contains(Keys(), key) })

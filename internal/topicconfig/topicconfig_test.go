@@ -22,7 +22,7 @@ func parse(text string) map[string]string {
 	return configs
 }
 
-// topic returns the effective configs of a topic on Kafka 3.9 that sets the configs in text.
+// topic returns the effective configs of a Kafka 3.9 topic, with the topic-level overrides that text lists.
 func topic(text string) map[string]string {
 	return parse(`cleanup.policy=delete retention.ms=604800000 retention.bytes=-1 delete.retention.ms=86400000
 		min.compaction.lag.ms=0 max.compaction.lag.ms=` + unlimited + ` max.message.bytes=1048588 compression.type=producer
@@ -31,7 +31,8 @@ func topic(text string) map[string]string {
 		message.timestamp.difference.max.ms=` + unlimited + " " + text)
 }
 
-// sources returns a source topic with four partitions for each part of "configs | configs".
+// sources parses config lists that are separated by "|", and returns one source topic with four partitions for each
+// list.
 func sources(text string) (all []topicconfig.Source) {
 	for configs := range strings.SplitSeq(text, "|") {
 		all = append(all, topicconfig.Source{Partitions: 4, Configs: topic(configs)})
@@ -103,7 +104,7 @@ func TestConflicts(t *testing.T) {
 	const compact = "cleanup.policy=compact "
 	for name, tc := range map[string]struct {
 		sources, target, overrides, exclude string
-		partitions                          int32 // of the target; 0 means 4
+		partitions                          int32 // the target's partition count; 0 means 4
 		key                                 string
 		effect                              topicconfig.Effect
 	}{

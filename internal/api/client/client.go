@@ -55,7 +55,8 @@ func New(cfg Config, log hclog.Logger) *Client {
 			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.RootCAs},
 			IdleConnTimeout:     idleTimeout,
 		},
-		// A redirect could send the token anywhere. Only older releases redirect, and their error message names the leader.
+		// Do not follow redirects, because a redirect could send the token to any address. Only older Causeway releases
+		// respond with a redirect, and their error message contains the leader's address.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// maxResponseBytes limits memory use if the address belongs to an unrelated server.
+	// maxResponseBytes limits the size of a response. It bounds memory use if the configured address belongs to a
+	// server other than Causeway.
 	maxResponseBytes = 256 << 20
 	// responseTimeout is the timeout for a normal request. It is longer than the server's own timeouts.
 	responseTimeout = time.Minute
@@ -82,7 +83,7 @@ func transportError(server string, err error) error {
 	if !ok || dial.Op != "dial" {
 		return fmt.Errorf("request to %s: %w", server, err)
 	}
-	err = dial.Err // the address is already in server
+	err = dial.Err // the error message already names the server's address
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		err = errno
 	}
@@ -136,7 +137,7 @@ func (a *response) asError(target *url.URL, token string) error {
 	return failed
 }
 
-// withoutUserinfo returns a URL for messages and logs.
+// withoutUserinfo returns the URL without its user name and password, for use in messages and logs.
 func withoutUserinfo(u *url.URL) string { return u.Scheme + "://" + u.Host + u.RequestURI() }
 
 // unwrapURL removes the method and URL that net/http adds to an error, because the caller's message already names the

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Cluster        string        // the Helix cluster
 	WorkerCapacity float64       // bytes per second that one worker is assumed to handle
-	DedicatedRatio float64       // the share of the workers that lagging partitions may occupy
+	DedicatedRatio float64       // the fraction of workers that may be dedicated to lagging partitions
 	UseSource      bool          // whether requests may query the source cluster
 	MaxLagAge      time.Duration // /health fails if the lag was not measured for this long; 0 means never
 }
@@ -28,8 +28,8 @@ type Controller struct {
 	log  hclog.Logger
 }
 
-// NewController returns the handler. Pass controller.Controller.Term as term. While term returns an error, requests get
-// status 503.
+// NewController returns the HTTP handler for uReplicator's controller API. Pass the method controller.Controller.Term
+// as the term argument. While that function returns an error, requests get status 503.
 func NewController(cfg Config, term func() (*controller.Term, error), log hclog.Logger) *Controller {
 	return &Controller{cfg: cfg, term: term, log: log}
 }
@@ -60,8 +60,8 @@ type resource struct {
 	methods    map[string]func(http.ResponseWriter, request)
 }
 
-// resources returns the controller's resources. The methods in allow are in the same order as in uReplicator's Allow
-// header.
+// resources returns the REST resources of the controller API. The methods in each allow field are in the same order as
+// in uReplicator's Allow header.
 func (c *Controller) resources() map[string]resource {
 	get := []string{http.MethodGet}
 	return map[string]resource{

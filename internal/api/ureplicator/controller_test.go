@@ -19,7 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// deposed is a coordinator whose leader has lost leadership but has not noticed yet. Every write fails.
+// deposed is a fake coordinator that simulates a leader that has lost leadership but has not noticed yet. Every write
+// fails.
 type deposed struct {
 	coordination.Coordinator
 	coordination.Cluster
@@ -51,7 +52,7 @@ func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
 	})
 	require.NoError(t, err)
 	stopped := make(chan error, 1)
-	go func() { stopped <- leader.Run(t.Context()) }() // the cleanup waits for it
+	go func() { stopped <- leader.Run(t.Context()) }() // the test's cleanup waits for this goroutine
 	t.Cleanup(func() { require.NoError(t, <-stopped) })
 	require.Eventually(t, func() bool { _, err := leader.Term(); return err == nil }, 10*time.Second, time.Millisecond)
 

@@ -45,7 +45,8 @@ func write(w http.ResponseWriter, code int, kind string, body []byte) {
 	w.Header().Set("X-Content-Type-Options", "nosniff") // responses can echo client input
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(code)
-	_, _ = bytes.NewReader(body).WriteTo(w) // plain text or JSON, which nosniff keeps browsers from rendering
+	// The body is plain text or JSON, and the nosniff header prevents browsers from rendering it as HTML.
+	_, _ = bytes.NewReader(body).WriteTo(w)
 }
 
 // statusText holds the texts that uReplicator's HTTP framework returns for a status code. Clients parse them.
@@ -69,7 +70,8 @@ func statusTextOf(code int) statusText {
 	return statusText{"Internal Server Error", "The server encountered an unexpected condition which prevented it from fulfilling the request", "10.5.1"}
 }
 
-// writeStatus writes the framework's generic error response, in the media type that the client prefers.
+// writeStatus writes the generic error response of uReplicator's HTTP framework, in the media type that the Accept
+// header selects.
 func writeStatus(w http.ResponseWriter, r *http.Request, code int) {
 	f := statusTextOf(code)
 	uri := "http://www.w3.org/Protocols/rfc2616/rfc2616-sec10.html#sec" + f.section

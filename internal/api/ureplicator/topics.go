@@ -170,7 +170,7 @@ func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
 
 func (c *Controller) getHealth(w http.ResponseWriter, req request) {
 	measured, _ := req.term.LagRun()
-	if measured.IsZero() { // the first measurement may not be due yet
+	if measured.IsZero() { // no lag measurement has run yet
 		measured = req.term.StartTime()
 	}
 	if c.cfg.MaxLagAge == 0 || time.Since(measured) < c.cfg.MaxLagAge {
@@ -206,7 +206,8 @@ func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 	})
 }
 
-// lagOf returns the latest measurement. For a lagging partition, its Time is the estimate of Term.Lagging.
+// lagOf returns the latest lag measurement of a partition. For a lagging partition, the result comes from Term.Lagging,
+// and its Time field is an estimate.
 func lagOf(t *controller.Term, p route.Partition) (controller.Sample, bool) {
 	if lag, lagging := t.Lagging(p); lagging {
 		return lag, true

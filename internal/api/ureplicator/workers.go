@@ -128,7 +128,7 @@ func (*Controller) postAdmin(w http.ResponseWriter, req request) {
 	writeJSON(w, map[string]any{"opt": opt, "auto_balancing": req.term.Balancing()})
 }
 
-// load is a sum of rates.
+// load is the total throughput of a set of partitions.
 type load struct {
 	bytes, messages float64
 	partitions      int

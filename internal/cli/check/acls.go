@@ -14,7 +14,7 @@ const (
 	targetACLKey = "target rights"
 )
 
-// denial describes a missing ACL in the same words as a running mirror.
+// denial describes a missing ACL with the same message that a running mirror would report.
 func (p *checker) denial(role string, acl cluster.ACL) string {
 	cfg := p.file.Route.Source
 	if role == cluster.RoleTarget {
@@ -23,7 +23,8 @@ func (p *checker) denial(role string, acl cluster.ACL) string {
 	return cfg.WithRole(role).Identity().Denial(acl)
 }
 
-// onTopic returns the ACL for an operation on the topics of a finding.
+// onTopic returns the ACL for an operation on a topic. The ACL does not name the topic, because one finding can list
+// several topics.
 func onTopic(operation string) cluster.ACL {
 	return cluster.ACL{Operation: operation, Resource: "the topic"}
 }

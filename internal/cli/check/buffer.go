@@ -13,25 +13,26 @@ import (
 
 // Throughput of one connection, in bytes per second.
 const (
-	slowLink = 10e6  // warn below this; Kafka's default buffer reaches it at a round-trip time of 10 ms
+	slowLink = 10e6  // warn below this throughput, which Kafka's default buffer allows at a 10 ms round-trip time
 	fastLink = 100e6 // the recommended buffer size is calculated for this throughput
 )
 
-// checkBuffer compares the brokers' socket buffer with the round-trip time. A connection carries at most one buffer per round trip.
+// checkBuffer warns if the brokers' socket buffer is too small for the round-trip time. A TCP connection can transfer
+// at most one socket buffer of data per round trip.
 func (s *clusterInfo) checkBuffer(ctx context.Context, r *Report, host string) {
 	name := "socket.receive.buffer.bytes"
 	if s.role == "source" {
 		name = "socket.send.buffer.bytes"
 	}
 	size, err := strconv.ParseInt(s.configs[name], 10, 64)
-	if err != nil { // the config could not be read, and the mirror does not need it
+	if err != nil { // skip this check: the broker config is unreadable, and mirroring does not need it
 		return
 	}
 	at := result{Severity: OK, Key: s.role + " " + name, Value: decimal(size)}
 	switch {
 	case size <= 0:
 		at.Reason = "the operating system of the brokers tunes the buffer size"
-	case isLoopback(ctx, host): // a slow response then only means that the host is busy
+	case isLoopback(ctx, host): // on loopback, a slow response means a busy host, not network latency
 		at.Reason = "the brokers are on this host"
 	default:
 		if trip, tripErr := s.roundTrip(ctx); tripErr != nil {
@@ -48,7 +49,8 @@ func isLoopback(ctx context.Context, host string) bool {
 	return err == nil && len(found) > 0 && found[0].IP.IsLoopback()
 }
 
-// roundTrip returns the shortest of several round-trip times, because load and connection setup can only increase them.
+// roundTrip measures the round-trip time several times and returns the minimum, because load and connection setup can
+// only make a measurement longer.
 func (s *clusterInfo) roundTrip(ctx context.Context) (time.Duration, error) {
 	const tries = 7
 	shortest := requestTimeout

@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// stateKey is how findings name the state directory.
+// stateKey is the name of the state directory setting, as the report shows it.
 const stateKey = "offsets.dir (--state)"
 
 // Config describes one run of the checks.
@@ -34,8 +34,8 @@ type checker struct {
 	transactionWait time.Duration
 }
 
-// Run runs all checks, except those that need an unreachable cluster. A request that ctx interrupts becomes a finding.
-// An error means that the configuration is invalid.
+// Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
+// listed in the report. An error means that the configuration is invalid.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	p, r := &checker{file: cfg.File, transactionWait: cfg.TransactionWait}, &cfg.File.Route
 	var err error

@@ -76,7 +76,8 @@ func (l *fixture) record(req kmsg.Request) {
 	}
 }
 
-// file returns a configuration for the two clusters, with more keys for the topics, the clusters and the file.
+// file returns a configuration for the two clusters. The arguments add YAML keys to the topics section, to both cluster
+// sections and to the top level.
 func (l *fixture) file(t *testing.T, topics, security, more string) *config.File {
 	t.Helper()
 	addresses := func(c *kfake.Cluster) string { return `"` + strings.Join(c.ListenAddrs(), `", "`) + `"` }
@@ -92,7 +93,7 @@ func parse(t *testing.T, text string) *config.File {
 	return &f
 }
 
-// check runs the checks and requires that they change nothing.
+// check runs the checks and asserts that they do not modify either cluster.
 func (l *fixture) check(t *testing.T, file *config.File) *Report {
 	t.Helper()
 	report, err := Run(t.Context(), Config{File: file})
@@ -173,7 +174,8 @@ func TestCheckReportsTopicProblems(t *testing.T) {
 	requireFinding(t, r, OK, "target partitions", "3", "grown")
 }
 
-// A mirror in the opposite direction has left its loop marker on this route's source.
+// A route in the opposite direction has stored its loop marker (the record of where a topic came from) on this route's
+// source cluster.
 func TestCheckReportsReplicationLoops(t *testing.T) {
 	t.Parallel()
 	here, there := kfake.ClusterID("here"), kfake.ClusterID("there")
@@ -260,7 +262,7 @@ server: {read_only: true}
 	requireCounts(t, r, 2, 3)
 }
 
-// The configuration file of a cluster does not have to list any topics.
+// The configuration file for cluster mode does not have to list any topics.
 func TestCheckAcceptsClusterConfigWithoutTopics(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, nil)
@@ -301,7 +303,7 @@ func TestFindingsOfManyTopicsShareALine(t *testing.T) {
 	require.Len(t, r.Findings[0].Topics, 7)
 }
 
-// fakeZooKeeper returns a listener that responds to any four-letter command with text.
+// fakeZooKeeper returns a listener that responds to any ZooKeeper four-letter command with the given text.
 func fakeZooKeeper(t *testing.T, text string) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -417,7 +419,7 @@ func TestCheckSeesOneClusterUnderTwoAddresses(t *testing.T) {
 func TestCheckWarnsOfNonEmptyTargetWithoutCheckpoints(t *testing.T) {
 	t.Parallel()
 	l := newFixture(t, []kfake.Opt{kfake.SeedTopics(1, "orders")}, []kfake.Opt{kfake.SeedTopics(1, "orders")})
-	l.reads = []string{"Produce"} // sent by the test itself
+	l.reads = []string{"Produce"} // the test itself sends Produce requests
 	cl, err := kgo.NewClient(kgo.SeedBrokers(l.target.ListenAddrs()...), kgo.DisableIdempotentWrite(), kgo.DisableClientMetrics())
 	require.NoError(t, err)
 	defer cl.Close()

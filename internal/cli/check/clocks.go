@@ -10,16 +10,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// clockSlack is how far in the future a timestamp may be. It exceeds requestTimeout, so that a record written during the request is not reported.
+// clockSlack is how far in the future a record's timestamp may be before it is reported. It exceeds requestTimeout, so
+// that a record written during the request is not reported.
 const clockSlack = 30 * time.Second
 
-// checkClocks finds records with future timestamps. No request returns a broker's time, and a slow clock looks like an idle topic.
+// checkClocks detects clocks that are ahead, by looking for records with future timestamps. No Kafka request returns a
+// broker's time. A clock that is behind cannot be detected, because its old timestamps look like an idle topic.
 func (p *checker) checkClocks(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	var sources, stamped []*topicInfo
 	bounded := map[int64][]*topicInfo{} // source topics, grouped by the future timestamp limit of their target topic
 	for _, t := range pairs {
 		sources = append(sources, &t.source)
-		if t.target.configs["message.timestamp.type"] == "LogAppendTime" { // only these timestamps come from the target's clock
+		// Only LogAppendTime timestamps come from the clock of the target brokers.
+		if t.target.configs["message.timestamp.type"] == "LogAppendTime" {
 			stamped = append(stamped, &t.target)
 		} else if bound, ok := t.target.maxTimestampAhead(); ok {
 			bounded[bound] = append(bounded[bound], &t.source)
@@ -61,7 +64,7 @@ func (t *topicInfo) maxTimestampAhead() (int64, bool) {
 // that responded.
 func (s *clusterInfo) futureTopics(ctx context.Context, topics []*topicInfo, margin time.Duration) (names []string, responded int) {
 	from := time.Now().Add(margin).UnixMilli()
-	listed, _ := s.listOffsets(ctx, topics, from, false) // a partial result is still useful
+	listed, _ := s.listOffsets(ctx, topics, from, false) // partitions that did not respond are skipped
 	for part, first := range listed {
 		if first.Offset >= 0 && first.Timestamp >= from {
 			names = append(names, part.Topic)

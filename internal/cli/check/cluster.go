@@ -32,7 +32,8 @@ const (
 	zstdVersion        = 7                   // the first Produce version that supports zstd (KIP-110)
 )
 
-// clusterInfo is one cluster of the route, queried with the clients that a mirror uses.
+// clusterInfo describes the source or the target cluster. The cluster is queried with the same clients that a running
+// mirror uses.
 type clusterInfo struct {
 	role       string // source or target
 	cfg        cluster.Config
@@ -101,7 +102,7 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 		return s.failure(at, err)
 	}
 	ends := certificateExpiry(conn)
-	_ = conn.Close() // nothing was sent
+	_ = conn.Close() // the connection is no longer needed
 	single := s.cfg
 	single.Bootstrap = []string{address}
 	client, err := wire.NewClient(single, hclog.NewNullLogger())
@@ -138,7 +139,7 @@ func certificateExpiry(conn net.Conn) (first time.Time) {
 func (s *clusterInfo) checkOwnCertificate(r *Report) {
 	end, err := s.cfg.CertificateExpiry()
 	switch {
-	case err != nil || end.IsZero(): // Validate has reported invalid files
+	case err != nil || end.IsZero(): // Validate has already reported invalid certificate files
 	case time.Until(end) <= 0:
 		r.add(result{Error, s.key("tls"), end.UTC().Format(time.RFC3339), "the client certificate has expired", "renew it"})
 	case time.Until(end) < certificateWarning:
@@ -146,7 +147,7 @@ func (s *clusterInfo) checkOwnCertificate(r *Report) {
 	}
 }
 
-// failure turns an error of a connection or a request into an error finding.
+// failure converts a connection error or a request error into a report entry with severity Error.
 func (s *clusterInfo) failure(at result, err error) result {
 	at.Severity, at.Reason, at.Fix = Error, cause(err), "check the broker's log"
 	switch cluster.Classify(err) {
@@ -187,7 +188,9 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 		s.reachable = false
 		return
 	}
-	if metadata.Version >= 8 && metadata.Version <= 10 { // KIP-430; newer brokers omit the field and do not need IdempotentWrite
+	// Only these Metadata versions return the authorized cluster operations (KIP-430). Newer brokers omit the field,
+	// and they do not require the IdempotentWrite ACL.
+	if metadata.Version >= 8 && metadata.Version <= 10 {
 		s.operations = metadata.AuthorizedOperations
 	}
 	s.brokers = len(metadata.Brokers)
@@ -244,7 +247,8 @@ func (s *clusterInfo) recordVersions(conn *wire.Conn) {
 	}
 }
 
-// checkVersions requires record batches of version 2 (Kafka 0.11), and idempotent producers on the target.
+// checkVersions checks that the brokers support record batch format 2 (Kafka 0.11), and that the target supports
+// idempotent producers.
 func (s *clusterInfo) checkVersions(r *Report) {
 	if len(s.versions) == 0 {
 		return
@@ -266,7 +270,7 @@ func (s *clusterInfo) checkVersions(r *Report) {
 	}
 }
 
-// checkTopicIDs warns about brokers on which a recreated topic can go unnoticed.
+// checkTopicIDs warns about brokers without topic IDs, on which the mirror may not notice that a topic was recreated.
 func (s *clusterInfo) checkTopicIDs(r *Report) {
 	const firstWithTopicIDs = 10 // Metadata version (KIP-516)
 	if s.versions[kmsg.Metadata] >= firstWithTopicIDs {
@@ -281,7 +285,8 @@ func (s *clusterInfo) checkTopicIDs(r *Report) {
 	r.add(result{Warning, s.role + " topic IDs", "none", reason, "upgrade the brokers, or run `causeway partitions reset` after you recreate a topic"})
 }
 
-// describe requests metadata, including the authorized operations. An empty list requests no topic.
+// describe sends a Metadata request that includes the authorized operations. If the topic list is empty, no topics are
+// requested.
 func describe(ctx context.Context, client *wire.Client, topics []string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.IncludeClusterAuthorizedOperations, req.IncludeTopicAuthorizedOperations = true, true

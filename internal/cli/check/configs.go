@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// groupByTarget sets the merged field of each pair.
+// groupByTarget sets the merged field of each topic pair to the list of all pairs that have the same target topic.
 func groupByTarget(pairs []*topicPair) {
 	byTarget := map[string][]*topicPair{}
 	for _, t := range pairs {
@@ -32,8 +32,9 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 	return sources, max(partitions, 1)
 }
 
-// validateCreation sends the CreateTopics request of a worker with ValidateOnly. If the target would create the topic,
-// it stores the resulting configs in t and returns true. Otherwise it adds a finding with the key and value of at.
+// validateCreation sends the CreateTopics request that a worker would send, with ValidateOnly set. If the target would
+// create the topic, it stores the resulting configs in t and returns true. Otherwise it adds a finding to the report,
+// with the key and value from the "at" argument.
 func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *topicPair, at result) bool {
 	policy := p.file.Route.Sync.Configs
 	sources, partitions := t.configSources()
@@ -73,14 +74,16 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 	return !losesData
 }
 
-// checkConflicts reports the configs with which the target topic deletes data earlier than its source topics, or
-// rejects their records.
+// checkConflicts reports target topic configs that make the target delete data earlier than the source topics do, or
+// reject records from the source topics.
 func (p *checker) checkConflicts(t *topicPair) {
 	if t != t.merged[0] {
-		return // the findings are about the target topic, so they are added once
+		return // several source topics can share a target topic, which is checked only once
 	}
 	sources, partitions := t.configSources()
-	if !p.file.Route.Topics.Create || t.target.partitions > partitions { // otherwise a worker adds the missing partitions
+	// If topic creation is enabled and the target has too few partitions, a worker adds the missing partitions. In all
+	// other cases the target's partition count stays as it is.
+	if !p.file.Route.Topics.Create || t.target.partitions > partitions {
 		partitions = t.target.partitions
 	}
 	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}

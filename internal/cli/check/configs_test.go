@@ -11,7 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 )
 
-// problems runs the check and returns the severity of each warning and error by "topic key".
+// problems runs the check and returns the severity of each warning and error. The map key is the topic name and the
+// config key, separated by a space.
 func (l *fixture) problems(t *testing.T, file *config.File) map[string]Severity {
 	t.Helper()
 	problems := map[string]Severity{}

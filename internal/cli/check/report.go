@@ -17,7 +17,7 @@ const (
 	Error   Severity = "error"   // the mirror would halt a partition or lose data
 )
 
-// result is the outcome of one check. Topics with the same result share one finding.
+// result is the outcome of one check. Topics with the same result are listed together in one Finding.
 type result struct {
 	Severity Severity `json:"severity"`
 	Key      string   `json:"key"`

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 )
 
-// checkSpill checks that the disk can hold worker.spill.max_bytes. Otherwise a full disk would show only during an outage.
+// checkSpill checks that the disk has room for worker.spill.max_bytes. Without this check, a disk that is too small
+// would be noticed only during a target outage.
 func (p *checker) checkSpill() {
 	cfg := p.file.Spill()
 	if cfg.MaxBytes == 0 {
@@ -38,7 +39,8 @@ func (p *checker) checkSpill() {
 	p.add(at)
 }
 
-// availableBytes returns the size of a directory plus the free space of its disk. For a missing directory it uses the nearest parent.
+// availableBytes returns the size of a directory plus the free space of its disk. If the directory does not exist, it
+// uses the disk of the nearest existing parent directory.
 func availableBytes(dir string) (float64, error) {
 	available, err := engine.FreeBytes(dir)
 	for above := dir; errors.Is(err, os.ErrNotExist) && above != filepath.Dir(above); {

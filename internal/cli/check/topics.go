@@ -57,7 +57,7 @@ type topicPair struct {
 // checkTopics checks each selected source topic against its existing or future target topic.
 func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) {
 	const key = "route.topics.include (--topics)"
-	if len(p.file.Route.Topics.Include) == 0 { // allowed only in cluster mode
+	if len(p.file.Route.Topics.Include) == 0 { // an empty include list is allowed only in cluster mode
 		p.add(result{Warning, key, "", "no topics are configured, so none were checked", "use --topics to check the topics that you plan to add"})
 		return
 	}
@@ -88,7 +88,8 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 }
 
-// checkSelfCopy finds topics that would be copied onto themselves, also if the cluster is configured under two addresses.
+// checkSelfCopy finds topics that would be mirrored into themselves. It also detects the case where the source and the
+// target are the same cluster under different addresses.
 func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	from, fromErr := source.client.Metadata(ctx, pairs[0].Source)
 	to, toErr := target.client.Metadata(ctx, pairs[0].Target)
@@ -105,8 +106,8 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 	}
 }
 
-// checkNonEmptyTargets warns if there is no state directory but a target topic has records. This mirror may have written them
-// with another directory.
+// checkNonEmptyTargets warns if there is no state directory but a target topic already has records. This mirror may
+// have written those records in an earlier run that used a different state directory.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	s := p.file
 	if _, err := os.Stat(s.Offsets.Dir); p.file.Clustered() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
@@ -116,7 +117,7 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	for _, t := range pairs {
 		topics = append(topics, &t.target)
 	}
-	ends, _ := target.listOffsets(ctx, topics, wire.AtEnd, false) // a partial result is still useful
+	ends, _ := target.listOffsets(ctx, topics, wire.AtEnd, false) // partitions that did not respond are skipped
 	filled := map[string]bool{}
 	for part, end := range ends {
 		if end.Offset > 0 {
@@ -131,8 +132,9 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	}
 }
 
-// checkLoops finds topics that other routes would copy back, which creates a replication loop. Unreadable loop markers
-// do not stop a mirror, so they are only a warning.
+// checkLoops finds topics that other routes would copy back, which creates a replication loop. It reads the loop
+// markers, which record where each topic came from. A mirror still runs if it cannot read them, so a read failure is
+// only a warning.
 func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	if source.id == "" || target.id == "" { // the mirror also skips loop detection without cluster IDs
 		return
@@ -196,7 +198,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 			continue
 		}
 		f := &topicInfo{err: kerr.ErrorForCode(t.ErrorCode), partitions: int32(len(t.Partitions)), isr: math.MaxInt, operations: unknownOperations}
-		if metadata.Version >= 8 { // KIP-430
+		if metadata.Version >= 8 { // this version added the authorized operations (KIP-430)
 			f.operations = t.AuthorizedOperations
 		}
 		f.leaders = make(map[route.Partition]int32, len(t.Partitions))
@@ -216,7 +218,8 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 	return all, nil
 }
 
-// describePairs reads the metadata and configs of the pairs from both clusters. It reports a failed request and returns false.
+// describePairs reads the metadata and configs of the source and target topics from both clusters. If a request fails,
+// it adds the failure to the report and returns false.
 func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) bool {
 	for _, side := range []*clusterInfo{source, target} {
 		names := make([]string, len(pairs))
@@ -249,7 +252,8 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 	return true
 }
 
-// readConfigs reads the configs of the topics that exist. They stay nil where the principal may not describe them.
+// readConfigs reads the configs of the topics that exist. A topic's configs stay nil if the principal may not describe
+// them.
 func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicInfo) error {
 	configs, failed := s.admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(infos))...)
 	for name, f := range infos {
@@ -340,15 +344,16 @@ func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *top
 	p.checkDefaults(target, t)
 }
 
-// checkDefaults checks a topic as it would be created, with the configs that validateCreation has found.
+// checkDefaults checks the configs that a missing target topic would have after its creation. validateCreation has
+// determined those configs.
 func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 	p.checkLimits(target, t)
 	if target.configsErr != nil {
 		p.add(result{Warning, "target defaults", "unknown", "cannot read the broker defaults for the new topic", "grant DescribeConfigs on the cluster, or run the check again after the topic is created"}, t.Target)
 		return
 	}
-	// These are only warnings, because a dedicated KRaft controller uses its own default.replication.factor, which can
-	// differ from the broker's.
+	// Problems with the default replication factor are only warnings. A dedicated KRaft controller uses its own
+	// default.replication.factor, which can differ from the broker's value that is checked here.
 	key, fix := "target default.replication.factor", "increase it, set route.topics.replication_factor, or create the topic manually"
 	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
 	if n := p.file.Route.Topics.ReplicationFactor; n > 0 {
@@ -421,7 +426,7 @@ func (p *checker) checkReplicas(t *topicPair) {
 	}
 }
 
-// checkLimits finds configs with which the target rejects or changes records that the source accepts.
+// checkLimits finds target topic configs that make the target reject or change records that the source accepts.
 func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 	if t.source.configs == nil {
 		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
@@ -445,7 +450,8 @@ func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(
 // checkIDExpiration warns if the target's producer.id.expiration.ms cannot be read. The mirror then assumes one day.
 func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	const key = "target producer.id.expiration.ms"
-	err := cmp.Or(ctx.Err(), target.configsErr) // this check runs last, so it reports an expired timeout
+	// This check runs last, so it also reports that the overall timeout has expired.
+	err := cmp.Or(ctx.Err(), target.configsErr)
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 	case cluster.Classify(err) == cluster.Authorization:
@@ -455,7 +461,7 @@ func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	}
 }
 
-// checkSelection reports the entries of topic lists that are ignored or match nothing.
+// checkSelection reports the configured topic names and patterns that are ignored or match no source topic.
 func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, problems []selection.Problem) {
 	var missing []string
 	for _, problem := range problems {
@@ -482,7 +488,7 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 	}
 }
 
-// checkTransactions warns about source partitions in which an open transaction holds back records.
+// checkTransactions warns about source partitions in which an open transaction prevents records from being mirrored.
 func (p *checker) checkTransactions(ctx context.Context, source *clusterInfo, pairs []*topicPair) {
 	const key = "source transactions"
 	if p.file.Route.Isolation != connector.ReadCommitted {

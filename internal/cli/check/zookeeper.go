@@ -13,16 +13,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// checkZooKeeper reports whether at least one address responds. A client needs only one.
+// checkZooKeeper reports whether at least one ZooKeeper server responds. A client needs only one reachable server.
 func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security zkconn.Security) bool {
 	hosts, _ := zkconn.SplitAddress(text)
 	responses := make([]string, len(hosts))
-	var probes sync.WaitGroup // probe concurrently, so that the timeouts of unresponsive servers do not add up
+	var probes sync.WaitGroup // query all servers concurrently, so that their timeouts do not add up
 	for i, host := range hosts {
 		probes.Go(func() {
 			err := probeZooKeeper(ctx, host, security)
 			if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
-				err = dial.Err // without the address
+				err = dial.Err // omit the address from the error message
 			}
 			if err != nil {
 				responses[i] = host + ": " + err.Error()

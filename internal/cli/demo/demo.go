@@ -33,7 +33,7 @@ const (
 // Config holds the flags of the demo.
 type Config struct {
 	Rate     int           // records per second
-	Duration time.Duration // 0 runs until ctx ends and skips the comparison
+	Duration time.Duration // 0 runs until ctx ends, without the final comparison of the clusters
 	Dir      string        // stores cluster data and checkpoints; if empty, memory and a temporary directory are used
 	Kafka    bool          // use real brokers
 }
@@ -107,7 +107,8 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	out.Printf("API and UI      %s", mirror.ListenURL())
 	out.Printf("topics          %s", strings.Join(f.Route.Topics.Include, ", "))
 
-	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx)) // the mirror outlives ctx, so that it can finish the copy
+	// The mirror keeps running after ctx is canceled, so that it can copy the remaining records.
+	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx))
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	var mirrorErr error
@@ -127,7 +128,8 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	return errors.Join(err, mirrorErr)
 }
 
-// startClusters starts both clusters. The caller closes a non-nil result even after an error.
+// startClusters starts the source and the target cluster. If the result is not nil, the caller must close it, even
+// after an error.
 func (c Config) startClusters(ctx context.Context, dir string, out Console) (clusters, error) {
 	if !c.Kafka {
 		return startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0)
@@ -175,7 +177,9 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 	waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	switch lag, ok, err := route.WaitCaughtUp(waiting, "", 0); {
-	case errors.As(err, new(*api.ObstacleError)): // the offsets are reached, and the comparison checks the records
+	// The mirror has reached the log end offsets. Any other problem is ignored here, because the final comparison
+	// checks the records.
+	case errors.As(err, new(*api.ObstacleError)):
 	case err != nil:
 		return 0, fmt.Errorf("failed to wait for the mirror to catch up: %w", err)
 	case !ok:
@@ -190,7 +194,9 @@ func (c Config) compare(ctx context.Context, f *config.File, sent int64, out Con
 	if err != nil {
 		return fmt.Errorf("could not compare: %w", err)
 	}
-	if found.Equal && c.Dir == "" && found.Records != sent { // clusters in Dir also have the records of earlier demos
+	// The record count is checked only without Dir, because clusters stored in Dir also hold the records of earlier
+	// demos.
+	if found.Equal && c.Dir == "" && found.Records != sent {
 		found.Equal, found.Difference = false, fmt.Sprintf("%d records were produced, but %d were compared", sent, found.Records)
 	}
 	out.Printf("verdict: %s", found)

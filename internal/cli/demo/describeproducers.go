@@ -53,7 +53,7 @@ type scannedLogs struct {
 	logs map[route.Partition]*scannedLog
 }
 
-// scannedLog holds the state of each producer as of offset next.
+// scannedLog holds the state of each producer in a partition, from the batches before the offset in the field "next".
 type scannedLog struct {
 	topicID [16]byte
 	next    int64

@@ -65,12 +65,14 @@ func (c embeddedClusters) createTopics(endless bool) error {
 	}
 	clusters := []*kfake.Cluster{c.source}
 	if endless {
-		clusters = append(clusters, c.target) // set the short retention on the target too; otherwise the mirror creates the topics
+		// Create the topics on the target too, so that they get the short retention. In a demo with a fixed duration,
+		// the mirror creates them.
+		clusters = append(clusters, c.target)
 	}
 	for _, t := range Topics() {
 		for _, cluster := range clusters {
 			if cluster.TopicInfo(t.Name) != nil {
-				continue // created by an earlier demo in the same directory
+				continue // an earlier demo in the same directory created the topic
 			}
 			if err := cluster.CreateTopic(t.Name, t.Partitions, configs); err != nil {
 				return fmt.Errorf("failed to create topic %s: %w", t.Name, err)
@@ -80,7 +82,7 @@ func (c embeddedClusters) createTopics(endless bool) error {
 	return nil
 }
 
-// applyRetention applies retention until ctx ends.
+// applyRetention deletes old records from the embedded clusters until ctx ends.
 func (c embeddedClusters) applyRetention(ctx context.Context) {
 	for backoff.Sleep(ctx, endlessRetention/10) {
 		c.source.ApplyRetention()

@@ -18,7 +18,8 @@ type Topic struct {
 	codec      kgo.CompressionCodec
 }
 
-// Topics returns the demo's topics. They cover every compression codec, to show that each is forwarded raw.
+// Topics returns the demo's topics. They cover every compression codec, to show that batches are forwarded without
+// recompression.
 func Topics() []Topic {
 	return []Topic{
 		{"clicks", 4, kgo.Lz4Compression()},
@@ -72,7 +73,8 @@ func (g *Generator) Run(ctx context.Context) error {
 	defer ticker.Stop()
 	last := context.WithoutCancel(ctx) // do not abort records that are already buffered
 	for ctx.Err() == nil {
-		// Compute the number of due records from the clock, because a busy machine drops ticks.
+		// Compute the number of records to produce from the elapsed time, because the ticker drops ticks on a busy
+		// machine.
 		for due := int(time.Since(startTime).Seconds() * float64(g.rate)); made < due; made++ {
 			g.produce(last, made)
 		}

@@ -90,7 +90,9 @@ func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep
 	}
 	start("source", 1, &c.source, Topics())
 	var targetTopics []Topic
-	if endless { // set the short retention on the target too; otherwise the mirror creates the topics
+	// Create the topics on the target too, so that they get the short retention. In a demo with a fixed duration, the
+	// mirror creates them.
+	if endless {
 		targetTopics = Topics()
 	}
 	start("target", 2, &c.target, targetTopics)
@@ -161,8 +163,8 @@ func prepareBroker(ctx context.Context, in kafkad.Install, dir string, id int) (
 	return &realBroker{Process: &kafkad.Process{Name: filepath.Base(dir) + " broker", Dir: dir, Args: args}, address: address}, err
 }
 
-// checkReady succeeds when the broker lists itself in a Metadata response. A broker that its controller still fences
-// lists no brokers, and rejects CreateTopics and InitProducerId requests.
+// checkReady succeeds when the broker lists itself in a Metadata response. While a broker is still fenced by the KRaft
+// controller, it returns an empty broker list and rejects CreateTopics and InitProducerId requests.
 func (b *realBroker) checkReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, brokerRequestTimeout)
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// side is one of the two clusters that are compared. It decodes with kgo, so that a bug in the mirror's decoder cannot
-// hide a difference.
+// side is the source or the target cluster in a comparison. Its records are decoded with kgo, so that a bug in the
+// mirror's own decoder cannot hide a difference.
 type side struct {
 	name      string // source or target
 	committed bool   // read with isolation level read_committed

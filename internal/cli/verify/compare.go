@@ -31,7 +31,7 @@ type pair struct {
 	filter        func(*batch.Record) (batch.Verdict, error)
 }
 
-// handle returns the record that the target must have for a source record.
+// handle applies the route's filter and transform to a source record, and returns the record that the target must have.
 func (p *pair) handle(rec *kgo.Record) (want *kgo.Record, keep bool, err error) {
 	if want, keep, err = applyFilter(rec, p.filter); err != nil {
 		return nil, false, fmt.Errorf("failed to apply the filter and transform to %s at offset %d: %w", p.source, rec.Offset, err)
@@ -43,25 +43,28 @@ func (p *pair) describe(format string, args ...any) string {
 	return fmt.Sprintf("%s -> %s: ", p.source, p.target) + fmt.Sprintf(format, args...)
 }
 
-// outcome is the result of comparing one pair.
+// outcome is the result of comparing one source partition with its target partition.
 type outcome struct {
 	records, bytes int64
 	older          int64  // records on the target that the source no longer has
-	expired        int64  // records that the target has deleted, and that the source may delete by its own retention
-	tables         int    // 1 if the pair was compared as tables
+	expired        int64  // records that the target has deleted and that are past the source's retention
+	tables         int    // 1 if only the latest record of each key was compared
 	difference     string // the first difference; empty if the partitions are equal
 }
 
-// alignment is a way to find the first record that both sides have, when either side has deleted a prefix of its log.
+// alignment is a strategy for finding the first record that both the source and the target have, when either cluster
+// has deleted the start of its log.
 type alignment int
 
 const (
 	skipTarget alignment = iota // the source starts later: skip target records until one equals the source's first record
 	skipSource                  // the target starts later: skip source records until one equals the target's first record
-	sameOffset                  // assume equal offsets on both sides; this works where identical records mislead the other two
+	// sameOffset assumes that a record has the same offset on the source and the target. It works for logs with
+	// identical records, where the other two strategies can match the wrong record.
+	sameOffset
 )
 
-// alignments returns the alignments to try, the most likely one first.
+// alignments returns the strategies for finding the first common record, starting with the one most likely to succeed.
 func (p *pair) alignments() []alignment {
 	switch {
 	case p.targetDeleted && !p.olderAllowed:
@@ -76,7 +79,8 @@ func (p *pair) alignments() []alignment {
 	return []alignment{skipTarget}
 }
 
-// compare compares a pair as tables if the source is compacted, and otherwise record by record.
+// compare compares a source partition with its target partition. If the source is compacted, it compares the latest
+// record of each key. Otherwise it compares record by record.
 func compare(ctx context.Context, source, target *side, p pair) (outcome, error) {
 	if p.retention.compacted {
 		return compareTables(ctx, source, target, p)
@@ -88,7 +92,9 @@ func compare(ctx context.Context, source, target *side, p pair) (outcome, error)
 			return l.out, err
 		}
 		switch {
-		case l.from.cleaned, l.to.cleaned && !p.retention.known: // the source was compacted in the past, or its configs cannot be read
+		// The log cleaner has removed records from the source in the past, or it has removed records from the target
+		// and the source's configs cannot be read. Compare only the latest record of each key.
+		case l.from.cleaned, l.to.cleaned && !p.retention.known:
 			return compareTables(ctx, source, target, p)
 		case l.to.cleaned:
 			l.out.difference += "; the target topic is compacted, but the source topic is not"
@@ -103,7 +109,8 @@ func compare(ctx context.Context, source, target *side, p pair) (outcome, error)
 	return best, nil
 }
 
-// lockstep compares a pair record by record, holding no more than one fetch of each side.
+// lockstep compares a source partition with its target partition record by record. It keeps at most one fetch response
+// from each cluster in memory.
 type lockstep struct {
 	pair
 	align    alignment
@@ -112,7 +119,7 @@ type lockstep struct {
 
 	skipped  *kgo.Record // the first source record that was skipped because the target starts later
 	retained *kgo.Record // the first skipped record that is within the source's retention.ms
-	complete bool        // the records after the deleted prefixes are equal
+	complete bool        // all records that both clusters still retain are equal
 }
 
 func (l *lockstep) run(ctx context.Context) error {
@@ -147,8 +154,8 @@ func (l *lockstep) expected(ctx context.Context) (*kgo.Record, error) {
 	}
 }
 
-// match compares the target's next record with the expected record. Before the first match, it skips records that the
-// other side has deleted.
+// match compares the target's next record with the expected record. Before the first match, it skips records that exist
+// on only one cluster because the other cluster has deleted them.
 func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 	for {
 		got, err := l.to.peek(ctx, noEnd)
@@ -179,7 +186,8 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 	}
 }
 
-// misaligned reports whether the alignment treats the target's record as older or newer than the source's record.
+// misaligned reports whether the target's record is older or newer than the source's record, according to the current
+// strategy for finding the first common record.
 func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer bool) {
 	if l.out.records > 0 {
 		return false, false
@@ -192,7 +200,7 @@ func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer 
 	case sameOffset:
 		older, newer = got.Offset < min(want.Offset, l.sourceFrom), want.Offset < min(got.Offset, l.targetFrom)
 	}
-	// The target cannot have deleted more records than its log start offset.
+	// The number of records that the target has deleted cannot exceed its log start offset.
 	return older && l.olderAllowed, newer && l.targetDeleted && l.out.expired < l.targetFrom
 }
 
@@ -204,8 +212,9 @@ func (l *lockstep) skipSource(want *kgo.Record) {
 	}
 }
 
-// finish runs at the end of the source. Records that the target has deleted are a difference, unless the source may delete them too: two clusters
-// with the same retention delete their segments at different times.
+// finish runs when all source records have been read. Records that the target has deleted count as a difference, unless
+// the source's retention also allows their deletion. Two clusters with the same retention delete their segments at
+// different times.
 func (l *lockstep) finish(ctx context.Context) error {
 	if l.out.records == 0 && l.skipped != nil {
 		l.differ("source offset %d is missing on the target, which starts at offset %d", l.skipped.Offset, l.targetFrom)

@@ -85,7 +85,8 @@ func TestVerifyCannotCompare(t *testing.T) {
 	require.Contains(t, mustRun(t, source, target, "orders", "").Difference, "orders", "a missing target topic is a difference")
 }
 
-// A topic that cannot be compared must neither pass as equal nor hide the result for the other topics.
+// A topic that cannot be compared must not be reported as equal, and the result for the other topics must still be
+// shown.
 func TestVerifyContinuesAfterAnIncomparableTopic(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders", "a", "b", "lost"), embedded(t, "orders", "both")

@@ -30,9 +30,11 @@ const (
 	fetchBytes   = 4 << 20
 	fetchWait    = 500 * time.Millisecond
 	fetchBackoff = 250 * time.Millisecond
-	// maxDecompressed is the number of decompressed bytes after which the rest of a fetch response is left for the next fetch.
+	// maxDecompressed limits the bytes that are decompressed from one fetch response. The remaining batches are fetched
+	// again by the next request.
 	maxDecompressed = 64 << 20
-	// emptyFetches is the number of empty responses after which the rest of a compacted log counts as removed by the log cleaner.
+	// emptyFetches is the number of empty fetch responses after which the reader assumes that the log cleaner has
+	// removed the rest of a compacted log.
 	emptyFetches = 3
 )
 
@@ -57,16 +59,16 @@ type partitionReader struct {
 	buffer []*kgo.Record
 
 	cleaned bool  // the log cleaner has removed records from the range that was read
-	bytes   int64 // the size on disk of that range
+	bytes   int64 // the size on disk of the offset range that was read
 }
 
 func (s *side) read(p route.Partition, from int64) *partitionReader {
 	return &partitionReader{side: s, at: p, next: from}
 }
 
-// peek returns the next data record before offset end without consuming it. It returns io.EOF when end is reached, and
-// errIdle if the records before end do not arrive in time. With noEnd, errIdle means that the log has not grown for the
-// side's idle time.
+// peek returns the next data record before the given end offset without consuming it. It returns io.EOF when the end
+// offset is reached, and errIdle if the records before it do not arrive in time. If the end offset is noEnd, errIdle
+// means that no new record arrived within the cluster's idle timeout.
 func (r *partitionReader) peek(ctx context.Context, end int64) (*kgo.Record, error) {
 	for len(r.buffer) == 0 && r.next < end {
 		timeout := readTimeout
@@ -95,7 +97,8 @@ func (r *partitionReader) record(ctx context.Context, end int64) (*kgo.Record, e
 	return rec, err
 }
 
-// each calls visit for every remaining record before offset end. The log must already extend to end.
+// each calls the visit function for every remaining record before the given end offset. The log must already have
+// reached that offset.
 func (r *partitionReader) each(ctx context.Context, end int64, visit func(*kgo.Record) error) error {
 	for {
 		rec, err := r.record(ctx, end)
@@ -144,7 +147,8 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 		case r.end <= r.next && waited >= timeout, waited >= max(timeout, readTimeout):
 			return errIdle
 		case r.end > r.next && r.compacted && len(p.RecordBatches) == 0:
-			// Old brokers keep no batch for a fully compacted range, even at the end of the log.
+			// Old brokers do not keep an empty batch when the log cleaner removes all records of an offset range, even
+			// at the end of the log.
 			if empty++; empty == emptyFetches {
 				r.next = r.end
 				return nil
@@ -167,7 +171,8 @@ func (r *partitionReader) explain(err error) error {
 			"This does not mean that the copy is wrong. Run verify again with --from earliest; if the error recurs, compare fewer --topics at once or temporarily increase the retention",
 			r.at, r.side.name, r.next)
 	}
-	// The cause is not wrapped: the io.EOF of a closed connection must not look like the end of the partition.
+	// The cause is not wrapped, because callers would mistake the io.EOF of a closed connection for the end of the
+	// partition.
 	return fmt.Errorf("failed to read %s on the %s at offset %d: %s", r.at, r.side.name, r.next, err.Error())
 }
 
@@ -221,8 +226,8 @@ func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
 	return nil
 }
 
-// inspect reads the headers of the batches that end before offset end. It detects offset gaps left by the log cleaner,
-// and sets the timestamps of format 0 and 1 records to the values that a Java consumer reports.
+// inspect reads the headers of the batches that end before the given end offset. It detects offset gaps left by the log
+// cleaner, and sets the timestamps of format 0 and 1 records to the values that a Java consumer reports.
 func (r *partitionReader) inspect(data []byte, end int64) {
 	records, from := r.buffer, r.next
 	for {
@@ -251,7 +256,7 @@ func (r *partitionReader) inspect(data []byte, end int64) {
 // batchHeader describes a record batch, or a message of format 0 or 1.
 type batchHeader struct {
 	size               int
-	first, last, count int64 // a message has only its last offset
+	first, last, count int64 // for a message of format 0 or 1, only the last offset is known
 	legacy             bool
 	// overridesTime means that timestamp applies to all records: format 0 has no timestamp (-1), and a message of format 1 with LogAppendTime
 	// overrides the timestamps of the messages compressed inside it (KIP-32).

@@ -49,7 +49,8 @@ func sampleRecords() []kgo.Record {
 	}
 }
 
-// run compares the topics of a comma-separated list. route holds more keys of the configuration's route section.
+// run compares the topics of a comma-separated list. The route argument holds additional YAML keys for the route
+// section of the configuration.
 func run(t *testing.T, source, target *kfake.Cluster, topics, route string) (Result, error) {
 	t.Helper()
 	f := config.Default()

@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// cleanup describes which records a topic retains. The zero value is for a topic whose configs cannot be read; every
-// missing record then counts as a difference.
+// cleanup describes which records a topic retains. The zero value is used for a topic whose configs cannot be read.
+// With the zero value, every missing record counts as a difference.
 type cleanup struct {
 	known     bool
 	compacted bool

@@ -15,26 +15,27 @@ import (
 // keyHash identifies a record key. Hashes keep the memory per key independent of the size of keys and values.
 type keyHash [2]uint64
 
-// keyState is the latest record of a key on one side. The zero value means that the side has no record with this key.
+// keyState is the latest record of a key on one cluster. The zero value means that the cluster has no record with this
+// key.
 type keyState struct {
 	digest            uint64 // hash of the value and headers
 	timestamp, offset int64
 	present           bool
-	live              bool // present, and not a tombstone
+	live              bool // the key has a record, and it is not a tombstone
 	appendTime        bool // the broker has set the timestamp
 }
 
-// row is one key of a compacted partition.
+// row holds the latest source record and the latest target record for one key of a compacted partition.
 type row struct {
 	source, target keyState
 	filtered       bool // the route's filter drops a source record of this key
-	// unverifiable means that the target's record may come from a source record that the log cleaner has removed, and that no later record
-	// replaces on the target.
+	// unverifiable means that the target's record cannot be checked. The source's log cleaner may have removed the
+	// original record, and no later record with this key was mirrored to replace the copy.
 	unverifiable bool
 }
 
-// equal reports whether a consumer that builds a table gets the same value from both sides. A tombstone is the same as no record, because each log
-// cleaner removes tombstones at its own time.
+// equal reports whether a consumer that keeps the latest value per key gets the same value from the source and the
+// target. A tombstone counts as no record, because the two log cleaners remove tombstones at different times.
 func (r *row) equal() bool {
 	s, t := r.source, r.target
 	switch {
@@ -101,9 +102,12 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 	r.target = t.state(rec)
 	if r.unverifiable = rec.Key == nil; r.source.present || r.unverifiable || t.filter == nil {
-		return nil // the log cleaner removes every record without a key
+		// A record without a key is unverifiable, because the log cleaner removes all such records.
+		return nil
 	}
-	// The source's log cleaner may have replaced this record with one that the filter drops: another value, or a tombstone that is gone by now.
+	// The source's log cleaner may have removed the original of this record because of a later record that was not
+	// mirrored. The later record is either a value that the route's filter drops, or a tombstone that the filter drops
+	// and that has since been removed too.
 	_, passes, err := applyFilter(rec, t.filter)
 	if err != nil {
 		return err
@@ -113,9 +117,9 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 	return err
 }
 
-// keepDifferences removes the rows that are equal, and the rows whose difference is caused by retention
-// (cleanup.policy=compact,delete). Retention deletes a prefix of the log, so it can only explain records before the
-// first record that both sides have.
+// keepDifferences removes the keys that are equal on both clusters, and the keys whose difference is caused by
+// retention (cleanup.policy=compact,delete). Retention deletes the start of the log, so it can only explain missing
+// records that precede the first record that both clusters have.
 func (t *tableComparison) keepDifferences() {
 	firstSource, firstTarget := int64(noEnd), int64(noEnd)
 	for key, r := range t.rows {
@@ -141,8 +145,8 @@ func (t *tableComparison) keepDifferences() {
 	}
 }
 
-// awaitMirror reads the records that a running mirror is still writing to the target. It returns when no row differs,
-// or when no row has become equal within the timeout.
+// awaitMirror reads the records that a running mirror is still writing to the target. It returns when all keys are
+// equal on both clusters, or when no further key has become equal within the timeout.
 func (t *tableComparison) awaitMirror(ctx context.Context) error {
 	for progress := time.Now(); len(t.rows) > 0 && time.Since(progress) < t.to.side.idle; {
 		rec, err := t.to.record(ctx, noEnd)
@@ -188,7 +192,8 @@ func (t *tableComparison) acceptNewerValues(ctx context.Context) error {
 	})
 }
 
-// report describes the differing row with the lowest offset. It reads the row's records again, because the table has only their hashes.
+// report describes the differing key with the lowest offset. It fetches the key's records again, because only their
+// hashes are kept in memory.
 func (t *tableComparison) report(ctx context.Context) error {
 	var first *row
 	for _, r := range t.rows {
@@ -220,7 +225,7 @@ func (t *tableComparison) report(ctx context.Context) error {
 	return nil
 }
 
-// reread returns the record of a key state, or nil if the side has no record.
+// reread fetches the record that a keyState describes. It returns nil if the cluster has no record with that key.
 func reread(ctx context.Context, from *partitionReader, v keyState) (rec *kgo.Record, err error) {
 	if !v.present {
 		return rec, nil

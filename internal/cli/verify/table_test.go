@@ -143,7 +143,8 @@ func testSide(t *testing.T, c *kfake.Cluster) *side {
 	return s
 }
 
-// The golden batches were written by Kafka's Java client, in every format and codec. verify must read each of them as it reads the mirror's copy.
+// The golden batches were written by Kafka's Java client, in every message format and compression codec. verify must
+// decode the same records from each golden batch as from the mirror's copy of that batch.
 func TestVerifyReadsEveryRecordFormat(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../../kafka/batch/testdata/golden/*.bin")

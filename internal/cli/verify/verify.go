@@ -54,16 +54,16 @@ type Result struct {
 	Bytes      int64  `json:"bytes"`
 	Older      int64  `json:"older_on_target"`   // records that only the target has, because the source has deleted them
 	Expired    int64  `json:"expired_on_target"` // records that the target has deleted and that are past the source's retention
-	Tables     int    `json:"table_partitions"`  // compacted partitions, which are compared as tables
+	Tables     int    `json:"table_partitions"`  // compacted partitions, compared by the latest record per key
 	Difference string `json:"first_difference"`
 	// NotCompared lists the topics that could not be compared, each with a reason. Equal is false if there are any.
 	NotCompared []string `json:"not_compared"`
 	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
 	AtRisk []string `json:"at_risk,omitempty"`
-	// Warnings lists the topics and patterns that are ignored or match nothing.
+	// Warnings lists the configured topic names and patterns that are ignored or match no source topic.
 	Warnings []string `json:"warnings,omitempty"`
 
-	absent []string // topics that the target lacks; reported as the difference if there is no other
+	absent []string // topics missing on the target; reported only if no other difference is found
 }
 
 // String returns the result as one line.
@@ -189,7 +189,8 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 
 var errDifferent = errors.New("different")
 
-// plan pairs source and target partitions and lists their offsets. It lists the target's offsets first; see pair.
+// plan pairs each source partition with its target partition and lists their offsets. It lists the target's offsets
+// first. The comment in the pair type explains why.
 func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, Result, error) {
 	if err := source.listTopics(ctx); err != nil {
 		return nil, Result{}, err
@@ -315,7 +316,8 @@ func (v *verification) extraTargetPartitions(t handler.Topic, n, m int32, target
 	return all
 }
 
-// fromCheckpoints starts each pair at its checkpoint, which holds a source offset and the matching target offset.
+// fromCheckpoints makes the comparison of each partition start at its checkpoint, which holds a source offset and the
+// matching target offset.
 func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error {
 	if v.Checkpoints == nil {
 		return nil
@@ -339,8 +341,9 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error 
 	return nil
 }
 
-// checkSelection adds the topic list entries that are ignored or match nothing to the result. A literally named topic
-// that cannot be compared prevents the result "equal". Other problems are warnings.
+// checkSelection adds to the result the configured topic names and patterns that are ignored or match no source topic.
+// If a topic is configured by its exact name and cannot be compared, the result is not "equal". Other problems are
+// warnings.
 func (v *verification) checkSelection(ctx context.Context, source *side, found *Result) {
 	problems := v.topics.Lists().Check(selection.Source{
 		Topics: slices.Sorted(maps.Keys(source.partitions)), SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },

@@ -30,8 +30,8 @@ func (c *checker) addError(n *yaml.Node, key, format string, args ...any) {
 // lastError returns the most recently added error.
 func (c *checker) lastError() *DecodeError { return c.errs[len(c.errs)-1] }
 
-// check validates a node against a type. It returns whether the node can be decoded after its invalid children are
-// removed.
+// check validates a YAML node against a Go type. It returns whether the node can be decoded after its invalid children
+// are removed.
 func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
 	switch {
 	case n.Kind == yaml.AliasNode:
@@ -62,8 +62,8 @@ func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
 	}
 }
 
-// follow validates the target of an alias. Other keys can refer to the same node, so nothing is removed from it, and
-// any error makes the whole alias invalid.
+// follow validates the node that a YAML alias refers to. Other keys can refer to the same node, so its invalid children
+// are not removed. Instead, any error makes the whole alias invalid.
 func (c *checker) follow(n *yaml.Node, t reflect.Type, key string) bool {
 	if c.inside[n.Alias] {
 		c.addError(n, key, "the alias %s contains itself", n.Value)
@@ -76,8 +76,9 @@ func (c *checker) follow(n *yaml.Node, t reflect.Type, key string) bool {
 	return readable && len(c.errs) == before
 }
 
-// keep filters the children of n in groups of size nodes, and keeps the groups for which valid returns true. It returns
-// false if all children were removed, because decoding the result as an empty value would change its meaning.
+// keep filters the children of n, and keeps those for which the valid function returns true. The children are passed in
+// groups of the given size, such as 2 for a key and its value. keep returns false if all children were removed, because
+// decoding the result as an empty value would change its meaning.
 func (c *checker) keep(n *yaml.Node, size int, valid func(i int) bool) bool {
 	var kept []*yaml.Node
 	for i := 0; i < len(n.Content); i += size {
@@ -92,7 +93,7 @@ func (c *checker) keep(n *yaml.Node, size int, valid func(i int) bool) bool {
 	return !empty
 }
 
-// pairs validates each entry of a mapping with the value function, and reports duplicate keys.
+// pairs calls the given function to validate each entry of a YAML mapping, and reports duplicate keys.
 func (c *checker) pairs(n *yaml.Node, key string, value func(name, value *yaml.Node) bool) bool {
 	if n.Kind != yaml.MappingNode {
 		c.addError(n, key, "expected a mapping, got %s", c.show(n, key))
@@ -168,8 +169,8 @@ func (c *checker) text(n *yaml.Node, t reflect.Type, key string) bool {
 	return true
 }
 
-// leaf decodes a value into a temporary variable, so that an error can be reported with its key and validation
-// continues.
+// leaf validates a single value by decoding it into a temporary variable. An error can then be reported with its key,
+// and validation continues with the other keys.
 func (c *checker) leaf(n *yaml.Node, t reflect.Type, key string) bool {
 	if t.Kind() == reflect.String {
 		if n.Kind != yaml.ScalarNode {
@@ -178,9 +179,11 @@ func (c *checker) leaf(n *yaml.Node, t reflect.Type, key string) bool {
 		}
 		c.asString(n)
 	} else if _, ok := c.expanded[n]; ok && t.Kind() != reflect.Interface {
-		n.Tag, n.Style = "", 0 // inside { }, ${…} must be quoted even if its value is a number
+		// Inside a YAML flow mapping ({ }), ${…} must be quoted even if its value is a number, so the quotes are
+		// ignored.
+		n.Tag, n.Style = "", 0
 	}
-	if describe(t) == integer && n.ShortTag() == "!!float" { // the YAML library would truncate it
+	if describe(t) == integer && n.ShortTag() == "!!float" { // the YAML library would truncate the float to an integer
 		c.addError(n, key, "expected %s, got %s", integer, c.show(n, key))
 		return false
 	}
@@ -224,7 +227,7 @@ func (c *checker) show(n *yaml.Node, key string) string {
 	case sensitive(key):
 		return "text that is not shown because it could be a secret"
 	case key == "":
-		return "text" // probably the wrong file, which may contain a secret
+		return "text" // this is probably not a configuration file, and it may contain a secret
 	default:
 		return strconv.Quote(n.Value)
 	}

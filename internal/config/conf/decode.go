@@ -56,7 +56,8 @@ func Decode(data []byte, into any, env func(string) (string, bool)) error {
 	}
 	if readable {
 		if err := root.Decode(into); err != nil {
-			errs = append(errs, fmt.Errorf("decode configuration: %w", withoutValue(err))) // the checker accepted a value that the YAML library rejects
+			// This happens only if the checker accepted a value that the YAML library rejects.
+			errs = append(errs, fmt.Errorf("decode configuration: %w", withoutValue(err)))
 		}
 	}
 	return errors.Join(errs...)

@@ -13,7 +13,8 @@ import (
 var (
 	sensitiveKey = regexp.MustCompile(`(^|\.)(sasl|tls|auth)(\.|$)`)
 	variableName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`)
-	// The YAML library quotes the name of an unknown anchor, and a value that does not match its tag.
+	// quotedByYAML matches the parts of the YAML library's errors that quote the document: the name of an unknown
+	// anchor, and a value that does not match its tag.
 	quotedByYAML = regexp.MustCompile("(?s)(unknown anchor )'.*'|(cannot decode \\S+ )`.*`")
 )
 
@@ -21,8 +22,9 @@ var (
 // section, because a typo can move a secret to any key in it.
 func sensitive(key string) bool { return sensitiveKey.MatchString(key) }
 
-// printableName returns the name of an unknown key in the section with the given key. Inside { }, YAML reads both
-// "password:abc" and the end of "password: a,bc" as a key without a value.
+// printableName returns the name of an unknown key for an error message. In a section with credentials, it masks a key
+// that has no value, because that key may be part of a password. For example, inside { }, YAML parses "password:abc" as
+// a key without a value, and it does the same with "bc" in "password: a,bc".
 func printableName(section string, name, value *yaml.Node) string {
 	if sensitive(section) && value.ShortTag() == "!!null" {
 		return redact.Mask
@@ -30,8 +32,9 @@ func printableName(section string, name, value *yaml.Node) string {
 	return name.Value
 }
 
-// printableVariable returns the name of an unset variable. A password that contains ${ is parsed as a placeholder, so
-// the name is masked unless it is the whole value or is written like an environment variable.
+// printableVariable returns the name of an unset environment variable for an error message. Part of a password that
+// contains ${ is parsed as a variable name. The name is therefore masked, unless the placeholder is the whole value or
+// the name looks like a typical environment variable.
 func printableVariable(name, value string) string {
 	if variableName.MatchString(name) || strings.TrimSpace(value) == "${"+name+"}" {
 		return name
@@ -39,8 +42,9 @@ func printableVariable(name, value string) string {
 	return redact.Mask
 }
 
-// withoutValue masks the part of the document that an error of the YAML library quotes. An unquoted password that
-// begins with an asterisk is parsed as an alias.
+// withoutValue masks the part of the document that an error of the YAML library quotes, because that part can be a
+// secret. For example, an unquoted password that begins with an asterisk is parsed as an alias, and the error quotes
+// its name.
 func withoutValue(err error) error {
 	if err == nil || !quotedByYAML.MatchString(err.Error()) {
 		return err

@@ -214,7 +214,7 @@ func Usage(program string, options []Option) string {
 	return b.String()
 }
 
-// ConfigFile returns the file of a command line that consists of -config FILE and nothing else, and otherwise "".
+// ConfigFile returns FILE if the command line is exactly -config FILE. Otherwise it returns "".
 func ConfigFile(args []string) string {
 	if len(args) == 1 {
 		args = strings.SplitN(args[0], "=", 2)

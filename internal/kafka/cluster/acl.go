@@ -92,7 +92,7 @@ func (id Identity) Denial(missing ACL) string {
 	return fmt.Sprintf("%s denies %s to principal %s", id.Cluster, missing, id.Principal)
 }
 
-// denied is Identity.Denied, but reads the client certificate only after an authorization failure.
+// denied is like Identity.Denied, but reads the client certificate only after an authorization failure.
 func (a *Admin) denied(needed ACL, err error) error {
 	if Classify(err) != Authorization {
 		return err
@@ -101,7 +101,8 @@ func (a *Admin) denied(needed ACL, err error) error {
 }
 
 // HiddenTopics returns an *AuthorizationError for each of the named topics that the principal may not describe. Brokers
-// omit such topics from Topics, and reject the request whether or not the topic exists.
+// omit such topics from the list of all topics. They reject a request that names such a topic, whether or not the topic
+// exists.
 func (a *Admin) HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error) {
 	if len(topics) == 0 {
 		return map[string]error{}, nil

@@ -42,7 +42,7 @@ type TopicSpec struct {
 type Admin struct {
 	cfg       Config
 	log       hclog.Logger
-	semaphore chan struct{} // holds a token while a call is running
+	semaphore chan struct{} // acquired while a call is running
 	// metadataDelay is how long a broker may take to learn about partitions that the controller has created.
 	metadataDelay time.Duration
 
@@ -243,8 +243,8 @@ func (a *Admin) startCall(call func()) bool {
 	return true
 }
 
-// attempt runs a call in the current session. If an existing session turns out to be stale, for example after a broker
-// restart or a password rotation, attempt retries once in a new session.
+// attempt runs a call with the current sarama client (the session). If an existing session no longer works, for example
+// after a broker restart or a password rotation, attempt retries once in a new session.
 func (a *Admin) attempt(ctx context.Context, call func(*session) error) error {
 	s, fresh, err := a.session(ctx)
 	if err != nil {
@@ -260,7 +260,8 @@ func (a *Admin) attempt(ctx context.Context, call func(*session) error) error {
 	return a.runInSession(ctx, s, call)
 }
 
-// runInSession runs a call and discards the session if the session caused the failure.
+// runInSession runs a call. If the call fails with a connection or authentication error, it discards the sarama client,
+// so that the next call reconnects.
 func (a *Admin) runInSession(ctx context.Context, s *session, call func(*session) error) error {
 	stop := context.AfterFunc(ctx, s.dialer.abort)
 	defer stop()
@@ -271,7 +272,7 @@ func (a *Admin) runInSession(ctx context.Context, s *session, call func(*session
 	return err
 }
 
-// stale reports whether a call that failed with err might succeed in a new session.
+// stale reports whether a call that failed with err might succeed with a new sarama client and new connections.
 func stale(err error) bool {
 	class := Classify(err)
 	return class == Unreachable || class == Authentication
@@ -320,7 +321,7 @@ func (a *Admin) drop(s *session) {
 		a.current = nil
 	}
 	a.mu.Unlock()
-	if owned { // otherwise Close closes it
+	if owned { // if s is no longer the current session, Admin.Close closes it
 		s.close()
 	}
 }

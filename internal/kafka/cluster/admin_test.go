@@ -103,7 +103,8 @@ func checkGroupMetadata(t *testing.T, admin *Admin, topic string) {
 	require.Equal(t, map[string]string{topic: "kept"}, metadata, "a failed topic does not prevent the commit of other topics")
 }
 
-// Brokers omit groups that the principal may not describe. That must not be reported as an empty list.
+// Brokers omit groups that the principal may not describe. The missing ACL must be reported as an error, not as an
+// empty list of groups.
 func TestGroupsReportsMissingDescribeACL(t *testing.T) {
 	t.Parallel()
 	fake, admin := newCluster(t, nil)
@@ -427,7 +428,7 @@ func TestAdminCloseEndsCalls(t *testing.T) {
 	require.ErrorIs(t, err, ErrClosed)
 }
 
-// The first call reports an invalid configuration as Invalid.
+// If the configuration is invalid, the first call returns an error of class Invalid.
 func TestAdminWrongConfig(t *testing.T) {
 	t.Parallel()
 	for name, cfg := range map[string]Config{
@@ -442,7 +443,7 @@ func TestAdminWrongConfig(t *testing.T) {
 	}
 }
 
-// sarama gets its tokens from the same kind of token source as the data path.
+// sarama gets its OAuth tokens through the same code as the data path's client.
 func TestSaramaTokens(t *testing.T) {
 	t.Parallel()
 	links := newSessionDialer(t.Context(), Config{})

@@ -23,7 +23,9 @@ type explainingConn struct {
 	mu      sync.Mutex // guards the fields below
 	stage   Stage
 	lastKey kmsg.Key // API key of the last request
-	err     error    // the first disconnect; sarama keeps using the connection, and later errors would hide the cause
+	// err is the error of the first disconnect. It is kept because sarama continues to use the connection, and later
+	// errors would hide the cause.
+	err error
 }
 
 // Write implements net.Conn. sarama writes each request with one call.

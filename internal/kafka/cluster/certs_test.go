@@ -94,7 +94,7 @@ func (i *identity) keyPEM(t *testing.T, password string) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: label, Bytes: der}))
 }
 
-// tls returns the identity for a server.
+// tls returns the certificate and key in the form that a TLS server needs.
 func (i *identity) tls() tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{i.cert.Raw, i.ca.cert.Raw}, PrivateKey: crypto.PrivateKey(i.key)}
 }

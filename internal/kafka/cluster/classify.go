@@ -72,7 +72,7 @@ func Classify(err error) Class {
 	return Other
 }
 
-// protocolCode finds the Kafka error code in an error of either client.
+// protocolCode finds the Kafka error code in an error from sarama or from the data path's client.
 func protocolCode(err error) (int16, bool) {
 	var saramaErr sarama.KError
 	if errors.As(err, &saramaErr) {
@@ -119,7 +119,8 @@ func classOfCode(code int16) Class {
 	}
 }
 
-// isTLS reports whether one side rejected the TLS handshake, as opposed to a network failure during the handshake.
+// isTLS reports whether the client or the broker rejected the TLS handshake, as opposed to a network failure during the
+// handshake.
 func isTLS(err error) bool {
 	var (
 		verification *tls.CertificateVerificationError

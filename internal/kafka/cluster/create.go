@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TryTopics is CreateTopics without creating anything (KIP-4, validate only).
+// TryTopics checks whether CreateTopics would succeed, without creating anything (KIP-4, validate only).
 func (a *Admin) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
 	return a.createTopics(ctx, "try to create topic", specs, true)
 }
@@ -38,7 +38,7 @@ func (s *session) adaptToBroker(controller *sarama.Broker, details map[string]*s
 	switch version := newest[kmsg.CreateTopics]; {
 	case version >= 4:
 		return nil
-	case version < 2: // version 0 would even ignore validate-only
+	case version < 2: // version 0 has no validate-only flag, so it would create the topic
 		return fmt.Errorf("broker %d is older than Kafka 0.11; upgrade it: %w", controller.ID(), sarama.ErrUnsupportedVersion)
 	}
 	var factor int16

@@ -124,7 +124,7 @@ func isNotTLS(err error) bool {
 func FirstBytesCause(received []byte) DisconnectCause {
 	const (
 		tlsAlert, tlsMajorVersion = 0x15, 0x03
-		maxResponseBytes          = 1 << 24 // text, read as a frame size, is always larger
+		maxResponseBytes          = 1 << 24 // ASCII text that is misread as a response size exceeds this
 	)
 	switch {
 	case len(received) >= 2 && received[0] == tlsAlert && received[1] == tlsMajorVersion:

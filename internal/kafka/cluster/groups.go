@@ -32,7 +32,8 @@ func (a *Admin) GroupMetadata(ctx context.Context, group string) (map[string]str
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[string]string, error) {
 		metadata := map[string]string{}
 		response, err := s.admin.ListConsumerGroupOffsets(group, nil)
-		if errors.Is(err, sarama.ErrGroupIDNotFound) { // some brokers return this; others return no offsets
+		// For an unknown group, some brokers return this error and others return no offsets.
+		if errors.Is(err, sarama.ErrGroupIDNotFound) {
 			return metadata, nil
 		} else if err != nil {
 			return nil, a.denied(GroupACL("Describe", group), err)
@@ -51,7 +52,8 @@ func (a *Admin) GroupOffsets(ctx context.Context, group string) (map[route.Parti
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[route.Partition]route.Offset, error) {
 		all := map[route.Partition]route.Offset{}
 		response, err := s.admin.ListConsumerGroupOffsets(group, nil)
-		if errors.Is(err, sarama.ErrGroupIDNotFound) { // some brokers return this; others return no offsets
+		// For an unknown group, some brokers return this error and others return no offsets.
+		if errors.Is(err, sarama.ErrGroupIDNotFound) {
 			return all, nil
 		} else if err != nil {
 			return nil, a.denied(GroupACL("Describe", group), err)
@@ -93,7 +95,9 @@ func (a *Admin) SaveGroupMetadata(ctx context.Context, group string, metadata ma
 func (s *session) groups(prefix string) ([]string, error) {
 	found := map[string]struct{}{}
 	for _, broker := range s.client.Brokers() {
-		_ = broker.Open(s.client.Config()) // either already open, or the request below reports the error
+		// The error can be ignored: either the connection is already open, or the request below fails with the same
+		// cause.
+		_ = broker.Open(s.client.Config())
 		response, err := broker.ListGroups(&sarama.ListGroupsRequest{Version: 1})
 		if err == nil && response.Err != sarama.ErrNoError {
 			err = response.Err

@@ -26,8 +26,8 @@ type jaasToken struct {
 // is reports whether the token is the given punctuation mark.
 func (t jaasToken) is(mark string) bool { return !t.quoted && t.text == mark }
 
-// parseJAAS parses `module flag name="value" …;`. Errors identify an option by its number, because a name could be part
-// of a badly quoted password.
+// parseJAAS parses `module flag name="value" …;`. Errors identify an option by its position, because its name could be
+// part of a badly quoted password.
 func parseJAAS(text string) (*loginModule, error) {
 	tokens, err := scanJAAS(text)
 	if err != nil {
@@ -223,7 +223,8 @@ func readUnsecured(s *SASL, o option) bool {
 		u.Lifetime = time.Duration(seconds) * time.Second
 		return err == nil && seconds > 0
 	case "unsecuredLoginPrincipalClaimName", "unsecuredLoginScopeClaimName":
-		return true // checkPrincipal reads the first; only brokers use the second
+		// checkPrincipal reads the principal claim name. Only brokers use the scope claim name.
+		return true
 	}
 	return false
 }

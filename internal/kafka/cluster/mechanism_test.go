@@ -144,7 +144,7 @@ func TestWaitingForTokenHonoursContext(t *testing.T) {
 	defer e.Close()
 	source := Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecret: "s3cret"}}.tokenSource()
 	first := make(chan error, 1)
-	go func() { // the test waits for it by reading first
+	go func() { // the test waits for this goroutine by receiving its result
 		_, err := source(t.Context())
 		first <- err
 	}()

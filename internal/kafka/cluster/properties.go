@@ -261,7 +261,7 @@ func (r *javaReader) finish() {
 		r.applyLogin()
 	}
 	if !usable {
-		r.cfg.SASL = SASL{} // keeps check from reporting the same error again
+		r.cfg.SASL = SASL{} // so that validation does not report the same error again
 	}
 }
 
@@ -274,7 +274,7 @@ func (r *javaReader) applyLogin() {
 		if _, given := r.given["sasl.jaas.config"]; !given {
 			r.addError("sasl.jaas.config", "", "is missing; JAAS files are not read", "copy the login module from the JAAS file into this property")
 		}
-		r.cfg.SASL = SASL{} // keeps check from reporting the same error again
+		r.cfg.SASL = SASL{} // so that validation does not report the same error again
 		return
 	}
 	if err := r.login.apply(&r.cfg.SASL); err != nil {
@@ -283,8 +283,8 @@ func (r *javaReader) applyLogin() {
 	}
 }
 
-// loginHandler accepts only OAuthBearerLoginCallbackHandler. Java clients must name that class to use a token endpoint,
-// and its behavior is built in here.
+// loginHandler validates the login callback handler class, and accepts only OAuthBearerLoginCallbackHandler. Java
+// clients must name that class to use a token endpoint, and this package implements the same behavior.
 func (r *javaReader) loginHandler() {
 	const key = "sasl.login.callback.handler.class"
 	if r.handler == "" {

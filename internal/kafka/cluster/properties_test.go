@@ -34,7 +34,7 @@ func sslWith(more ...string) map[string]string {
 	return p
 }
 
-// The table covers every supported key.
+// The test cases cover every supported property.
 func TestFromPropertiesSupportedKeys(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
@@ -92,7 +92,7 @@ func TestFromPropertiesSupportedKeys(t *testing.T) {
 // trimmed removes the trailing newline, as FromProperties does.
 func trimmed(text string) string { return text[:len(text)-1] }
 
-// The table covers every error. Each message must name the key and must not contain a secret.
+// The test cases cover every possible error. Each message must name the key and must not contain a secret.
 func TestFromPropertiesErrors(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")

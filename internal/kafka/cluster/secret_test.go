@@ -78,7 +78,7 @@ func TestValidate(t *testing.T) {
 	for _, row := range []struct {
 		name string
 		give Config
-		want []string // empty: valid
+		want []string // empty if the configuration is valid
 	}{
 		{"plaintext", with(func(*Config) {}), nil},
 		{"files", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, CertFile: certFile, KeyFile: keyFile} }), nil},

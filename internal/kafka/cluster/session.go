@@ -70,7 +70,9 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 		case reply == nil:
 			failed[name] = sarama.ErrIncompleteResponse
 		case errors.Is(reply.Err, sarama.ErrNotController):
-			return nil, reply // applies to all topics; a new session finds the new controller
+			// NOT_CONTROLLER applies to the whole request. The retry uses a new sarama client, which finds the new
+			// controller.
+			return nil, reply
 		case reply.Err != sarama.ErrNoError && !errors.Is(reply.Err, sarama.ErrTopicAlreadyExists):
 			failed[name] = reply
 		}
@@ -78,7 +80,8 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 	return failed, nil
 }
 
-// hasPartitions polls until the topic has at least count partitions. It returns false if that takes longer than within.
+// hasPartitions polls until the topic has at least count partitions. It returns false if the time limit in the "within"
+// argument expires first.
 func (s *session) hasPartitions(ctx context.Context, topic string, count int32, within time.Duration) bool {
 	for deadline := time.Now().Add(within); ; {
 		described, err := s.admin.DescribeTopics([]string{topic})

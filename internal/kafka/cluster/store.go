@@ -149,7 +149,8 @@ func (o *loadedStore) loadJKS() (keystore.KeyStore, error) {
 	if err == nil {
 		return store, nil
 	}
-	// The library has no typed error for a digest mismatch. It checks the digest after it has loaded all entries.
+	// The JKS library has no typed error for a digest mismatch, so the message is matched. The library checks the
+	// digest after it has loaded all entries, so the store is usable despite this error.
 	if strings.Contains(err.Error(), "invalid digest") {
 		if o.password == "" {
 			return store, nil

@@ -166,8 +166,9 @@ func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
 	return nil
 }
 
-// Validate reports every error in the TLS settings and reads their files. It is for connections that are not to Kafka;
-// Config.Validate includes it. The keys in its errors start with "tls".
+// Validate reports every error in the TLS settings and reads the files that they name. Call it for connections to
+// servers other than Kafka. For Kafka connections, Config.Validate performs the same checks. The keys in its errors
+// start with "tls".
 func (t TLS) Validate() error {
 	var errs []error
 	for _, err := range (Config{TLS: t}).tlsErrors() {

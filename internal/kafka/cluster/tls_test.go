@@ -91,7 +91,7 @@ func TestMutualTLS(t *testing.T) {
 	me := ca.issue(t, "me")
 	server := newTLSServer(t, ca.issue(t, "broker"), ca, nil)
 	caFile := write(t, "ca.pem", pemOf(ca.cert))
-	joined := func(text string) string { // as continuation lines in a properties file do
+	joined := func(text string) string { // joins lines, like continuation lines in a properties file
 		out := []byte(text)
 		for i, c := range out {
 			if c == '\n' {

@@ -48,7 +48,7 @@ func (c Config) tokenSource() func(context.Context) (string, error) {
 	}
 }
 
-// token creates a token that is issued at now.
+// token creates an unsigned token with the given issue time.
 func (u Unsecured) token(now time.Time) (string, error) {
 	lifetime := u.Lifetime
 	if lifetime <= 0 {
@@ -158,7 +158,8 @@ func (e *tokenEndpoint) client() (*http.Client, error) {
 	}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
 }
 
-// oauthErrorCode matches the error codes of RFC 6749 §5.2. Other text can repeat the credentials of the request.
+// oauthErrorCode matches the error codes of RFC 6749 §5.2. Other text from the token endpoint is not shown, because it
+// could echo the credentials of the request.
 var oauthErrorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
 // parseToken parses the endpoint's response (RFC 6749 §5).

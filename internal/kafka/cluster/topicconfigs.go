@@ -15,14 +15,16 @@ func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]
 	return a.NamedTopicConfigs(ctx, nil, topics...)
 }
 
-// NamedTopicConfigs is TopicConfigs for the named configs only, which keeps the response small. nil means all configs.
+// NamedTopicConfigs is like TopicConfigs, but requests only the named configs, which keeps the response small. A nil
+// list requests all configs.
 func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ...string) (map[string]map[string]string, error) {
 	configs, failed := a.DescribeTopicConfigs(ctx, names, topics...)
 	var errs []error
 	for _, topic := range topics {
 		errs = append(errs, failed[topic])
 	}
-	return configs, errors.Join(slices.Compact(errs)...) // a failed request is the same error for every topic
+	// A failed request produces the same error for every topic, so duplicates are removed.
+	return configs, errors.Join(slices.Compact(errs)...)
 }
 
 // DescribeTopicConfigs returns the effective values of the named configs. Every topic appears in exactly one of the two

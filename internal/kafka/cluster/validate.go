@@ -80,7 +80,8 @@ func (c Config) withUserKey(err error) error {
 // validator collects the errors of a configuration.
 type validator struct{ errs []*ConfigError }
 
-// reject records an error about a key if invalid is true. value is empty for a missing value and for a secret.
+// reject records an error about a key if the "invalid" argument is true. Pass an empty value if the setting is missing
+// or secret.
 func (v *validator) reject(invalid bool, key, value, reason, hint string) {
 	if invalid {
 		v.errs = append(v.errs, &ConfigError{Key: key, Value: value, Reason: reason, Hint: hint})
@@ -202,7 +203,8 @@ func (v *validator) oauth(s SASL) {
 	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or a client secret file")
 }
 
-// secret checks a required secret, which is set either at key or in the file that key_file names.
+// secret checks a required secret. The secret is either set inline, or stored in a file that is named by the same key
+// with the suffix _file.
 func (v *validator) secret(key string, value Secret, path, hint string) {
 	v.exclusive(value != "" && path != "", key, key+"_file")
 	v.reject(value == "" && path == "", key, "", "is missing", hint)
