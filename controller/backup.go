@@ -42,7 +42,7 @@ type SavedTopic struct {
 	Origin     string           `json:"origin,omitempty"` // see coordination.Topic
 	Owners     map[int32]string `json:"owners"`
 	Off        []int32          `json:"off,omitempty"` // blacklisted partitions
-	// Pins holds the worker of each partition that an operator has moved manually.
+	// Pins maps each partition that an operator has moved manually to the worker that the operator chose.
 	Pins map[int32]string `json:"pins,omitempty"`
 	// Settings holds the pauses and limits that operators have set. It is nil if there are none.
 	Settings *control.Topic `json:"settings,omitempty"`
@@ -191,8 +191,8 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 	})
 }
 
-// restored returns the topic merged with its backup. A blacklisting is stored in the owner's entry, so restored returns
-// *control.InvalidError if a blacklisted partition has no owner.
+// restored returns the topic merged with its backup. A partition is marked as blacklisted in the entry of its owner, so
+// restored returns *control.InvalidError if a blacklisted partition has no owner.
 func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved SavedTopic) (coordination.Topic, error) {
 	topic.Name, topic.Partitions = saved.Topic, max(topic.Partitions, saved.Partitions)
 	topic.Origin = cmp.Or(topic.Origin, saved.Origin)

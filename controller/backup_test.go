@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// termWithTopic returns a term of a cluster that mirrors one topic. The periodic jobs do not run.
+// termWithTopic returns the leader's Term for a cluster that mirrors one topic. The periodic jobs do not run.
 func termWithTopic(t *testing.T, backup Backup) *Term {
 	t.Helper()
 	cfg := DefaultConfig()
@@ -127,7 +127,7 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	require.False(t, term.Save().BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
 }
 
-// Regression test: a restore lost the pins, so balancing moved manually placed partitions.
+// Regression test: a restore lost the pinning of partitions to workers, so balancing moved manually placed partitions.
 func TestRestoreKeepsPins(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1", "w2").Controller, newFakeCluster(t, "w1", "w2"))
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
@@ -152,7 +152,7 @@ func TestRestoreKeepsPins(t *testing.T) {
 	require.ErrorAs(t, term.Restore(t.Context(), saved), &invalid)
 }
 
-// watched records the writes of topics.
+// watched is a Cluster that records each write of a topic's assignment.
 type watched struct {
 	*fakeCluster
 

@@ -13,7 +13,7 @@ import (
 
 // Kafka is the controller's read-only access to a Kafka cluster.
 type Kafka interface {
-	// String names the cluster in messages: its role, name and addresses.
+	// String describes the cluster for messages: its role (source or target), name and addresses.
 	String() string
 	// Counts returns the partition counts of the named topics, or of all topics if none is named. It omits internal
 	// topics and topics that do not exist.
@@ -29,7 +29,8 @@ type Kafka interface {
 	LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
 }
 
-// Checkpoints gives read access to the stored checkpoints, and access to the route record. offsets.Store implements it.
+// Checkpoints reads the stored checkpoints, and reads and writes the route's metadata in the same store. offsets.Store
+// implements it.
 type Checkpoints interface {
 	offsets.RouteStore
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
@@ -58,8 +59,8 @@ type Liveness interface {
 	// Spilled returns, by worker, the partitions that had spilled records at the latest poll. These records are on the
 	// worker's disk and not yet on the target. It does no I/O.
 	Spilled() map[string][]route.Partition
-	// Degraded reports whether some workers could not reach the source or the target at the latest poll, and whether that
-	// holds for all workers that have partitions. No I/O.
+	// Degraded reports whether some workers could not reach the source or the target cluster at the latest poll, and
+	// whether this was true of all workers that have partitions. It does no I/O.
 	Degraded() (some, all bool)
 }
 

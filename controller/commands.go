@@ -55,12 +55,14 @@ func (t *Term) configure(ctx context.Context, topic string, change func(*control
 	})
 }
 
-// resetWait limits how long Reset waits for the worker. A reset that takes longer stays pending.
+// resetWait limits how long Reset waits for the worker. If the worker takes longer, Reset returns and the command stays
+// pending.
 const resetWait = 5 * time.Second
 
-// Reset sends a command to set the position of a partition to the worker that runs it. If the partition is running,
-// Reset waits up to resetWait for the result. A later rejection is reported only by the worker's event. Errors:
-// *control.NotFoundError, and control.ErrInvalid for an offset that the source does not have.
+// Reset tells the worker that runs a partition to continue from another source offset. If the partition is running,
+// Reset waits up to resetWait for the result. If the worker rejects the command after that time, the rejection is
+// reported only as an event. Errors: *control.NotFoundError, and control.ErrInvalid for an offset that the source does
+// not have.
 func (t *Term) Reset(ctx context.Context, p route.Partition, to control.OffsetSpec) error {
 	if err := t.cluster.State().CheckPartition(p); err != nil {
 		return err

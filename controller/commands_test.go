@@ -59,7 +59,7 @@ func TestLimitsAreSetAndRemoved(t *testing.T) {
 		require.ErrorAs(t, term.LimitTopic(ctx, "nowhere", slow), &gone)
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
-		// A restore adds the limits only if the topic has none.
+		// Restoring a backup sets the topic's rate limits only if the topic currently has no limits.
 		saved := term.Save()
 		require.NoError(t, term.LimitTopic(ctx, "orders", control.Limits{}))
 		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{}))

@@ -18,30 +18,32 @@ type Config struct {
 	Backup    Backup
 	// Replicas returns how many workers mirror each partition of a topic at the same time: 1 or 2. Nil means 1.
 	Replicas func(topic string) int
-	// SingleProcess is true if the route's only worker runs in this process and shares its event log. Events about
-	// membership, and those that the worker emits too, are then omitted.
+	// SingleProcess is true if the route's only worker runs in this process and shares the controller's event log. The
+	// controller then emits no events about workers joining or leaving, and no events that the worker also emits.
 	SingleProcess bool
-	// ResetError, if set, is the reason why every reset of a partition is rejected.
+	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
 	// WeighInterval is how often loads are measured.
 	WeighInterval time.Duration
-	// ValidateInterval is how often ideal states are compared with external views.
+	// ValidateInterval is how often the desired assignment (the Helix ideal states) is compared with the states that
+	// the workers report (the external views).
 	ValidateInterval time.Duration
 }
 
 // Discovery configures how topics are selected and added automatically.
 type Discovery struct {
 	Interval time.Duration // 0 disables discovery
-	First    time.Duration // delay before the first run of a term
+	First    time.Duration // delay between the election of a leader and its first discovery
 	// SkipReason returns why a source topic is not selected, or "" if it is selected. If SkipReason is nil, no topics
 	// are discovered.
 	SkipReason func(topic string) (reason string)
-	// Exclusion returns why a topic must not be mirrored even if it was added by hand, or "". If Exclusion is nil, the
-	// selection never stops a topic, as in uReplicator.
+	// Exclusion returns why a topic must not be mirrored even if it was added by hand, or "". If Exclusion is nil,
+	// topic patterns never stop a topic that is already mirrored, as in uReplicator.
 	Exclusion func(topic string) (reason string)
 	// TargetName returns the name of a topic on the target, or "" if it is unknown. It may be nil.
 	TargetName func(topic string) string
-	// SameCluster is true if the source is also the target. Copies are then not discovered.
+	// SameCluster is true if the source cluster is also the target cluster. Discovery then skips the route's own target
+	// topics.
 	SameCluster bool
 	// Lists are the topic lists that SkipReason is based on. Entries that match nothing are reported.
 	Lists selection.Lists
@@ -53,15 +55,16 @@ type Discovery struct {
 
 // Rebalance configures when partitions move.
 type Rebalance struct {
-	// Delay is how long a worker may be down before its partitions move, and how long a new worker waits for
-	// partitions.
+	// Delay is how long a worker may be down before its partitions move, and how long after joining a new worker gets
+	// its first partitions.
 	Delay time.Duration
-	// SettleTime is how long balancing pauses after a worker has left, after each further join or departure of the same
-	// rollout, and after an election. Partitions that need an owner do not wait for it.
+	// SettleTime is how long load balancing pauses after a worker has left, after each further join or departure during
+	// the same rolling restart, and after a leader election. Partitions that have no owner are still assigned during
+	// the pause.
 	SettleTime time.Duration
 	// Period is how often the load balance is checked. If it is 0, partitions move only when workers join or leave.
 	Period time.Duration
-	// MinInterval is the minimum time between two rebalances for load.
+	// MinInterval is the minimum time between two rebalances that are caused by uneven load.
 	MinInterval time.Duration
 	Threshold   float64 // see assign.Options
 	// Standbys is the number of usable workers that are kept without partitions. MaxActive limits the number of workers
@@ -72,18 +75,18 @@ type Rebalance struct {
 // Lag configures how lag is measured and when a partition counts as lagging.
 type Lag struct {
 	Interval time.Duration // 0 disables the measurement
-	First    time.Duration // delay before the first run of a term
+	First    time.Duration // delay between the election of a leader and its first lag measurement
 	// A partition is lagging if its lag exceeds both MinRecords and MinTime.
 	MinRecords int64
 	MinTime    time.Duration
-	// Valid is the maximum age of a sample that is used for decisions.
+	// Valid is how long a measurement may be used for decisions before it is too old.
 	Valid time.Duration
 }
 
 // Stuck configures when a partition that makes no progress moves to another worker.
 type Stuck struct {
-	After    time.Duration // 0 = never
-	MaxMoves int           // 0 = never
+	After    time.Duration // 0 means that stuck partitions never move
+	MaxMoves int           // 0 means that stuck partitions never move
 }
 
 // Backup configures where backups of the assignment are written.
@@ -95,7 +98,8 @@ type Backup struct {
 	Interval time.Duration
 }
 
-// DefaultConfig returns the defaults. Its intervals are seconds, whereas those of uReplicator are minutes.
+// DefaultConfig returns the defaults. The default intervals are measured in seconds, whereas uReplicator's defaults are
+// minutes long.
 func DefaultConfig() Config {
 	return Config{
 		Discovery:        Discovery{Interval: 30 * time.Second, Expand: true},

@@ -40,9 +40,9 @@ type Controller struct {
 	counters *counters
 	term     atomic.Pointer[Term]
 
-	elected   chan struct{} // closed when the first term starts
+	elected   chan struct{} // closed when this controller first becomes the leader
 	first     sync.Once
-	discovery atomic.Pointer[Discovery] // replaces cfg.Discovery
+	discovery atomic.Pointer[Discovery] // the current discovery configuration; use it instead of cfg.Discovery
 }
 
 // New validates the configuration and returns a controller. It opens no connections.
@@ -71,7 +71,7 @@ func (c *Controller) Term() (*Term, error) {
 	return nil, control.ErrNotLeader
 }
 
-// Elected returns a channel that is closed when the first term of this controller has started.
+// Elected returns a channel that is closed when this controller first becomes the leader.
 func (c *Controller) Elected() <-chan struct{} { return c.elected }
 
 // Leader returns the current leader.
@@ -79,7 +79,7 @@ func (c *Controller) Leader(ctx context.Context) (coordination.Leader, error) {
 	return c.deps.Coordinator.Leader(ctx)
 }
 
-// lead runs one term, from the election until ctx ends.
+// lead does the leader's work, from the election until ctx ends.
 func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) error {
 	t := newTerm(c, cluster)
 	c.term.Store(t)
@@ -104,12 +104,12 @@ type Term struct {
 	counters   *counters
 	cluster    coordination.Cluster
 	start      time.Time
-	writeToken chan struct{} // holds one token unless a goroutine is changing ideal states
+	writeToken chan struct{} // a lock on the ideal states; the channel is empty while the lock is held
 	kick       chan struct{} // wakes the watch goroutine
 	lag        *lagTable
 	loads      *loadTable
 	repairs    *repairs
-	lastRun    atomic.Int64 // time of the last rebalance for load, in Unix nanoseconds
+	lastRun    atomic.Int64 // time of the last load-based rebalance, in Unix nanoseconds
 
 	schedule  *schedule
 	discovery discoveryState
@@ -132,7 +132,7 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	return t
 }
 
-// run runs the jobs of the term until ctx ends.
+// run runs the leader's background jobs until ctx ends.
 func (t *Term) run(ctx context.Context) {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()

@@ -309,7 +309,7 @@ func TestKilledWorkerGetsNoPartitionsBeforeItsSessionExpires(t *testing.T) {
 		pass(59 * time.Second)
 		before := r.cluster.written()
 		load.mu.Lock()
-		load.rates = map[route.Partition]Rate{} // according to the measurements, w2 is almost idle
+		load.rates = map[route.Partition]Rate{} // the measurements show worker w2 as almost idle
 		for n := range int32(12) {
 			load.rates[part("orders", n)] = Rate{Bytes: 1e6}
 			if n%3 == 1 {
@@ -317,7 +317,7 @@ func TestKilledWorkerGetsNoPartitionsBeforeItsSessionExpires(t *testing.T) {
 			}
 		}
 		load.mu.Unlock()
-		for range 10 { // until the mean has converged
+		for range 10 { // repeat until the mean load has converged
 			require.NoError(t, term.weigh(t.Context()))
 		}
 		liveness.silence("w2")
@@ -437,7 +437,8 @@ func discovering(prefix string) Config {
 	return cfg
 }
 
-// Regression test: a pinned partition stayed forever on a worker that could not mirror it.
+// Regression test: a partition that was pinned to a worker stayed there forever, even when that worker could not mirror
+// it.
 func TestAPinnedPartitionIsMirroredWhileItsWorkerCannot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
@@ -639,7 +640,8 @@ func TestStaleLagExpires(t *testing.T) {
 	})
 }
 
-// Regression test: without a checkpoint store, a wait wrongly reported that the source was not configured.
+// Regression test: without a checkpoint store, waiting for catch-up wrongly reported that the source was not
+// configured.
 func TestWaitReportsAMissingCheckpointStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
@@ -670,7 +672,7 @@ func TestCheckpointsOfIdlePartitionsAreReadRarely(t *testing.T) {
 		pass(11 * time.Second)
 		lag, _ = term.Lag(idle)
 		require.Zero(t, lag.Records)
-		r.checkpoints.set(idle, 10) // a manual reset
+		r.checkpoints.set(idle, 10) // simulates an offset reset by an operator
 		pass(idleReloadInterval + 11*time.Second)
 		lag, _ = term.Lag(idle)
 		require.EqualValues(t, 140, lag.Records)

@@ -18,25 +18,26 @@ import (
 )
 
 const (
-	// Bounds of the delay after a failed discovery round.
+	// The minimum and maximum delay before a failed topic discovery is retried.
 	minDiscoveryRetry = 500 * time.Millisecond
 	maxDiscoveryRetry = 10 * time.Second
-	// slowResponse is how long the first round waits for a cluster before the status names that cluster.
+	// slowResponse is how long the first topic discovery waits for a Kafka cluster before the route's status reports
+	// that cluster as unresponsive.
 	slowResponse = 5 * time.Second
 )
 
-// discoveryState is the discovery's state during one term.
+// discoveryState is the state of topic discovery during one term of leadership.
 type discoveryState struct {
-	config   *atomic.Pointer[Discovery] // belongs to the Controller; a reload replaces the value
-	running  chan struct{}              // holds a token during a round, so that an older topic list never replaces a newer one
+	config   *atomic.Pointer[Discovery] // owned by the Controller; a configuration reload replaces the value
+	running  chan struct{}              // allows one discovery at a time, so that an older topic list never replaces a newer list
 	wake     chan struct{}
 	problems selection.Reporter
 
 	report     atomic.Pointer[discoveryReport]
-	request    atomic.Pointer[pendingRequest] // nil unless a round is waiting for a topic list
-	failure    atomic.Pointer[string]         // the error of the last round; nil if it succeeded
-	succeeded  atomic.Bool                    // in any round of this term
-	firstSaved atomic.Bool                    // the route's first discovery is known to be stored
+	request    atomic.Pointer[pendingRequest] // nil unless discovery is waiting for a cluster's topic list
+	failure    atomic.Pointer[string]         // the error of the last discovery; nil if it succeeded
+	succeeded  atomic.Bool                    // at least one discovery has succeeded under this leader
+	firstSaved atomic.Bool                    // the result of the route's first discovery is already in the offset store
 }
 
 type pendingRequest struct {
@@ -44,15 +45,16 @@ type pendingRequest struct {
 	since   time.Time
 }
 
-// discoveryReport is the result of the last round that could list the source.
+// discoveryReport is the result of the last discovery that could list the topics of the source cluster.
 type discoveryReport struct {
 	excluded map[string]string   // topic → why it is not mirrored
 	missing  map[string]bool     // mirrored topics that the source does not list
-	differs  map[string]int32    // topic → difference to the source's partition count that remains after the round
+	differs  map[string]int32    // topic → by how much its partition count still differs from the source's
 	sources  map[string][]string // target topic → the source topics that are selected or mirrored into it
 }
 
-// SetDiscovery replaces the topic selection and starts a discovery round. Interval and First must not change.
+// SetDiscovery replaces the topic selection and starts a topic discovery. d.Interval and d.First must keep their
+// previous values.
 func (c *Controller) SetDiscovery(d Discovery) {
 	c.discovery.Store(&d)
 	if t := c.term.Load(); t != nil {
@@ -72,8 +74,8 @@ func (t *Term) discovers() bool {
 // Excluded returns the topics that are not mirrored, each with the reason, as of the last discovery.
 func (t *Term) Excluded() map[string]string { return t.discovery.report.Load().excluded }
 
-// DiscoveryStatus returns whether the selected topics are known, and why the route may lack some of them ("" if it does
-// not). It does no I/O.
+// DiscoveryStatus reports whether discovery has determined which topics to mirror. problem explains why some topics may
+// be missing from the route, or is "" if there is no problem. It does no I/O.
 func (t *Term) DiscoveryStatus() (known bool, problem string) {
 	d := t.discovery.config.Load()
 	known = t.discovery.succeeded.Load() || !t.discovers() || d.First > 0 || t.deps.Source == nil
@@ -93,7 +95,8 @@ func (t *Term) DiscoveryStatus() (known bool, problem string) {
 	return true, "no topic is selected"
 }
 
-// runDiscovery runs a round at each interval and after each reload, until ctx ends. A failed round is retried sooner.
+// runDiscovery runs topic discovery at each interval and after each configuration reload, until ctx ends. A failed
+// discovery is retried before the next interval.
 func (t *Term) runDiscovery(ctx context.Context) {
 	d := t.discovery.config.Load()
 	if t.deps.Source == nil || d.Interval == 0 {
@@ -115,7 +118,7 @@ func (t *Term) runDiscovery(ctx context.Context) {
 	}
 }
 
-// discover runs one round after any round in progress, and records its outcome.
+// discover waits for any running topic discovery to finish, runs discovery once, and records the result.
 func (t *Term) discover(ctx context.Context) error {
 	select {
 	case t.discovery.running <- struct{}{}:
@@ -141,8 +144,8 @@ func (t *Term) discover(ctx context.Context) error {
 	return err
 }
 
-// reconcileTopics stops the topics that are no longer selected, adds those that are, and expands those that have grown.
-// A failure for one topic does not affect the others.
+// reconcileTopics stops the topics that are no longer selected, adds newly selected topics, and expands the topics that
+// have gained partitions on the source. A failure for one topic does not affect the others.
 func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	stopErr := t.stopDeselected(ctx, d)
 	source, err := t.listTopics(ctx, t.deps.Source)
@@ -180,7 +183,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 		errs, failed = append(errs, err), failed+len(found)
 	}
 	t.checkSelection(ctx, source, report)
-	for _, p := range t.SelectionProblems() { // topics that are named but that the source does not list
+	for _, p := range t.SelectionProblems() { // topics that are configured by name but that the source cluster does not list
 		if p.Blocking && source[p.Text] == 0 && !report.missing[p.Text] {
 			report.excluded[p.Text] = p.Reason
 		}
@@ -191,7 +194,8 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	return errors.Join(errs...)
 }
 
-// listTopics returns the partition counts of all topics of a cluster. A cluster that is not configured has none.
+// listTopics returns the partition counts of all topics of a cluster. The result is empty if the cluster is not
+// configured.
 func (t *Term) listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
 	if cluster == nil {
 		return map[string]int32{}, nil
@@ -201,7 +205,8 @@ func (t *Term) listTopics(ctx context.Context, cluster Kafka) (map[string]int32,
 	return cluster.Counts(ctx)
 }
 
-// newReport starts the report of a round. It warns once about each deleted source topic and each shared target topic.
+// newReport creates the report for one run of discovery. It warns once about each deleted source topic, and about each
+// target topic that several source topics are mirrored into.
 func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.State, source map[string]int32) *discoveryReport {
 	before := t.discovery.report.Load()
 	report := &discoveryReport{
@@ -219,8 +224,8 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 				"topics", strings.Join(names, ","), "target", target)
 		}
 	}
-	// A topic that the source does not list stays mirrored, because a cluster with a problem may omit topics. The worker
-	// applies route.on.deleted.
+	// A topic that the source does not list stays mirrored, because an unhealthy cluster may omit topics from its
+	// metadata. The worker handles a deleted topic according to the setting route.on.deleted.
 	for name := range s.Topics {
 		if _, listed := source[name]; listed {
 			continue
@@ -228,7 +233,8 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 		if report.missing[name] = true; before.missing[name] || t.cfg.SingleProcess {
 			continue
 		}
-		// A topic that is only hidden by an ACL was not deleted. checkSelection reports the ACL.
+		// A topic that is missing from the list only because of an ACL was not deleted. checkSelection reports the
+		// missing permission.
 		if hidden, _ := t.deps.Source.HiddenTopics(ctx, name); hidden[name] == nil {
 			t.deps.Events.Emit(events.Event{
 				Type: events.TopicDeleted, Severity: events.Warning, Topic: name, Message: "topic " + name + " is mirrored, but the source does not list it",
@@ -238,8 +244,9 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 	return report
 }
 
-// skipReason returns why a topic of the source is not added, or "". copyOf lists the topics whose copies have its name.
-// A topic without a legal target name is added: its worker then reports its partitions as halted.
+// skipReason returns why a source topic is not added to the route, or "". copyOf lists the source topics whose target
+// topic has this name. A topic without a valid target name is still added, and its worker then reports its partitions
+// as halted.
 func (d *Discovery) skipReason(s *coordination.State, name string, target map[string]int32, copyOf []string) string {
 	if reason := d.unselected(name); reason != "" {
 		return reason
@@ -269,8 +276,9 @@ func (d *Discovery) unselected(name string) string {
 	return d.SkipReason(name)
 }
 
-// stopReason returns why a topic with this origin must not be mirrored, or "". An exclude pattern stops every topic. The
-// include patterns stop only a topic that they added: one of unknown origin may have been added by hand.
+// stopReason returns why a mirrored topic must be stopped, or "". origin records how the topic was added. An exclude
+// pattern stops any topic that it matches. A topic that no longer matches an include pattern is stopped only if
+// discovery added it, because a topic of unknown origin may have been added by hand.
 func (d *Discovery) stopReason(name, origin string) string {
 	switch {
 	case d.Exclusion == nil:
@@ -283,9 +291,9 @@ func (d *Discovery) stopReason(name, origin string) string {
 	return d.SkipReason(name)
 }
 
-// stopDeselected removes the topics that the configuration no longer selects. It depends on names only, so an
-// unreachable source or an incomplete topic list neither causes nor delays a removal. Checkpoints, pauses and limits
-// stay, so a topic that is selected again resumes as it was.
+// stopDeselected removes the topics that the configuration no longer selects. It uses only topic names, so an
+// unreachable source or an incomplete topic list neither causes nor delays a removal. Checkpoints, pauses and rate
+// limits are kept, so a topic that is selected again resumes where it stopped.
 func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 	var errs []error
 	for _, name := range t.Topics() {
@@ -314,7 +322,8 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 	return errors.Join(errs...)
 }
 
-// savePartitionPauses copies the pauses that are part of a topic's assignment to its settings, which a Drop keeps.
+// savePartitionPauses copies the list of paused partitions from a topic's assignment to the topic's settings, because
+// dropping a topic deletes its assignment but keeps its settings.
 func (t *Term) savePartitionPauses(ctx context.Context, topic coordination.Topic) error {
 	var paused []int32
 	for p := range topic.Partitions {
@@ -332,8 +341,9 @@ func (t *Term) savePartitionPauses(ctx context.Context, topic coordination.Topic
 	})
 }
 
-// adopt adds discovered topics. An operator may have added or removed some since they were listed, so it tries all at
-// once and then one by one, and skips those that are excluded by now.
+// adopt adds discovered topics to the route. An operator may have added or removed some of these topics since they were
+// listed. adopt therefore skips the topics that are now excluded, and if a topic already exists, it adds the topics one
+// at a time.
 func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 	err := t.change(ctx, func(s *coordination.State) error {
 		found = slices.DeleteFunc(found, func(topic coordination.Topic) bool { return s.Excluded[topic.Name] })

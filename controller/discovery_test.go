@@ -20,7 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// selecting is the discovery of a YAML file with these literal topic names in include and exclude.
+// selecting returns the discovery configuration for a YAML file that has these literal topic names in include and
+// exclude.
 func selecting(include []string, exclude ...string) Discovery {
 	d := DefaultConfig().Discovery
 	d.Lists.Include = selection.Entries("include", include...)
@@ -130,7 +131,7 @@ func TestTypoThatDeselectsEverythingIsReportedAndKeepsPauses(t *testing.T) {
 		require.True(t, term.State().Paused("orders"))
 		require.NoError(t, term.PauseTopic(t.Context(), "orders", false))
 		require.True(t, term.State().Settings["orders"].IsPaused(1))
-		_ = term.Blacklist(t.Context(), part("orders", 1), false) // the assignment is online already
+		_ = term.Blacklist(t.Context(), part("orders", 1), false) // the partition is already ONLINE in the assignment
 		require.False(t, term.State().Settings["orders"].IsPaused(1))
 	})
 }
@@ -151,7 +152,8 @@ func TestExcludedTopicIsNeitherAddedNorRestored(t *testing.T) {
 	})
 }
 
-// With {source}.{topic} on one cluster, a.orders would become a.a.orders, and so on.
+// If the source is also the target and topics are renamed to {source}.{topic}, the copy a.orders must not be copied
+// again to a.a.orders, and so on.
 func TestCopiesAreNotCopiedAgain(t *testing.T) {
 	all := []string{"a.orders", "a.other", "orders"}
 	for same, want := range map[bool][]string{false: all, true: {"a.other", "orders"}} {
@@ -216,7 +218,7 @@ func TestFailedDiscoveryIsReportedAndRetriedSoon(t *testing.T) {
 	})
 }
 
-// The source may delete records during the outage, so the worker must be able to spill them.
+// The source may delete records while the target is down, so the worker must start and spill those records to disk.
 func TestRouteThatRanBeforeStartsWithoutItsTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
@@ -251,7 +253,7 @@ func TestSilentClusterIsNamedWithinSeconds(t *testing.T) {
 	})
 }
 
-// crashAfterDrop is a term that ends as soon as it has dropped a topic.
+// crashAfterDrop simulates a leader that crashes immediately after it has dropped a topic.
 type crashAfterDrop struct{ coordination.Cluster }
 
 func (c crashAfterDrop) Drop(ctx context.Context, topic string) error {

@@ -26,8 +26,8 @@ import (
 // fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks to
 // inject failures.
 type fakeCluster struct {
-	coordination.Cluster     // a term of the local backend that lasts for the whole test
-	coordination.Coordinator // except for Campaign
+	coordination.Cluster     // a leader's connection to the local backend; it lasts for the whole test
+	coordination.Coordinator // provides all methods except Campaign
 
 	backend *local.Backend
 
@@ -35,7 +35,7 @@ type fakeCluster struct {
 	overlay      coordination.State  // the fields that the backend does not provide: Workers (Live only), Unreadable and Maintenance
 	base         *coordination.State // the backend's snapshot from which state was built
 	state        *coordination.State
-	writes       int    // topics written, creations included
+	writes       int    // number of topic writes, including topic creations
 	rival        func() // called once before the next write, to simulate a concurrent writer
 	resets       []route.Partition
 	calls        int                      // number of calls of Reset
@@ -43,10 +43,10 @@ type fakeCluster struct {
 	rejectResets bool                     // Reset fails because no partition is in the ERROR state
 	failing      map[route.Partition]bool // partitions that workers report as ERROR
 	orders       map[route.Partition]control.Command
-	reject       string // the result of every command
+	reject       string // the rejection reason that every command receives
 }
 
-// neverCompleted, as fakeCluster.reject, keeps every command pending.
+// neverCompleted is a value for fakeCluster.reject that keeps every command pending.
 const neverCompleted = "pending"
 
 func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
@@ -74,7 +74,8 @@ func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
 	return c
 }
 
-// edit changes the overlay and Balancing, and adds the topics that change puts into the empty s.Topics.
+// edit lets change modify the simulated state and the balancing flag. s.Topics is initially empty, and any topic that
+// change adds to it is created.
 func (c *fakeCluster) edit(change func(s *coordination.State)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,7 +124,7 @@ func (c *fakeCluster) State() *coordination.State {
 	return c.state
 }
 
-// overtake runs the concurrent writer, if there is one.
+// overtake calls the function that simulates a concurrent writer, if the test has set such a function.
 func (c *fakeCluster) overtake() {
 	c.mu.Lock()
 	rival := c.rival
@@ -233,7 +234,7 @@ func (w *fakeWorkload) Rates(context.Context) (map[route.Partition]Rate, error) 
 	return maps.Clone(w.rates), w.err
 }
 
-// leave stops reporting the rates of topics with a prefix.
+// leave stops reporting the rates of the topics whose names start with the prefix.
 func (w *fakeWorkload) leave(prefix string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -249,7 +250,7 @@ func (w *fakeWorkload) set(err error) {
 // fakeLiveness simulates which workers respond.
 type fakeLiveness struct {
 	mu      sync.Mutex
-	quiet   map[string]time.Time // silent workers; Silent returns them only after the next poll
+	quiet   map[string]time.Time // unresponsive workers; Silent returns them only after the next poll
 	noticed map[string]time.Time
 	spilled map[string][]route.Partition
 }
@@ -307,11 +308,11 @@ type fakeKafka struct {
 	counts  map[string]int32
 	hidden  map[string]error
 	ends    map[route.Partition]route.Offset
-	held    map[route.Partition]route.Offset // records after the end that open transactions hold back
+	held    map[route.Partition]route.Offset // number of records that open transactions hide from read_committed consumers
 	err     error
 	queried int // number of topics whose partition counts were returned
 
-	topicID route.TopicID // of every topic
+	topicID route.TopicID // the ID that is returned for every topic
 }
 
 var errFake = errors.New("the cluster is not responding")
@@ -373,7 +374,7 @@ func (k *fakeKafka) LogEnds(ctx context.Context, parts []route.Partition) (map[r
 	return out, err
 }
 
-// set changes the fake while it is in use.
+// set modifies the fake cluster safely while the controller is using it.
 func (k *fakeKafka) set(change func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -386,7 +387,7 @@ type fakeCheckpoints struct {
 	at    map[route.Partition]route.Offset
 	reads map[route.Partition]int
 
-	topicID route.TopicID // of every checkpoint
+	topicID route.TopicID // the topic ID in every checkpoint
 	stored  offsets.Route
 	saveErr error
 }
@@ -467,7 +468,7 @@ func (r *rig) lead(t *testing.T) *Term {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- r.Run(ctx) }() // the test's cleanup waits for it
+	go func() { done <- r.Run(ctx) }() // the test's cleanup waits for this goroutine
 	t.Cleanup(func() {
 		cancel()
 		require.NoError(t, <-done)

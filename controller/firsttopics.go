@@ -16,8 +16,9 @@ import (
 // addedTopicTimeout limits how long an unreachable offset store delays a request to add a topic.
 const addedTopicTimeout = 5 * time.Second
 
-// saveFirstDiscovery stores which topics route.start applies to, once per route. Workers copy all other partitions from
-// their first record. source has the partition counts of the source, and found the topics that are about to be added.
+// saveFirstDiscovery stores the topics that the route's first discovery finds. The setting route.start applies only to
+// these topics; workers copy all other partitions from their first record. The parameter source holds the partition
+// counts of the source cluster, and the parameter found holds the topics that are about to be added.
 func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, source map[string]int32, found []coordination.Topic) error {
 	if !t.discovers() || t.deps.Checkpoints == nil || t.discovery.firstSaved.Load() {
 		return nil
@@ -27,8 +28,9 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 		return fmt.Errorf("read the first discovery from the offset store: %w", err)
 	}
 	if !r.Discovered {
-		// Only a new route waits for its target, so that a wrong address shows before anything is stored. A route that has
-		// run before must start without its target, because the source may delete records during a long outage.
+		// Only a new route waits for its target cluster, so that a wrong address is noticed before anything is stored.
+		// A route that has run before must start even if its target is down, because the source may delete records
+		// during a long outage.
 		if _, err = t.listTopics(ctx, t.deps.Target); err != nil {
 			return err
 		}
@@ -44,9 +46,10 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 	return nil
 }
 
-// firstTopics returns the partition counts of the mirrored and found topics that have no checkpoints. If a mirrored
-// topic has a checkpoint, the route ran before, under an older release or without patterns. The found topics then count
-// as found later.
+// firstTopics returns the partition counts of the topics that route.start applies to: the mirrored and newly discovered
+// topics that have no checkpoints. If a mirrored topic has a checkpoint, the route has run before, under an older
+// release or without topic patterns. The newly discovered topics are then omitted, because this is not the route's
+// first start.
 func (t *Term) firstTopics(ctx context.Context, s *coordination.State, source map[string]int32, found []coordination.Topic) (map[string]int32, error) {
 	first := map[string]int32{}
 	for name := range s.Topics {
@@ -69,8 +72,8 @@ func (t *Term) firstTopics(ctx context.Context, s *coordination.State, source ma
 	return first, nil
 }
 
-// startedTopics returns the topics in counts that have a checkpoint. If a checkpoint is corrupt or lost, all topics count
-// as started, so that no record is skipped.
+// startedTopics returns the topics in counts that have a checkpoint. If a checkpoint is corrupt or lost, it returns all
+// topics, so that route.start cannot cause any record to be skipped.
 func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[string]bool, error) {
 	var parts []route.Partition
 	for name, n := range counts {
@@ -92,8 +95,9 @@ func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[
 	return started, nil
 }
 
-// saveAddedTopic makes route.start apply to a topic that an operator adds after the first discovery. A topic that the
-// patterns select is not stored, so that the result does not depend on whether discovery or the operator adds it first.
+// saveAddedTopic makes route.start apply to a topic that an operator adds after the first discovery. It does nothing
+// for a topic that the topic patterns select, so that the start offset does not depend on whether discovery or the
+// operator adds the topic first.
 func (t *Term) saveAddedTopic(ctx context.Context, name string) error {
 	_, mirrored := t.cluster.State().Topics[name]
 	selected := t.discovers() && t.discovery.config.Load().unselected(name) == ""

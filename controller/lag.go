@@ -18,9 +18,10 @@ type Sample struct {
 	End       route.Offset // offset that a mirror could reach (see Kafka.Ends); NoOffset if unknown
 	Committed route.Offset // source offset of the checkpoint; NoOffset if unknown
 	Records   int64        // End - Committed, at least 0; -1 if either is unknown
-	// HeldBack is the number of records after End that open transactions hold back.
+	// HeldBack is the number of records after End that cannot be mirrored yet because of open transactions.
 	HeldBack int64
-	// Time is the time since the controller first saw an end offset that the committed offset has still not reached.
+	// Time is the lag as a duration: how long ago the controller first saw an end offset that the committed offset has
+	// still not reached.
 	Time time.Duration
 	// Stalled is how long the committed offset has not advanced although the source has more records. It is 0 if the
 	// partition is advancing or has no lag.
@@ -40,25 +41,25 @@ const maxEndSamples = 64
 // lagHistory is the lag history of one partition.
 type lagHistory struct {
 	last         Sample
-	known        time.Time   // when Records was last known
+	known        time.Time   // when the lag in records was last measured successfully
 	endSamples   []endSample // distinct end offsets after the committed offset, oldest first
 	stalledSince time.Time   // start of the current stall; zero if the partition is not stalled
 	rate         float64     // smoothed rate at which the source partition grows, in records per second
-	moves        int         // moves for lack of progress since the partition last advanced
+	moves        int         // how often the partition was moved to another worker since it last made progress
 	moved        time.Time
 	loadedAt     time.Time // when the checkpoint was last read
 }
 
-// lagTable holds the lag history of all partitions during a term.
+// lagTable holds the lag history of all partitions during one term of leadership.
 type lagTable struct {
 	cfg      Lag
 	stuckCfg Stuck // when to move a stalled partition to another worker
 
 	mu        sync.Mutex
 	histories map[route.Partition]*lagHistory
-	ran       time.Time // end of the last run
-	missed    int       // partitions that the last run could not measure
-	outage    time.Time // when no worker could last reach Kafka
+	ran       time.Time // when the last lag measurement finished
+	missed    int       // number of partitions whose lag the last measurement could not determine
+	outage    time.Time // the last time at which all workers were unable to reach Kafka
 }
 
 func newLagTable(cfg Config) *lagTable {
@@ -77,7 +78,8 @@ func (t *Term) measure(ctx context.Context) error {
 func (t *Term) measureLags(ctx context.Context) error {
 	state := t.cluster.State()
 	parts := state.Partitions()
-	// In the other order, records produced between the two requests would look held back.
+	// List the log end offsets before the last stable offsets. In the opposite order, records produced between the two
+	// requests would appear to belong to open transactions.
 	logEnds, err := t.deps.Source.LogEnds(ctx, parts)
 	if err != nil {
 		return fmt.Errorf("list the log end offsets of the source: %w", err)
@@ -110,7 +112,8 @@ func (t *Term) measureLags(ctx context.Context) error {
 // MeasureLag measures the lag of all partitions now. Deps.Source and Deps.Checkpoints must be set.
 func (t *Term) MeasureLag(ctx context.Context) error { return t.measureLags(ctx) }
 
-// setHeldBack completes the latest samples with the records between their ends and the log end offsets.
+// setHeldBack sets HeldBack in the latest sample of each partition: the number of records between the sample's End and
+// the log end offset.
 func (l *lagTable) setHeldBack(logEnds map[route.Partition]route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,8 +124,8 @@ func (l *lagTable) setHeldBack(logEnds map[route.Partition]route.Offset) {
 	}
 }
 
-// idleReloadInterval is how often the checkpoint of an idle partition without lag is read. An operator may have reset
-// it to an earlier offset.
+// idleReloadInterval is how often the checkpoint of an idle partition without lag is read. The read is needed because
+// an operator may have reset the partition to an earlier offset.
 const idleReloadInterval = time.Minute
 
 // checkpointsToRead returns the partitions whose checkpoints must be read, and the cached committed offsets of all
@@ -208,7 +211,8 @@ func (l *lagTable) addSampleLocked(p route.Partition, end, committed route.Offse
 	return s
 }
 
-// remember keeps the end offsets that the committed offset has not reached yet.
+// remember stores the source end offsets that the committed offset has not reached yet, each with the time at which it
+// was first seen.
 func (tr *lagHistory) remember(end, committed route.Offset, now time.Time) {
 	tr.endSamples = slices.DeleteFunc(tr.endSamples, func(m endSample) bool { return m.end <= committed || m.end > end })
 	if end > committed && (len(tr.endSamples) == 0 || tr.endSamples[len(tr.endSamples)-1].end < end) {
@@ -232,8 +236,9 @@ func (tr *lagHistory) remember(end, committed route.Offset, now time.Time) {
 // minLagRetention is the minimum time for which the last known lag is still reported when measurements fail.
 const minLagRetention = time.Minute
 
-// expire marks the lag as unknown, and deletes its metric, for partitions that have not been measured for too long. It
-// tolerates single failures, because a gap in the metric would restart the timers of alerts.
+// expire marks the lag as unknown, and deletes the lag metric, for partitions that have not been measured recently. A
+// single failed measurement does not expire the lag, because a gap in the metric would restart the timers of Prometheus
+// alerts.
 func (l *lagTable) expire(now time.Time, m *metrics) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -295,8 +300,9 @@ func (t *Term) LagRun() (at time.Time, missed int) {
 	return t.lag.ran, t.lag.missed
 }
 
-// Lagging returns the sample of a partition and whether its lag exceeds the configured limits. The sample's Time is the
-// observed duration of the lag, or the time that producers need to write that many records, whichever is longer.
+// Lagging returns the latest lag sample of a partition, and whether the lag exceeds the configured limits. The sample's
+// Time is the longer of two durations: how long the lag has been observed, and how long producers need to write as many
+// records as the partition is behind.
 func (t *Term) Lagging(p route.Partition) (Sample, bool) { return t.lag.lagging(p, time.Now()) }
 
 func (l *lagTable) lagging(p route.Partition, now time.Time) (Sample, bool) {
@@ -334,8 +340,8 @@ func (t *Term) Stalled() []route.Partition {
 	return out
 }
 
-// stuck reports whether the partition should move to another worker. It must have been stalled for Stuck.After, with no
-// move and no outage in that time, and it must have moved fewer than Stuck.MaxMoves times.
+// stuck reports whether the partition should move to another worker. The partition must have been stalled for
+// Stuck.After, with no move and no Kafka outage in that time, and it must have moved fewer than Stuck.MaxMoves times.
 func (l *lagTable) stuck(p route.Partition, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -344,8 +350,8 @@ func (l *lagTable) stuck(p route.Partition, now time.Time) bool {
 		now.Sub(l.outage) > l.stuckCfg.After
 }
 
-// recordOutage restarts the wait of every stuck partition. During an outage, moving a partition to another worker does
-// not help.
+// recordOutage restarts the timer after which stuck partitions are moved. During a Kafka outage, moving a partition to
+// another worker does not help.
 func (l *lagTable) recordOutage(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -388,7 +394,8 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 		return 0, false, &control.NotFoundError{What: "topic", Name: topic}
 	}
 	parts := slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
-	// The checkpoints are read first. One that is past a log end offset listed later proves that the log has shrunk.
+	// Read the checkpoints before the log end offsets. In this order, a checkpoint that is past the log end offset
+	// proves that the source log was truncated.
 	stored, err := t.deps.Checkpoints.Load(ctx, parts)
 	if err != nil {
 		return 0, false, fmt.Errorf("read checkpoints: %w", err)
@@ -397,7 +404,8 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, lag int64) (present i
 	if err != nil {
 		return 0, false, fmt.Errorf("list the log end offsets of the source: %w", err)
 	}
-	// The IDs are read last, so that the ID of a deleted topic is never combined with the offsets of its replacement.
+	// Read the topic IDs last, so that the ID of a deleted topic is never combined with the offsets of a recreated
+	// topic.
 	ids, err := t.topicIDs(ctx, parts)
 	if err != nil {
 		return 0, false, fmt.Errorf("read the topic IDs of the source: %w", err)

@@ -13,21 +13,25 @@ import (
 const (
 	// loadWindow is roughly the period over which a partition's rate is averaged. Workers report the last few seconds.
 	loadWindow = time.Minute
-	// idleWeight is the least weight of a partition, in bytes per second. Without it, a trickle in one partition would
-	// outweigh any number of idle ones, and balancing would put all of those on one worker.
+	// idleWeight is the minimum load that a partition counts as, in bytes per second. Without a minimum, one partition
+	// with very little traffic would count as more load than any number of idle partitions, and balancing would put all
+	// idle partitions on one worker.
 	idleWeight = 4 << 10
-	// warmUpTime is how long a partition's rate is distorted after it starts: first it is 0, then the backlog inflates it.
+	// warmUpTime is how long a partition's measured rate is misleading after the partition starts on a worker. The rate
+	// is 0 at first, and then too high while the worker copies the backlog.
 	warmUpTime = 10 * time.Second
-	// catchUpTime is the same after an outage. Workers reconnect at different times and have a larger backlog.
+	// catchUpTime is how long measured rates are misleading after a Kafka outage. It is longer than warmUpTime, because
+	// workers reconnect at different times and have a larger backlog.
 	catchUpTime = 40 * time.Second
-	// outagePause is how long balancing stays paused after an outage. It leaves time for samples after catchUpTime.
+	// outagePause is how long balancing stays paused after a Kafka outage. It is longer than catchUpTime, so that
+	// normal rates can be measured before balancing resumes.
 	outagePause = time.Minute
 )
 
 // loadTable holds the measured load of each partition.
 type loadTable struct {
-	maxSamples int           // in loadWindow
-	maxAge     time.Duration // of a partition's last sample
+	maxSamples int           // number of samples that are taken during loadWindow
+	maxAge     time.Duration // a partition's load is forgotten if its last sample is older than this
 
 	mu             sync.Mutex
 	loads          map[route.Partition]load
@@ -37,15 +41,15 @@ type loadTable struct {
 type load struct {
 	latest  Rate
 	at      time.Time
-	mean    float64 // bytes per second; the latest rate while samples is 0
-	samples int     // undistorted samples in mean
+	mean    float64 // mean rate in bytes per second; if samples is 0, the latest rate
+	samples int     // number of samples that the mean is based on
 }
 
 func newLoadTable(cfg Config) *loadTable {
 	return &loadTable{maxSamples: max(1, int(loadWindow/cfg.WeighInterval)), maxAge: cfg.Lag.Valid, loads: map[route.Partition]load{}}
 }
 
-// distort keeps the samples before the given time out of the means.
+// distort excludes all rates that are measured before the given time from the mean loads.
 func (l *loadTable) distort(until time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -54,7 +58,8 @@ func (l *loadTable) distort(until time.Time) {
 	}
 }
 
-// add records samples. A partition without a sample keeps its load for maxAge, because its worker may only be slow.
+// add records the measured rates. A partition that is missing from rates keeps its previous load for maxAge, because
+// its worker may only be slow to respond.
 func (l *loadTable) add(rates map[route.Partition]Rate, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,8 +102,9 @@ func (t *Term) weigh(ctx context.Context) error {
 	return nil
 }
 
-// checkOutage pauses balancing if a worker cannot reach the source or the target, because the rates then say nothing
-// about the load. Stuck partitions also stay, unless another worker can reach both clusters and might help.
+// checkOutage pauses balancing if a worker cannot reach the source or the target cluster, because the measured rates
+// then do not reflect the real load. Stuck partitions are not moved either, unless another worker can reach both
+// clusters.
 func (t *Term) checkOutage(now time.Time) {
 	if t.deps.Liveness == nil {
 		return

@@ -46,7 +46,7 @@ func newMetrics(reg prometheus.Registerer, route string) *metrics {
 	}
 }
 
-// observe publishes a comparison of ideal states and external views.
+// observe updates the metrics that compare the desired assignment with the partition states that the workers report.
 func (m *metrics) observe(v Validation) {
 	m.topics.WithLabelValues("all").Set(float64(v.Topics))
 	m.topics.WithLabelValues("error").Set(float64(v.ErrorTopics))
@@ -64,12 +64,12 @@ func (m *metrics) forget() {
 	m.partitions.Reset()
 }
 
-// counters is the atomic form of Counters.
+// counters holds the values of Counters as atomic variables.
 type counters struct {
 	rebalances, lagRuns, discoveries, adopted, expanded, failed atomic.Int64
 }
 
-// Counters counts the work of a controller since it started, across all of its terms.
+// Counters counts the work of a controller since it started, across all of its terms of leadership.
 type Counters struct {
 	Rebalances  int64 // rebalances that moved at least one partition
 	LagRuns     int64 // successful lag measurements

@@ -75,8 +75,8 @@ func (t *Term) Rebalance(ctx context.Context) (int, error) {
 	return t.rebalance(ctx, true)
 }
 
-// pollWorkers checks which workers respond. It runs before optional moves, because a worker that was just killed
-// appears live until its session times out and must not receive partitions.
+// pollWorkers checks which workers respond. It runs before any partition move that is not urgent. A worker that was
+// just killed appears live until its session times out, and it must not receive partitions in that time.
 func (t *Term) pollWorkers(ctx context.Context) {
 	if t.deps.Liveness == nil {
 		return
@@ -105,7 +105,7 @@ func (t *Term) rebalance(ctx context.Context, immediate bool) (int, error) {
 			return nil
 		}
 		spilled := t.spilled(s)
-		var standbys map[string]coordination.Topic // topics whose standbys change
+		var standbys map[string]coordination.Topic // topics whose hot standby workers change
 		if t.cfg.Replicas != nil {
 			s, standbys = promoteStandbys(s, t.cfg.Replicas, func(worker string) bool {
 				return len(spilled[worker]) > 0 || !immediate && t.schedule.delayed(worker, time.Now())
@@ -156,7 +156,8 @@ func formatPartitionCount(n int) string {
 	return strconv.Itoa(n) + " partitions"
 }
 
-// writeStandbys writes the topics whose standbys change. standbyCluster chooses the standbys during the write.
+// writeStandbys writes the assignments of the topics whose hot standby workers must change. standbyCluster chooses the
+// new standbys during the write.
 func (t *Term) writeStandbys(ctx context.Context, topics map[string]coordination.Topic) error {
 	if len(topics) == 0 {
 		return nil
@@ -165,13 +166,13 @@ func (t *Term) writeStandbys(ctx context.Context, topics map[string]coordination
 	return t.cluster.Write(ctx, slices.Collect(maps.Values(topics)))
 }
 
-// maxSummaryGroups limits the length of a summary.
+// maxSummaryGroups limits how many groups of partition moves a summary lists.
 const maxSummaryGroups = 10
 
 // summary describes moves in one line. It groups them by old owner, new owner and reason, with the largest group first.
 // A group with a single partition names that partition.
 func summary(moves []assign.Move) string {
-	kinds := map[assign.Move][]route.Partition{} // the key is the move without its partition
+	kinds := map[assign.Move][]route.Partition{} // the key is a Move whose partition field is not set
 	for _, m := range moves {
 		kind := assign.Move{From: cmp.Or(m.From, "none"), To: cmp.Or(m.To, "none"), Reason: m.Reason}
 		kinds[kind] = append(kinds[kind], m.Partition)
@@ -232,8 +233,8 @@ func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 	return out
 }
 
-// workers returns the workers and options for package assign. Unless immediate is true, it omits a worker that has just
-// joined and owns no partitions, until its delay has passed.
+// workers returns the workers and options for package assign. Unless immediate is true, it omits a worker that owns no
+// partitions and joined less than Rebalance.Delay ago.
 func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, assign.Options) {
 	owners := map[string]bool{}
 	for _, topic := range s.Topics {
@@ -262,7 +263,7 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 	return out, o
 }
 
-// held marks the partitions whose owner is down but still within Rebalance.Delay, so that they do not move yet.
+// held marks the partitions whose owner has been down for less than Rebalance.Delay, so that they do not move yet.
 func (t *Term) held(s *coordination.State, parts []assign.Partition) []assign.Partition {
 	now := time.Now()
 	for i := range parts {
@@ -274,7 +275,7 @@ func (t *Term) held(s *coordination.State, parts []assign.Partition) []assign.Pa
 
 // spilled returns, for each live worker, the partitions that have spilled records on its disk. The owner keeps these
 // partitions even while it drains, because the source may have deleted the records and only that worker can produce
-// them. The partitions of a worker that is down do not wait for it.
+// them. If a worker is down, its partitions move even if it has spilled records.
 func (t *Term) spilled(s *coordination.State) map[string]map[route.Partition]bool {
 	if t.deps.Liveness == nil {
 		return nil

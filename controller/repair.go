@@ -31,9 +31,9 @@ type reset struct {
 
 func newRepairs() *repairs { return &repairs{tries: map[route.Partition]*reset{}} }
 
-// repairAll resets the partitions that live workers report as ERROR, with exponential backoff, until ctx ends. Workers
-// normally leave the ERROR state on their own, and the reset covers those that do not. It has its own goroutine because
-// each reset reads the worker's whole message queue, and a failover must not wait for that.
+// repairAll resets the partitions that live workers report as ERROR, with exponential backoff, until ctx ends.
+// Partitions normally leave the ERROR state without help, so the reset is a fallback. repairAll has its own goroutine
+// because each reset reads the worker's whole Helix message queue, and a failover must not wait for that.
 func (t *Term) repairAll(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -49,7 +49,7 @@ func (t *Term) repairAll(ctx context.Context) {
 	}
 }
 
-// repair resets the partitions that are due and returns the time until the next check.
+// repair resets the partitions in the ERROR state whose backoff has passed, and returns the time until the next check.
 func (t *Term) repair(ctx context.Context, s *coordination.State) time.Duration {
 	failed := map[route.Partition]string{}
 	for topic := range s.Topics {
@@ -121,7 +121,8 @@ func (r *repairs) due(failed map[route.Partition]string, now time.Time) ([]route
 	return out, wait
 }
 
-// inState returns the partitions of a view that are in the given state, each with the worker that reports the state.
+// inState returns the partitions that are in the given state in an external view, each with the worker that reports the
+// state.
 func inState(view coordination.Assignment, topic, state string) map[route.Partition]string {
 	out := map[route.Partition]string{}
 	for p, workers := range view {

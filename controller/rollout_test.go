@@ -20,8 +20,8 @@ import (
 
 const simulatedPartitions = 16
 
-// simulation is a controller with three workers whose rates behave like real ones: a partition that has just started
-// reports nothing, then its backlog, and only then its steady rate.
+// simulation is a controller with three simulated workers that report realistic rates. A partition that has just
+// started first reports no traffic, then a high rate while it copies its backlog, and then its steady rate.
 type simulation struct {
 	*fakeCluster
 	fakeLiveness
@@ -140,8 +140,9 @@ func (s *simulation) requireMirrored(t *testing.T) {
 	}
 }
 
-// requireBalanced checks the steady load of three workers. Idle partitions count as equal. A worker may exceed
-// the threshold only if even its smallest partition is too large to move, because balancing does not swap partitions.
+// requireBalanced checks that the steady load is balanced across three workers. All idle partitions count as the same
+// load. A worker may exceed the threshold only if even its smallest partition is too large to move, because balancing
+// does not swap partitions.
 func (s *simulation) requireBalanced(t *testing.T) {
 	t.Helper()
 	s.requireMirrored(t)
@@ -170,10 +171,12 @@ func steadyLoads() map[string]func(int32) float64 {
 	}
 }
 
-// rollout replaces worker i and returns when the next one may be replaced. left runs after the old process has left.
+// rollout is one way to restart all workers. Its function replace replaces worker i, and returns when the next worker
+// may be replaced. The callback left is called after the old process has left the cluster.
 type rollout struct {
 	replace func(s *simulation, i int, left func())
-	// extra is the number of shares (a third of the partitions) that must move, besides one move of every partition.
+	// extra is the number of moves that are expected in addition to one move of every partition. Its unit is one
+	// worker's share, which is a third of the partitions.
 	extra int
 }
 
@@ -196,8 +199,9 @@ func rollouts() map[string]rollout {
 		left()
 		pass(5 * time.Second)
 	}
-	// Without a surge, the first worker's partitions go to workers that restart later, and the last worker needs its share.
-	// With a surge, the first new worker looks like a scale-out and gets a share at once.
+	// If each worker stops before its replacement starts, the first worker's partitions go to workers that restart
+	// later, and the last worker must be given partitions at the end. If the replacement starts first (a surge), the
+	// controller treats the first new worker as added capacity and gives it partitions immediately.
 	return map[string]rollout{"same names": {restart("w"), 2}, "new names": {restart("new"), 2}, "surge": {surge, 1}}
 }
 
@@ -267,7 +271,7 @@ func TestCrashLoopDoesNotPauseBalancingForever(t *testing.T) {
 		pass(time.Second)
 		s.join("w3")
 		s.live("looping", false)
-		require.NoError(t, s.Drain(t.Context(), "looping", true)) // It never owns a partition, so its exits move nothing.
+		require.NoError(t, s.Drain(t.Context(), "looping", true)) // This worker never owns a partition, so its exits cause no moves.
 		for range 40 {
 			s.join("looping")
 			pass(5 * time.Second)
@@ -314,7 +318,7 @@ func TestBalancingPausesWhileTheRouteIsDegraded(t *testing.T) {
 				s := newSimulation(t, DefaultConfig(), load)
 				s.lagging()
 				s.set(func() { s.distort = func(int32, float64) float64 { return 0 } })
-				pass(25 * time.Second) // until the workers notice
+				pass(25 * time.Second) // wait until the workers notice the outage
 				s.set(func() { s.degraded = true })
 				pass(time.Hour)
 				require.Zero(t, s.takeMoves(), "during the outage")

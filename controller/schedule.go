@@ -10,32 +10,34 @@ import (
 const (
 	// debounce is the wait before a reassignment, because workers often join and leave together.
 	debounce = 100 * time.Millisecond
-	// maxRollout bounds the pause for one rollout, so that a worker in a crash loop cannot prevent balancing.
+	// maxRollout limits how long one rolling restart pauses balancing, so that a worker in a crash loop cannot prevent
+	// balancing forever.
 	maxRollout = 5 * time.Minute
 )
 
-// schedule decides when partitions are reassigned. It follows the workers that join and leave.
+// schedule decides when partitions are reassigned. It tracks the workers that join and leave.
 //
-// A worker that leaves may be the first of a rolling restart. Its partitions move after Rebalance.Delay, but balancing
-// pauses until no worker has joined or left for Rebalance.SettleTime. The restarted worker is therefore still empty when
-// the next one stops, and takes over exactly that worker's partitions.
+// When a worker leaves, a rolling restart may have begun. The worker's partitions move after Rebalance.Delay, but load
+// balancing pauses until no worker has joined or left for Rebalance.SettleTime. The restarted worker therefore still
+// has no partitions when the next worker stops, and it receives exactly the partitions of that next worker.
 type schedule struct {
 	cfg Rebalance
 
 	mu          sync.Mutex
 	members     map[string]member // nil before the first call of observe
-	next        time.Time         // of the next reassignment; zero if none is due
-	rolloutEnd  time.Time         // until then, a join or a departure is part of a rollout
+	next        time.Time         // time of the next reassignment; zero if none is scheduled
+	rolloutEnd  time.Time         // a worker that joins or leaves before this time counts as part of a rolling restart
 	pausedUntil time.Time
 }
 
 type member struct {
 	live, usable bool
-	delayedUntil time.Time // until then, the worker's last change has no effect on the assignment
+	delayedUntil time.Time // until this time, the worker's last join or departure does not change the assignment
 }
 
-// observe returns the workers that joined and left since the last call. In the first call, live workers count at once.
-// The delay of the others starts now, because the time of their departure is unknown.
+// observe returns the workers that joined and left since the last call. In the first call, live workers can receive
+// partitions immediately. For workers that are down, Rebalance.Delay starts at the first call, because it is unknown
+// when they left.
 func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -45,7 +47,7 @@ func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left [
 		is := member{live: w.Live, usable: w.Usable(), delayedUntil: was.delayedUntil}
 		switch {
 		case !known && !w.Live && !first: // The worker has registered and has not joined yet.
-		case first && w.Live, was.live == is.live && was.usable && !is.usable: // A drain is never delayed.
+		case first && w.Live, was.live == is.live && was.usable && !is.usable: // Draining a worker takes effect without a delay.
 			c.requestLocked(now.Add(debounce))
 		case !known || was.live != is.live || was.usable != is.usable:
 			is.delayedUntil = now.Add(c.cfg.Delay)
@@ -64,7 +66,8 @@ func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left [
 		}
 	}
 	c.members = members
-	// A new leader of a running route cannot know whether a rollout is in progress, and it has no loads yet.
+	// A new leader of a running route pauses balancing. It cannot know whether a rolling restart is in progress, and it
+	// has not measured any load yet.
 	c.followRolloutLocked(now, len(left) > 0 || first && hasOwners(s), len(joined) > 0)
 	return joined, left
 }
@@ -87,7 +90,7 @@ func (c *schedule) followRolloutLocked(now time.Time, left, joined bool) {
 	}
 }
 
-// pause prevents moves for balance until the given time, and schedules a reassignment for then.
+// pause suspends load balancing until the given time, and schedules a reassignment for that time.
 func (c *schedule) pause(until time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,21 +104,21 @@ func (c *schedule) pauseLocked(until time.Time) {
 	}
 }
 
-// paused reports whether moves for balance have to wait.
+// paused reports whether load balancing is suspended.
 func (c *schedule) paused(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return now.Before(c.pausedUntil)
 }
 
-// delayed reports whether the worker's last change has no effect yet.
+// delayed reports whether the worker joined or left so recently that the assignment must not change yet.
 func (c *schedule) delayed(id string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return now.Before(c.members[id].delayedUntil)
 }
 
-// request schedules a reassignment no later than at.
+// request schedules a reassignment for the given time, unless an earlier reassignment is already scheduled.
 func (c *schedule) request(at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,8 +131,8 @@ func (c *schedule) requestLocked(at time.Time) {
 	}
 }
 
-// due reports whether the caller must reassign now. It then schedules the next reassignment for the end of a delay or
-// of the pause.
+// due reports whether the caller must reassign partitions now. If so, it schedules the next reassignment for the time
+// at which a worker's Rebalance.Delay or the pause in balancing ends.
 func (c *schedule) due(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,8 +16,8 @@ const mirroredKey = "mirrored topics"
 // SelectionProblems returns the topics and patterns that were ignored or matched nothing at the last discovery.
 func (t *Term) SelectionProblems() []selection.Problem { return t.discovery.problems.Problems() }
 
-// checkSelection compares the topic lists and the mirrored topics with the partition counts of the source. found
-// contains the reasons why discovery did not add topics.
+// checkSelection compares the configured topic lists and the mirrored topics with the topics of the source cluster. The
+// parameter found contains the reasons why discovery did not add certain topics.
 func (t *Term) checkSelection(ctx context.Context, source map[string]int32, found *discoveryReport) {
 	excluded, copies := found.excluded, found.sources
 	s, discovery := t.cluster.State(), t.discovery.config.Load()
@@ -35,7 +35,7 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored", source[name], topic.Partitions),
 				"expand the topic")
 		case mirrored || excluded[name] == "" || s.Excluded[name]:
-		case discovery.SameCluster && copies[name] != nil: // leaving out a copy is intended
+		case discovery.SameCluster && copies[name] != nil: // the route's own target topics are skipped on purpose
 		case len(discovery.Lists.Include) > 0 && discovery.SkipReason(name) == "":
 			// uReplicator's auto-whitelist has no include list. It selects only the topics that both clusters have.
 			report(name, "is selected but not mirrored: "+excluded[name], "")

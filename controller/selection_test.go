@@ -14,7 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// blocking returns the entries that have a problem, each with whether it prevents the route from being caught up.
+// blocking returns the topic list entries that have a problem. The value is true if the problem prevents the route from
+// being reported as caught up.
 func blocking(term *Term) map[string]bool {
 	found := map[string]bool{}
 	for _, p := range term.SelectionProblems() {

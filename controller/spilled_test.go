@@ -39,8 +39,8 @@ func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 	})
 }
 
-// Regression test: the standby replaced a draining owner that had spilled records. If both had spilled records, the
-// result was random.
+// Regression test: a hot standby replaced a draining owner that still had spilled records on its disk. If both workers
+// had spilled records, the choice of owner was random.
 func TestOwnerWithRecordsOnDiskIsNotReplacedByItsStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()

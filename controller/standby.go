@@ -57,8 +57,9 @@ func partitionCounts(s *coordination.State) map[string]int {
 	return busy
 }
 
-// withStandbys returns the topic with a standby for each online partition, as far as workers are available. If on is
-// false, it removes the standbys instead. busy holds the partition count of each worker, and withStandbys updates it.
+// withStandbys returns the topic with a hot standby for each online partition, if enough workers are available. If the
+// parameter on is false, it removes the standbys instead. The map busy holds the partition count of each worker, and
+// withStandbys updates it.
 func withStandbys(s *coordination.State, topic coordination.Topic, on bool, busy map[string]int) coordination.Topic {
 	topic = topic.Clone()
 	first := map[int32]string{}
@@ -80,8 +81,8 @@ func withStandbys(s *coordination.State, topic coordination.Topic, on bool, busy
 	return topic
 }
 
-// standbyFor chooses the standby of a partition, or returns "" if no worker is available. It prefers the current
-// standby, then the previous owner, and then the worker with the fewest partitions.
+// standbyFor chooses the hot standby of a partition, or returns "" if no worker is available. The order of choice is
+// the current standby, then the previous owner, and then the worker with the fewest partitions.
 func standbyFor(s *coordination.State, topic coordination.Topic, p int32, owner string, busy map[string]int) string {
 	before := s.Topics[topic.Name]
 	can := func(id string) bool { return id != owner && s.Workers[id].Usable() }
@@ -103,9 +104,9 @@ func standbyFor(s *coordination.State, topic coordination.Topic, p int32, owner 
 	return slices.MinFunc(all, func(a, b string) int { return cmp.Or(busy[a]-busy[b], cmp.Compare(a, b)) })
 }
 
-// promoteStandbys returns a state in which standbys have replaced unusable owners, except the owners for which waits
-// returns true. changed holds the topics that must be written because a standby was promoted, is missing or is no
-// longer wanted.
+// promoteStandbys returns a state in which hot standbys have replaced the owners that cannot run partitions. An owner
+// is not replaced if the function waits returns true for it. The result changed holds the topics that must be written
+// because a standby was promoted, is missing or is no longer configured.
 func promoteStandbys(s *coordination.State, replicas func(topic string) int, waits func(worker string) bool) (next *coordination.State, changed map[string]coordination.Topic) {
 	changed = map[string]coordination.Topic{}
 	for name, topic := range s.Topics {

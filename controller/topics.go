@@ -45,9 +45,9 @@ func (t *Term) Topic(name string) (coordination.Topic, coordination.Assignment, 
 }
 
 // Add starts mirroring a topic and assigns its partitions to the least loaded workers. If no worker is available, the
-// partitions stay unassigned until a worker joins. Add does not check that the topic exists on the source. It removes
-// any exclusion of the topic, and the pauses and limits from before its removal. Errors: *control.ExistsError and
-// *control.InvalidError.
+// partitions stay unassigned until a worker joins. Add does not check that the topic exists on the source. If the topic
+// was removed earlier, Add clears its exclusion from discovery and its old pauses and rate limits. Errors:
+// *control.ExistsError and *control.InvalidError.
 func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if err := checkTopic(name, partitions); err != nil {
 		return err
@@ -106,7 +106,7 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	}
 	n, ok := counts[name]
 	if !ok {
-		hidden, _ := t.deps.Source.HiddenTopics(ctx, name) // only improves the message
+		hidden, _ := t.deps.Source.HiddenTopics(ctx, name) // the result only adds detail to the error message, so a failure is ignored
 		return 0, &control.AbsentError{Topic: name, Denied: hidden[name]}
 	}
 	return n, nil
@@ -225,8 +225,9 @@ func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error
 
 // PausePartition is like Blacklist, except that repeating it is not an error.
 func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) error {
-	// A single worker keeps a paused partition, so that it can still be reset, translated and monitored. A cluster pauses
-	// it in the assignment, which uReplicator's workers and tools understand.
+	// In standalone mode the pause is stored as a setting and the worker keeps the partition, so that the partition can
+	// still be reset and monitored, and its offsets translated. In cluster mode the pause is stored in the assignment,
+	// because uReplicator's workers and tools read it there.
 	if on && t.cfg.SingleProcess {
 		if err := t.cluster.State().CheckPartition(p); err != nil {
 			return err

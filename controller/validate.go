@@ -8,10 +8,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// Validation is the result of comparing ideal states with external views.
+// Validation is the result of comparing the desired assignment (the Helix ideal states) with the partition states that
+// the workers report (the external views).
 type Validation struct {
-	Topics, ErrorTopics                int // ErrorTopics: the view and the ideal state differ in partition count
-	Partitions, Online, Offline, Error int // Online, Offline, Error: as reported by the workers
+	Topics, ErrorTopics                int // ErrorTopics counts topics whose reported and assigned partition counts differ
+	Partitions, Online, Offline, Error int // Online, Offline and Error count the partitions that workers report in each state
 	Ideal, External                    map[string]int
 }
 

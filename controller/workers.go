@@ -40,8 +40,8 @@ func (t *Term) SetBalancing(ctx context.Context, on bool) error {
 	return nil
 }
 
-// SilentFor returns, in whole seconds, for how long a silent worker has not responded. It returns 0 for the first ten
-// seconds, because one late response is not worth reporting.
+// SilentFor returns, in whole seconds, how long a worker has been unresponsive. It returns 0 for the first ten seconds,
+// because one late response is not worth reporting.
 func SilentFor(lastResponse time.Time) time.Duration {
 	if d := time.Since(lastResponse); d >= 10*time.Second {
 		return d.Truncate(time.Second)
@@ -56,7 +56,7 @@ type Load struct {
 	Partitions []route.Partition // sorted; includes blacklisted partitions
 	Standby    bool              // the worker is kept without partitions as a spare
 	Silent     time.Duration     // for how long a live worker has not responded; see SilentFor
-	Rate       Rate              // the sum of the measured partitions; zero while the worker is silent
+	Rate       Rate              // total rate of the worker's measured partitions; zero while the worker does not respond
 }
 
 // Loads returns every worker that has ever joined, sorted by ID, with the partitions that the ideal states assign to
@@ -99,5 +99,5 @@ func (t *Term) Loads() []Load {
 	return out
 }
 
-// StartTime returns the time at which the term started.
+// StartTime returns the time at which this controller became the leader.
 func (t *Term) StartTime() time.Time { return t.start }

@@ -11,17 +11,17 @@ import (
 // UnknownWeight is the Weight of a partition whose load has not been measured.
 const UnknownWeight = -1
 
-// Worker is a process that can mirror partitions. Callers must also list dead workers, because a standby only replaces
-// a worker that is listed and unusable.
+// Worker is a process that can mirror partitions. Callers must also list dead workers, because a standby worker
+// receives partitions only in place of a worker that is listed and cannot be used.
 type Worker struct {
 	ID       string
-	Live     bool // has a session
-	Enabled  bool // may own partitions
-	Draining bool // gives up its partitions and gets no new ones
-	// Silent means that the worker has a session but does not respond. It keeps its partitions and gets no new ones.
-	// The flag is ignored if no usable worker responds.
+	Live     bool // the worker is connected to the coordination backend
+	Enabled  bool // the worker may own partitions
+	Draining bool // the worker's partitions move away, and it gets no new partitions
+	// Silent means that the worker is still a cluster member but does not respond to the controller's requests. It
+	// keeps its partitions and gets no new ones. The flag is ignored if no usable worker responds.
 	Silent   bool
-	Standby  bool    // gets no partitions while enough other workers are usable
+	Standby  bool    // a spare worker, which gets no partitions while enough other workers are usable
 	Capacity float64 // share of the load relative to other workers; 0 counts as 1
 }
 
@@ -32,15 +32,15 @@ func (w Worker) usable() bool { return w.Live && w.Enabled && !w.Draining && !w.
 type Partition struct {
 	route.Partition
 	Weight float64       // bytes per second
-	Lag    time.Duration // lag expressed as time at the partition's own rate; 0 if it is not lagging
+	Lag    time.Duration // estimated lag as a duration; 0 if the partition is not lagging
 	Owner  string        // empty if the partition is unassigned
 	// Pin is the worker that must own the partition whenever that worker is usable. It is empty if there is no pin.
 	Pin  string
-	Held bool // stays with its owner, even if the owner is unusable
-	// Blacklisted partitions are not mirrored and have no weight. They still have an owner, because the ideal state
-	// stores the blacklisting in the owner's entry.
+	Held bool // the partition stays with its owner, even if the owner is down or draining
+	// Blacklisted partitions are not mirrored and add no load. They still have an owner, because the Helix ideal state
+	// marks a partition as blacklisted in the entry of its owner.
 	Blacklisted bool
-	Stuck       bool // makes no progress on its owner and should move to another worker
+	Stuck       bool // the partition makes no progress on its owner and should move to another worker
 }
 
 // Options are the parameters of one assignment.
@@ -67,14 +67,14 @@ type Reason string
 
 // Values of Reason. They appear in events and as a metric label.
 const (
-	New       Reason = "new"        // had no owner
-	OwnerGone Reason = "owner_gone" // its owner has no session or is unknown
-	Disabled  Reason = "disabled"   // its owner is disabled
-	Drained   Reason = "drained"    // its owner is draining
-	Surplus   Reason = "surplus"    // too many workers owned partitions, so its owner becomes a standby
-	Pinned    Reason = "pinned"     // it is pinned to another worker
-	Stuck     Reason = "stuck"      // it made no progress
-	Balance   Reason = "balance"    // its owner was overloaded, or the new owner was underloaded
+	New       Reason = "new"        // the partition had no owner
+	OwnerGone Reason = "owner_gone" // the owner is down or unknown
+	Disabled  Reason = "disabled"   // the owner is disabled
+	Drained   Reason = "drained"    // the owner is draining
+	Surplus   Reason = "surplus"    // too many workers owned partitions, so the owner becomes a spare worker
+	Pinned    Reason = "pinned"     // the partition is pinned to another worker
+	Stuck     Reason = "stuck"      // the partition made no progress
+	Balance   Reason = "balance"    // the old owner was overloaded, or the new owner was underloaded
 )
 
 // Move is the reassignment of one partition.
@@ -88,8 +88,8 @@ type Move struct {
 type Plan struct {
 	Owners map[route.Partition]string // the owner of every assigned partition, including blacklisted partitions
 	Moves  []Move                     // the changes of owner, sorted by partition
-	// Waiting lists, in sorted order, the partitions that no worker mirrors under this plan. Either they are held by an
-	// unusable owner, or no worker is available.
+	// Waiting lists, in sorted order, the partitions that no worker mirrors under this plan. Either they must stay with
+	// an owner that cannot run them (see Partition.Held), or no worker is available.
 	Waiting []route.Partition
 }
 

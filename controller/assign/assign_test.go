@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fleet makes live, enabled workers.
+// fleet returns live, enabled workers with the given IDs.
 func fleet(ids ...string) []Worker {
 	var all []Worker
 	for _, id := range ids {
@@ -21,7 +21,7 @@ func fleet(ids ...string) []Worker {
 	return all
 }
 
-// topic makes one partition for each owner, of unknown weight.
+// topic returns the partitions of a topic, one for each given owner. Their load is unknown.
 func topic(name string, owners ...string) []Partition {
 	var all []Partition
 	for i, owner := range owners {
@@ -30,7 +30,7 @@ func topic(name string, owners ...string) []Partition {
 	return all
 }
 
-// after returns the partitions with the owners from a plan.
+// after returns the partitions with their owners updated according to the plan.
 func after(partitions []Partition, plan Plan) []Partition {
 	next := slices.Clone(partitions)
 	for i := range next {

@@ -6,22 +6,23 @@ import (
 	"slices"
 )
 
-// gainShare is the minimum improvement of a move, as a fraction of the tolerated imbalance. It prevents moves that gain
-// almost nothing.
+// gainShare is how much a partition move must improve the balance, as a fraction of the tolerated imbalance. It
+// prevents moves that have almost no benefit.
 const gainShare = 0.1
 
-// band is the allowed range of a worker's load per unit of capacity. gain is the minimum improvement of a move.
+// band is the allowed range of a worker's load per unit of capacity. The field gain is the minimum amount by which a
+// partition move must improve the balance.
 type band struct{ low, high, gain float64 }
 
-// outside returns the distance between a load and the band, or 0 if the load is within the band.
+// outside returns how far a load is outside the allowed range, or 0 if the load is within the range.
 func (b band) outside(load float64) float64 { return max(0, b.low-load, load-b.high) }
 
 // minGain is the fraction of the mean load below which an improvement is treated as a rounding error.
 const minGain = 1e-9
 
-// balance moves partitions from the most loaded worker to the least loaded worker, one at a time. It stops when all
-// workers are within the band or no single move helps. The loop terminates because each move lowers the higher load of
-// the two workers involved, so the sorted list of loads decreases strictly.
+// balance moves partitions from the most loaded worker to the least loaded worker, one at a time. It stops when the
+// loads of all workers are within the allowed range, or when no single move improves the balance. The loop terminates
+// because each move lowers the higher load of the two workers involved, so the sorted list of loads decreases strictly.
 func (p *pool) balance() {
 	for _, w := range p.active {
 		p.measure(w)
@@ -40,8 +41,8 @@ func (p *pool) balance() {
 	}
 }
 
-// moveOneTo moves one partition to low, from the most loaded worker for which a move improves the balance. It reports
-// whether it moved a partition.
+// moveOneTo moves one partition to the worker low. It takes the partition from the most loaded worker for which a move
+// improves the balance. It reports whether it moved a partition.
 func (p *pool) moveOneTo(order []*worker, low *worker, b band) bool {
 	for _, from := range order[:len(order)-1] {
 		if b.outside(from.relativeLoad(0)) == 0 && b.outside(low.relativeLoad(0)) == 0 {
@@ -63,7 +64,7 @@ func (p *pool) moveOneTo(order []*worker, low *worker, b band) bool {
 	return false
 }
 
-// measure recomputes w.indivisible.
+// measure recomputes the part of the worker's load that cannot be split among workers (w.indivisible).
 func (p *pool) measure(w *worker) {
 	fixed, largest := 0.0, 0.0
 	for _, i := range w.holds {
@@ -99,8 +100,9 @@ func (p *pool) band() band {
 	return band{level / p.Threshold, level * p.Threshold, level * max(minGain, (p.Threshold-1)*gainShare)}
 }
 
-// pick returns the index of the partition whose move brings the two workers closest to the band, or -1 if no move
-// improves the balance. Ties go to the partition that spreads its topic best, and then to the lightest partition.
+// pick returns the index of the partition whose move brings the loads of the two workers closest to the allowed range,
+// or -1 if no move improves the balance. In a tie, it picks the move that spreads a topic most evenly across workers,
+// and then the partition with the lowest load.
 func (p *pool) pick(from, to *worker, b band) int {
 	const none = -1
 	best, least := none, math.Inf(1)
@@ -123,8 +125,8 @@ func (p *pool) pick(from, to *worker, b band) int {
 	return best
 }
 
-// spreads reports whether moving x spreads topics across workers better than moving y. In a tie, it reports whether x
-// is lighter.
+// spreads reports whether moving partition x spreads topics across workers more evenly than moving partition y. In a
+// tie, it reports whether x has the lower load.
 func (*pool) spreads(x, y *part, from, to *worker) bool {
 	imbalance := func(p *part) int { return from.topics[p.topic] - to.topics[p.topic] }
 	if c := cmp.Compare(imbalance(y), imbalance(x)); c != 0 {

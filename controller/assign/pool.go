@@ -5,47 +5,49 @@ import (
 	"slices"
 )
 
-// worker is a Worker with the partitions that it currently holds.
+// worker is a Worker with the partitions that are currently assigned to it.
 type worker struct {
 	Worker
-	active      bool
-	holds       []int // indices into pool.parts, ascending
-	load        float64
-	topics      []int   // number of mirrored partitions, indexed by part.topic
-	stuck       int     // number of stuck partitions that it owned or has received
-	pinned      bool    // at least one partition is pinned to it
-	indivisible float64 // load that cannot be split: the sum of the fixed partitions, or the largest partition
+	active bool
+	holds  []int // indices into pool.parts, ascending
+	load   float64
+	topics []int // number of mirrored partitions, indexed by part.topic
+	stuck  int   // number of stuck partitions that the worker owned before or has been assigned since
+	pinned bool  // at least one partition is pinned to this worker
+	// indivisible is the load that cannot be split among workers: the total load of the partitions that must not move,
+	// or the load of the largest partition.
+	indivisible float64
 }
 
-// keeps reports whether the worker is silent but otherwise usable, and therefore keeps its partitions.
+// keeps reports whether the worker does not respond but is otherwise usable. Such a worker keeps its partitions.
 func (w *worker) keeps() bool { return w.Silent && w.Live && w.Enabled && !w.Draining }
 
 // relativeLoad returns the load plus extra, divided by the capacity.
 func (w *worker) relativeLoad(extra float64) float64 { return (w.load + extra) / w.Capacity }
 
-// part is a Partition with its new assignment.
+// part is a Partition together with the worker that it is newly assigned to.
 type part struct {
 	Partition
-	topic  int // index of its topic
+	topic  int // index of the partition's topic
 	weight float64
-	on     *worker // nil if it is unassigned or its owner is not listed
-	fixed  bool    // must not be moved for balance
-	reason Reason  // reason for its last move
+	on     *worker // nil if the partition is unassigned or its owner is not in the list of workers
+	fixed  bool    // load balancing must not move this partition
+	reason Reason  // reason for the partition's last move
 }
 
 // pool is the working state of one assignment. Workers are sorted by ID, and parts by topic and partition.
 type pool struct {
 	Options
-	even       bool // all weights are equal
+	even       bool // all partitions have the same weight
 	workers    []*worker
 	byID       map[string]*worker
 	active     []*worker // workers that may receive partitions
 	parts      []part
-	unassigned []int // indices of the parts that need an owner
+	unassigned []int // indices of the partitions that need an owner
 }
 
 func newPool(workers []Worker, partitions []Partition, o Options) *pool {
-	if !(o.Threshold >= 1) { // also NaN
+	if !(o.Threshold >= 1) { // the negated comparison is also true for NaN
 		o.Threshold = DefaultThreshold
 	}
 	p := &pool{Options: o, byID: map[string]*worker{}}
@@ -81,8 +83,8 @@ func newPool(workers []Worker, partitions []Partition, o Options) *pool {
 	return p
 }
 
-// choose selects the workers that may own partitions. It prefers workers with pinned partitions, then workers that
-// already own partitions, then workers that are not standbys.
+// choose selects the workers that may own partitions. It selects workers with pinned partitions first, then workers
+// that already own partitions, then workers that are not standbys.
 func (p *pool) choose() {
 	if !slices.ContainsFunc(p.workers, func(w *worker) bool { return w.usable() }) {
 		for _, w := range p.workers { // if no worker responds, the problem is probably on the controller's side
@@ -105,7 +107,7 @@ func (p *pool) choose() {
 	if limit <= 0 {
 		limit = regular
 	}
-	limit = max(min(limit, 1), limit-silent) // no standby replaces a silent worker until its session expires
+	limit = max(min(limit, 1), limit-silent) // a spare worker does not replace an unresponsive worker until that worker's session expires
 	if limit == 0 || limit > len(p.active) {
 		limit = len(p.active)
 	}
@@ -231,7 +233,8 @@ func (p *pool) placeUnassigned() {
 
 // leastLoaded returns the worker that would have the lowest relative load after it receives the partition. Ties go to
 // the worker with the fewest partitions of the topic, then with the fewest partitions in total, then with the lowest
-// ID. A stuck partition never returns to its owner, and it prefers workers that have no other stuck partition.
+// ID. For a stuck partition, leastLoaded never returns the current owner, and it considers workers without stuck
+// partitions first.
 func (p *pool) leastLoaded(part *part) *worker {
 	stuck := part.reason == Stuck
 	var best *worker

@@ -138,7 +138,7 @@ func activeIDs(workers []Worker, partitions []Partition, o Options) map[string]b
 	return ids
 }
 
-// A standby gets partitions only if too few other workers are usable.
+// A standby worker gets partitions only if too few other workers are usable.
 func TestStandbysWait(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -200,7 +200,7 @@ func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 		}
 		slices.SortFunc(held, func(a, b int) int { return b - a })
 		stay := 0
-		for i, h := range held { // the workers with the most partitions may keep one extra
+		for i, h := range held { // the workers with the most partitions may keep one partition more than the others
 			share := floor
 			if i < rest {
 				share++
@@ -211,8 +211,8 @@ func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 	})
 }
 
-// A worker may exceed the threshold only if no single move would help. No worker exceeds the least loaded worker by
-// more than its lightest partition.
+// A worker's load may exceed the threshold only if no single partition move would improve the balance. The difference
+// between any worker and the least loaded worker is at most the load of the first worker's smallest partition.
 func TestWeightsAreBalancedAsFarAsPartitionsAllow(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -3,7 +3,7 @@ package assign
 import "math"
 
 const (
-	minShare     = 0.01 // minimum weight as a fraction of the mean, because an idle partition also has a cost
+	minShare     = 0.01 // minimum partition weight as a fraction of the mean weight; an idle partition also has a cost
 	maxLagFactor = 9    // lag multiplies a weight by at most 1 + maxLagFactor
 )
 

@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// Command is a reset or a retry of one partition. The worker that owns the partition executes it once.
+// Command is an operator's request to reset the offset of one partition, or to retry the partition. The worker that
+// owns the partition executes the command once.
 type Command struct {
 	// To is the offset to reset the partition to. If it is nil, the partition is only retried. A reset includes a
 	// retry.
 	To *OffsetSpec
-	// From is the producer epoch that the partition had at the first attempt of the reset, or nil before that attempt.
-	// If the partition now has another epoch, the reset has already been applied.
+	// From is the producer epoch that the partition had when a worker first attempted the reset, or nil before that
+	// attempt. If the partition now has another epoch, the reset has already been applied.
 	From *Epoch
 }
 
@@ -24,7 +25,8 @@ func (c Command) String() string {
 	return commandReset + " to " + c.To.String()
 }
 
-// Replaces reports whether c takes the place of a pending command. A retry does not replace a reset, which includes one.
+// Replaces reports whether c takes the place of a pending command. A retry does not replace a pending reset, because a
+// reset also retries the partition.
 func (c Command) Replaces(pending Command) bool { return c.To != nil || pending.To == nil }
 
 // Epoch is a producer ID and epoch of a partition. Within one epoch, the checkpoint only moves forward.
@@ -58,7 +60,7 @@ const (
 	commandRetry = "retry"
 )
 
-// Write stores the command in the simple fields of a ZNRecord, replacing any previous command.
+// Write stores the command in the simple fields of a Helix ZNRecord, replacing any previous command.
 func (c Command) Write(simple map[string]string) {
 	delete(simple, fieldTo)
 	delete(simple, fieldFrom)

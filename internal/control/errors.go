@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// The kinds of error of the control plane. Compare with errors.Is: the REST API chooses its status code by the kind.
+// The categories of control plane errors. Test for them with errors.Is. The REST API chooses its HTTP status code by
+// category.
 var (
 	// ErrNotLeader means that another controller is the leader, or that there is no leader.
 	ErrNotLeader = errors.New("this controller is not the leader")
@@ -18,15 +19,15 @@ var (
 	// ErrUnsupported means that this process cannot run the command, whatever its arguments are.
 	ErrUnsupported = errors.New("not supported by this process")
 
-	// ErrExists is the kind of ExistsError.
+	// ErrExists is the sentinel error that errors.Is matches for an ExistsError.
 	ErrExists = errors.New("already exists")
-	// ErrNotFound is the kind of NotFoundError.
+	// ErrNotFound is the sentinel error that errors.Is matches for a NotFoundError.
 	ErrNotFound = errors.New("not found")
-	// ErrAbsent is the kind of AbsentError.
+	// ErrAbsent is the sentinel error that errors.Is matches for an AbsentError.
 	ErrAbsent = errors.New("the source cluster does not list the topic")
-	// ErrInvalid is the kind of InvalidError.
+	// ErrInvalid is the sentinel error that errors.Is matches for an InvalidError.
 	ErrInvalid = errors.New("invalid request")
-	// ErrAlready is the kind of AlreadyError.
+	// ErrAlready is the sentinel error that errors.Is matches for an AlreadyError.
 	ErrAlready = errors.New("already in the requested state")
 )
 
@@ -48,7 +49,7 @@ func (*NotFoundError) Unwrap() error   { return ErrNotFound }
 // AbsentError means that a topic does not exist in the source cluster.
 type AbsentError struct {
 	Topic string
-	// Denied is set if the principal may not describe the topic. The topic may then exist.
+	// Denied is set if the principal is not authorized to describe the topic. In that case the topic may exist.
 	Denied error
 }
 

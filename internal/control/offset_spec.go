@@ -7,8 +7,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// OffsetSpec specifies an offset in a source partition: earliest, latest, target, an exact offset, or the first record
-// at or after a time.
+// OffsetSpec specifies an offset in a source partition: "earliest", "latest", "target" (see Target), an exact offset,
+// or the first record at or after a time.
 type OffsetSpec struct {
 	kind   specKind
 	offset route.Offset
@@ -25,13 +25,13 @@ const (
 	specTarget
 )
 
-// The names of the log start offset and the end offset.
+// The keywords that specify the log start offset and the end offset.
 const (
 	Earliest = "earliest"
 	Latest   = "latest"
 )
 
-// Target names the source offset after the last record of the target partition.
+// Target is the keyword that specifies the source offset that follows the last record in the target partition.
 const Target = "target"
 
 // ParseOffsetSpec parses earliest, latest, target, an offset, or an RFC 3339 time. The error is an *InvalidError with
@@ -80,8 +80,8 @@ func (p OffsetSpec) Offset() (at route.Offset, ok bool) { return p.offset, p.kin
 // IsTarget reports whether p specifies the source offset after the last record of the target partition.
 func (p OffsetSpec) IsTarget() bool { return p.kind == specTarget }
 
-// Timestamp returns the ListOffsets timestamp: -2 for earliest, -1 for latest, or Unix milliseconds for a time. It
-// returns -2 for an exact offset and for target.
+// Timestamp returns the timestamp for a ListOffsets request: -2 for "earliest", -1 for "latest", or Unix milliseconds
+// for a time. It also returns -2 for an exact offset and for the keyword "target".
 func (p OffsetSpec) Timestamp() int64 {
 	const earliest, latest = -2, -1
 	switch p.kind {

@@ -59,7 +59,7 @@ func (t Topic) Clone() Topic {
 	return t
 }
 
-// Set replaces the settings of a partition; the zero value removes them. t must not be shared.
+// Set replaces the settings of a partition; the zero value removes them. It modifies t, so clone a shared Topic first.
 func (t *Topic) Set(partition int32, s Settings) {
 	if s == (Settings{}) {
 		delete(t.Partitions, partition)
@@ -71,7 +71,7 @@ func (t *Topic) Set(partition int32, s Settings) {
 	t.Partitions[partition] = s
 }
 
-// Pause pauses or resumes one partition and keeps its limits. t must not be shared.
+// Pause pauses or resumes one partition and keeps its rate limits. It modifies t, so clone a shared Topic first.
 func (t *Topic) Pause(partition int32, on bool) {
 	t.Set(partition, Settings{Paused: on, Limits: t.Partitions[partition].Limits})
 }
@@ -142,7 +142,7 @@ func ReadTopic(simple map[string]string, parts map[string]map[string]string) (To
 	for name, fields := range parts {
 		p, ok := parseNumber(name)
 		if !ok {
-			continue // written by another program
+			continue // another program has written this field
 		}
 		s, err := readSettings(fields)
 		if err != nil {

@@ -11,30 +11,32 @@ import (
 // RouteStore holds the record of which route a cluster mirrors. Every controller and worker compares its configuration
 // with the record before it joins, so that two routes cannot share a cluster by mistake.
 type RouteStore interface {
-	// UpdateRoute changes the record atomically, unless change returns an error. It may call change more than once. A
-	// missing record is the zero Route. It works before Campaign or Run, and waits for the backend as they do.
+	// UpdateRoute changes the route record atomically, unless the function change returns an error. It may call change
+	// more than once. A missing record is treated as the zero Route. UpdateRoute may be called before Campaign or Run,
+	// and it waits until the backend is reachable.
 	UpdateRoute(ctx context.Context, change func(*Route) error) error
 	// RouteLocation describes the location of the record for an operator, such as "the file state/route.json".
 	RouteLocation() string
 }
 
 // Route identifies a route. An empty field is unknown and matches every value. Bootstrap addresses and cluster names
-// are not part of it: they may change, and two routes may have the same default names.
+// are not part of the route's identity, because they may change and two routes may have the same default names.
 type Route struct {
 	SourceID string `json:"source_cluster_id,omitempty"` // the Kafka cluster ID
 	TargetID string `json:"target_cluster_id,omitempty"`
-	Group    string `json:"offsets_group,omitempty"` // names the checkpoints in a store that routes share
-	Rename   string `json:"rename,omitempty"`        // the pattern, with the cluster names filled in
-	// SourceBootstrap and TargetBootstrap are the comma-separated addresses at which a controller last read the ID. They
-	// are never a difference. They let a controller recognize its route while it cannot read the ID.
+	Group    string `json:"offsets_group,omitempty"` // identifies this route's checkpoints in a store that several routes share
+	Rename   string `json:"rename,omitempty"`        // the topic rename pattern, with the cluster names filled in
+	// SourceBootstrap and TargetBootstrap are the comma-separated addresses from which a controller last read each
+	// cluster ID. Merge does not compare them. They let a controller recognize its route while it cannot read the
+	// cluster IDs.
 	SourceBootstrap string `json:"source_bootstrap,omitempty"`
 	TargetBootstrap string `json:"target_bootstrap,omitempty"`
 	// Topics maps each source topic that a worker has started to its target topic. Cluster.Drop removes the entry.
 	Topics map[string]string `json:"topics,omitempty"`
 }
 
-// Merge copies the values that are set only in own to r, and makes r.Topics non-nil. If a value is set in both and
-// differs, Merge returns the differences and changes nothing.
+// Merge fills the empty fields of r with the values from the parameter own, and makes r.Topics non-nil. If a field has
+// different values in the two routes, Merge returns the differences and changes nothing.
 func (r *Route) Merge(own Route) (differences []Difference) {
 	merged := *r
 	merge := func(key, recorded, value string) string {
@@ -61,10 +63,11 @@ func (r *Route) Merge(own Route) (differences []Difference) {
 	return differences
 }
 
-// MappingKey is the prefix of the config key that names a topic's target. The source topic follows it.
+// MappingKey is the prefix of the config key that sets the target topic of a source topic. The name of the source topic
+// follows the prefix.
 const MappingKey = "route.topics.mapping."
 
-// Difference is a config key whose value in a process differs from the record.
+// Difference is a config key whose value in a process differs from the value in the stored route record.
 type Difference struct{ Key, Recorded, Own string }
 
 // RouteMismatchError means that a process is configured for another route than the recorded one.
@@ -74,7 +77,7 @@ type RouteMismatchError struct {
 }
 
 func (e *RouteMismatchError) Error() string {
-	const maxShown = 5 // another rename pattern differs for every topic
+	const maxShown = 5 // limits the message, because a changed rename pattern causes a difference for every topic
 	var shown []string
 	for _, d := range e.Differences[:min(len(e.Differences), maxShown)] {
 		shown = append(shown, fmt.Sprintf("%s is %q here, but %q in the record", d.Key, d.Own, d.Recorded))

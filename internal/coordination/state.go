@@ -12,8 +12,8 @@ import (
 const (
 	Online  = "ONLINE"
 	Offline = "OFFLINE"
-	Dropped = "DROPPED" // the worker has forgotten the partition; only in transitions
-	Failed  = "ERROR"   // a transition failed; only in views and transitions
+	Dropped = "DROPPED" // the worker has forgotten the partition; used only as the end state of a transition
+	Failed  = "ERROR"   // a state transition failed; workers report this state, but it is never assigned
 )
 
 // Values of Topic.Origin. Backends store these strings.
@@ -22,13 +22,14 @@ const (
 	OriginManual     = "manual"
 )
 
-// MaxPartitions limits the partitions of a topic, so that a mistyped number cannot fill the backend.
+// MaxPartitions limits the partition count of a topic, so that a mistyped number cannot exhaust the backend's storage.
 const MaxPartitions = 100_000
 
 // Assignment maps partition → worker → state.
 type Assignment map[int32]map[string]string
 
-// Topic is the desired assignment of one topic. The topics of a State are shared: Clone before a change.
+// Topic is the desired assignment of one topic. The topics in a State are shared between goroutines, so call Clone
+// before modifying a Topic.
 type Topic struct {
 	Name       string
 	Partitions int32
@@ -52,8 +53,8 @@ func (t Topic) Clone() Topic {
 	return t
 }
 
-// Owner returns the worker that partition p is assigned to, or "". Of several workers, it returns the one in First, or
-// else the first by name.
+// Owner returns the worker that partition p is assigned to, or "". If the partition has several workers, it returns the
+// worker that the field First names, or else the worker whose name sorts first.
 func (t Topic) Owner(p int32) string {
 	if _, has := t.Assigned[p][t.First[p]]; has {
 		return t.First[p]
@@ -90,7 +91,7 @@ type Worker struct {
 	ID       string
 	Live     bool
 	Draining bool // its partitions move to other workers, and it gets no new ones
-	Disabled bool // by another tool that administers the backend
+	Disabled bool // the worker was disabled by an external admin tool
 }
 
 // Usable reports whether the worker can take partitions.
@@ -107,7 +108,8 @@ type State struct {
 	Views map[string]Assignment
 	// Balancing is false if an operator has disabled partition moves.
 	Balancing bool
-	// Maintenance is true while another tool that administers the backend has frozen the assignment.
+	// Maintenance is true while an external admin tool has put the cluster into maintenance mode, in which no
+	// partitions move.
 	Maintenance bool
 	// Excluded lists the topics that an operator has removed. Discovery ignores them.
 	Excluded map[string]bool
@@ -150,7 +152,7 @@ func (s *State) CheckTopic(topic string) error {
 	return &control.NotFoundError{What: "topic", Name: topic}
 }
 
-// CheckPartition is CheckTopic for a partition.
+// CheckPartition is like CheckTopic, and also checks that the partition exists.
 func (s *State) CheckPartition(p route.Partition) error {
 	if s.Unreadable[p.Topic] {
 		return s.CheckTopic(p.Topic)

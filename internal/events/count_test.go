@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Alert rules must distinguish a raised limit (a warning) from a target that has lost records (an error of the same
-// type).
+// One event type can be either a warning (a limit was raised) or an error (the target has lost records). Alert rules
+// must be able to distinguish the two.
 func TestWarningIsNotCountedAsError(t *testing.T) {
 	t.Parallel()
 	l := NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())

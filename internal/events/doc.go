@@ -2,9 +2,10 @@
 // logged, counted in metrics and kept in memory for the API.
 //
 // Event IDs always increase, even across restarts, because they start at the current time in microseconds. Each event
-// is logged and counted exactly once. Flush also persists error events, and must be called before a checkpoint is
-// committed.
+// is logged and counted exactly once. Error events are also persisted by Flush, which must be called before a
+// checkpoint is committed.
 //
-// Callers of Await wait in a purgatory. It runs the package's only goroutine, and only while a caller is waiting. The
-// package imports only route, purgatory, the logger, the metrics library and the standard library.
+// Callers of Await wait in a purgatory, like delayed requests in a Kafka broker. The purgatory runs the package's only
+// goroutine, and only while a caller is waiting. The package imports only route, purgatory, the logger, the metrics
+// library and the standard library.
 package events

@@ -20,7 +20,7 @@ import (
 // Type identifies the kind of an event. The values are stable, because scripts and alert rules match on them.
 type Type string
 
-// The types that the data path emits. docs/events.md explains each type and what to do about it.
+// The event types that the data path emits. docs/events.md explains each type and what to do about it.
 const (
 	TopicDiscovered    Type = "topic_discovered"
 	PartitionsAdded    Type = "partitions_added"
@@ -58,7 +58,7 @@ const (
 	ConfigReloadFailed    Type = "config_reload_failed"
 )
 
-// The types that coordination and federation emit.
+// The event types that cluster coordination and federation emit.
 const (
 	LeaseLost         Type = "lease_lost"
 	WorkerJoined      Type = "worker_joined"
@@ -71,7 +71,7 @@ const (
 	ACLSynced         Type = "acl_synced"
 )
 
-// Types lists every type, in the order of api/openapi.yaml.
+// Types lists every event type, in the order of api/openapi.yaml.
 func Types() []Type {
 	return []Type{
 		TopicDiscovered, PartitionsAdded, TopicDeleted, RouteDegraded, RouteRecovered, DiskFull,
@@ -123,7 +123,7 @@ func (e Event) Range(first, last route.Offset) Event {
 	return e
 }
 
-// Because adds the reason, which must be a single line.
+// Because returns the event with the given reason, which must be a single line.
 func (e Event) Because(reason string) Event {
 	e.Reason = reason
 	return e
@@ -150,14 +150,15 @@ type Log struct {
 	nextID    int64
 	store     Store   // nil if events are not persisted
 	maxStored int     // how many events the store retains
-	unstored  []Event // waiting for Flush; at most maxStored
+	unstored  []Event // events that Flush has not stored yet; at most maxStored
 
-	quotas map[Type]*warningQuota // of the warning types that are stored; guarded by mu
+	quotas map[Type]*warningQuota // limits how many warnings of each type are stored; guarded by mu
 
-	storing sync.Mutex // one Flush at a time; taken before mu
+	storing sync.Mutex // allows one Flush at a time; lock it before mu
 }
 
-// NewLog returns the event log of a route on one worker. It keeps the newest keep events in memory.
+// NewLog returns the event log of a route on one worker. The parameter keep is the number of recent events that stay in
+// memory.
 func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg prometheus.Registerer) *Log {
 	l := &Log{
 		route: r.String(), worker: worker, keep: keep, log: log,
@@ -171,14 +172,14 @@ func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg promet
 		nextID: time.Now().UnixMicro(),
 	}
 	for _, t := range Types() {
-		l.total.WithLabelValues(string(t)) // start at 0, so that increase() sees the first event
+		l.total.WithLabelValues(string(t)) // create the counter at 0, so that the Prometheus function increase() detects the first event
 		l.errors.WithLabelValues(string(t))
 	}
 	return l
 }
 
-// After makes all new IDs greater than id, the last ID of an earlier process. IDs then increase even if the clock was
-// set back.
+// After makes all new event IDs greater than id, the last event ID of an earlier process. IDs then increase even if the
+// clock was set back.
 func (l *Log) After(id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -241,7 +242,7 @@ func (l *Log) appendLocked(e Event) Event {
 // Emit sets the ID, time, route and worker of an event, then logs, counts and keeps it. It returns the completed event.
 func (l *Log) Emit(e Event) Event { return l.emit(e, e.Severity == Error) }
 
-// EmitStored is Emit for an event that the next Flush stores even if it is not an error.
+// EmitStored is like Emit, but the next Flush persists the event even if it is not an error.
 func (l *Log) EmitStored(e Event) Event { return l.emit(e, true) }
 
 func (l *Log) emit(e Event, store bool) Event {
@@ -298,9 +299,9 @@ func (l *Log) Since(id int64) []Event {
 // anyType is the key of callers that wait for an event of any type.
 const anyType Type = ""
 
-// Await waits until ready returns true. It calls ready immediately, and again after each event of the given type ("" =
-// any type). It returns false if ctx ends, limit expires (0 = no limit) or the log is closed. ready must not block; it
-// may call Since.
+// Await waits until the function ready returns true. It calls ready immediately, and again after each event of the
+// given type ("" means any type). It returns false if ctx ends, the time limit expires (0 means no limit) or the log is
+// closed. ready must not block, but it may call Since.
 func (l *Log) Await(ctx context.Context, limit time.Duration, of Type, ready func() bool) bool {
 	return l.waits.Wait(ctx, limit, ready, of) == purgatory.Completed
 }

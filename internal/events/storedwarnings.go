@@ -2,19 +2,20 @@ package events
 
 import "time"
 
-// warningsPerWindow limits the stored warnings of each type, because the store drops its oldest events, including errors.
+// warningsPerWindow limits how many warnings of each type are stored per time window. The store deletes its oldest
+// events when it is full, so too many warnings would displace error events.
 const (
 	warningsPerWindow = 10
 	warningWindow     = time.Hour
 )
 
-// warningQuota counts the stored warnings of one type in the current window.
+// warningQuota counts the stored warnings of one type in the current time window.
 type warningQuota struct {
 	since time.Time
 	used  int
 }
 
-// take reports whether one more warning may be stored. A nil quota allows none.
+// take reports whether one more warning may be stored. It always returns false for a nil quota.
 func (q *warningQuota) take(now time.Time) bool {
 	if q == nil {
 		return false

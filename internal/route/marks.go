@@ -1,25 +1,25 @@
 package route
 
-// CodeTopicRecreated is the error code for a source topic that has no topic ID and whose log no longer matches its
-// LogMarks.
+// CodeTopicRecreated is the error code for a source topic that was recreated on brokers without topic IDs. It is
+// reported when the log no longer contains the batches that LogMarks identifies.
 const CodeTopicRecreated = "TOPIC_RECREATED"
 
-// BatchMark identifies one record batch of a source log. The zero value is no mark.
+// BatchMark identifies one record batch of a source log. The zero value identifies no batch.
 type BatchMark struct {
 	Next      Offset `json:"next_offset"` // the offset that follows the batch
 	CRC       uint32 `json:"crc"`
-	Timestamp int64  `json:"max_timestamp"` // in ms; -1 in message format 0
+	Timestamp int64  `json:"max_timestamp"` // in milliseconds; -1 in message format v0, which has no timestamps
 }
 
-// IsZero reports whether there is no mark.
+// IsZero reports whether m identifies no batch.
 func (m BatchMark) IsZero() bool { return m.Next == 0 }
 
-// LogMarks identify the log of a source partition on brokers that have no topic IDs (before Kafka 2.8, KIP-516). Either
-// both marks are set or none is.
+// LogMarks identifies the log of a source partition by two of its batches. It is used with brokers that have no topic
+// IDs (before Kafka 2.8, KIP-516). Either both batches are set or neither is.
 type LogMarks struct {
 	First BatchMark `json:"first"` // the first batch that was read
 	Last  BatchMark `json:"last"`  // the batch that was read most recently
 }
 
-// IsZero reports whether there are no marks.
+// IsZero reports whether no batches are recorded.
 func (m LogMarks) IsZero() bool { return m.Last.IsZero() }

@@ -7,20 +7,22 @@ type ErrorClass int8
 
 // The error classes. The fetcher and the producer each map Kafka error codes to them.
 const (
-	// Moved means that another broker leads the partition. The partition waits for new metadata and repeats its
-	// takeover.
+	// Moved means that another broker is now the partition's leader. The worker waits for new metadata, and then checks
+	// again which sequence numbers the target already has (a takeover).
 	Moved ErrorClass = iota + 1
-	// Ambiguous means that a batch may or may not have been appended. A takeover determines which.
+	// Ambiguous means that a batch may or may not have been appended. The worker resolves this by checking which
+	// sequence numbers the target already has (a takeover).
 	Ambiguous
-	// Order means that the target broker rejected a sequence number or a producer epoch. A takeover determines why.
+	// Order means that the target broker rejected a sequence number or a producer epoch. The worker finds the cause by
+	// checking which sequence numbers the target already has (a takeover).
 	Order
-	// Busy means that the broker is temporarily unable to handle the request. It is retried with backoff.
+	// Busy means that the broker is temporarily unable to handle the request. The request is retried with backoff.
 	Busy
 	// Rejected means that the partition's data is invalid or an ACL is missing. The partition halts, and is retried
 	// periodically and on request.
 	Rejected
-	// SourceChanged means that the source log no longer matches the position: it was truncated, has diverged, or its
-	// topic was recreated or deleted.
+	// SourceChanged means that the source log no longer matches the fetch position: the log was truncated or has
+	// diverged, or its topic was recreated or deleted.
 	SourceChanged
 	// Corrupt means that a batch fails its checksum or has an inconsistent header. Such a batch is never forwarded.
 	Corrupt
@@ -33,7 +35,8 @@ type PartitionError struct {
 	Class ErrorClass
 	Code  string // the Kafka error name, or Causeway's own code; stable, so it can be a metric label
 	Err   error
-	// LogOffsets has the log's offsets if the error reported them (OFFSET_OUT_OF_RANGE). Otherwise they are all NoOffset.
+	// LogOffsets holds the offsets of the partition's log if the error included them (OFFSET_OUT_OF_RANGE). Otherwise
+	// all its offsets are NoOffset.
 	LogOffsets LogOffsets
 }
 

@@ -47,7 +47,8 @@ type TopicID [16]byte
 // IsZero reports whether the ID is unknown.
 func (id TopicID) IsZero() bool { return id == TopicID{} }
 
-// Differs reports whether both IDs are known and differ. For two IDs of one topic name, the topic was recreated.
+// Differs reports whether both IDs are known and differ. If two IDs for the same topic name differ, the topic was
+// recreated.
 func (id TopicID) Differs(other TopicID) bool { return !id.IsZero() && !other.IsZero() && id != other }
 
 // String returns the ID as Kafka's tools print it, in URL-safe base64 without padding. It returns "" for the zero

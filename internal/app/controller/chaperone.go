@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	topicsPerRequest = 100 // per request to Chaperone
+	topicsPerRequest = 100 // maximum number of topics in one request to the Chaperone audit service
 	windowLength     = 10 * time.Minute
 )
 

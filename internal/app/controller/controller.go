@@ -22,26 +22,27 @@ const pollInterval = 5 * time.Second
 // Deps are the parts of a controller that depend on the coordination backend. The caller closes them.
 type Deps struct {
 	Coordinator coordination.Coordinator
-	Checkpoints controller.Checkpoints // nil: lag is not measured
+	Checkpoints controller.Checkpoints // if nil, lag is not measured
 	// Worker is the route's only worker, which runs in this process. If it is nil, workers are queried over HTTP.
 	Worker LocalWorker
-	// ResetError, if set, is the reason why every reset of a partition is rejected.
+	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
 }
 
-// Controller is a candidate for the leadership of a route, with its view of the workers.
+// Controller takes part in the leader election of a route, and tracks the status of the route's workers.
 type Controller struct {
 	*controller.Controller
 
 	coordinator coordination.Coordinator
-	peers       *http.Transport // to the APIs of workers and other controllers
+	peers       *http.Transport // for requests to the APIs of workers and other controllers
 	workers     *workerPool
 	view        *view
 	deadLetters *deadLetterStore
 	offsets     translator
 }
 
-// New adds a controller to a process whose Handler is loaded. f must be validated. It does no network I/O.
+// New adds a controller to a process. The caller must have called p.LoadHandler and validated f. New does no network
+// I/O.
 func New(p *process.Process, f *config.File, deps Deps) (*Controller, error) {
 	s := routeSettings(f, p.Handler)
 	return newController(p, &s, deps)
@@ -54,7 +55,8 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	cfg.ResetError = deps.ResetError
 	if deps.Worker != nil {
 		c.workers = newLocalWorkerPool(p.ID(), deps.Worker, p.Log.Named("workers"))
-		// The worker halts a topic that the target lacks. Discovery must not wait for the target, or nothing would spill.
+		// Discovery must not wait for the target cluster, or no records would be spilled to disk while the target is
+		// down. If a topic does not exist on the target, the worker halts its partitions.
 		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
 	} else {
 		client := &http.Client{Transport: api.WithToken(c.peers, process.APIConfig(s.server))}
@@ -110,8 +112,8 @@ func (c *Controller) Run(ctx context.Context) error {
 	return c.RunWith(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
 }
 
-// RunWith is Run for a process that also has a worker. The controller resigns only after the worker has returned, so that
-// the API shows the partitions while they drain.
+// RunWith is like Run, for a process that also has a worker. The controller gives up leadership only after the worker
+// has stopped, so that the API shows the partitions while they drain.
 func (c *Controller) RunWith(ctx context.Context, worker func(context.Context) error) error {
 	leading, resign := context.WithCancel(context.WithoutCancel(ctx))
 	defer resign()

@@ -16,14 +16,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/loops"
 )
 
-// deadLetterStore lists and retries dead letters. It connects for each request, because requests are rare.
+// deadLetterStore lists and retries dead letters. It opens new Kafka connections for each API request, because these
+// requests are rare.
 type deadLetterStore struct {
-	mirrored func(topic string) error // fails for a topic that is not mirrored
+	mirrored func(topic string) error // returns an error if the topic is not mirrored
 	target   endpoint
-	pattern  string // of the dead-letter topics' names
+	pattern  string // name pattern of the dead-letter topics
 	route    string
-	// drops is true if route.loops is drop. The reverse route must then recognize replayed records as this route's
-	// records, or it would copy them back to their source.
+	// drops is true if the setting route.loops is "drop". The route in the opposite direction must then recognize
+	// replayed dead letters as records of this route, or it would copy them back to their source.
 	drops     bool
 	log       hclog.Logger
 	replaying chan struct{}
@@ -113,8 +114,9 @@ func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadl
 	return err
 }
 
-// claimFunc returns the function that publishes the producer ID of a replay, so that the reverse route can filter its
-// records. It returns nil unless route.loops is drop.
+// claimFunc returns a function that publishes the producer ID with which dead letters are replayed, so that the route
+// in the opposite direction can filter out the replayed records. It returns nil unless the setting route.loops is
+// "drop".
 func (o *deadLetterStore) claimFunc(target loops.MarkerStore) func(ctx context.Context, source string, id int64) error {
 	if !o.drops {
 		return nil

@@ -1,3 +1,4 @@
-// Package controller wires a controller together: leader election, Kafka clients and the view of the workers. New works
-// with every coordination backend. Run is the program causeway-controller, which uses the ZooKeeper backend.
+// Package controller assembles a controller from its parts: leader election, Kafka clients and the polling of workers.
+// New works with every coordination backend. Run implements the program causeway-controller, which uses the ZooKeeper
+// backend.
 package controller

@@ -40,7 +40,7 @@ type instance struct {
 	graphite net.Listener
 }
 
-// lockedBuffer may be read while the program writes.
+// lockedBuffer is an output buffer that the test may read while the program writes to it.
 type lockedBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -80,7 +80,7 @@ func (p *instance) start(t *testing.T, id string, args []string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, 1)
-	go func() { done <- Run(ctx, args, io.Discard, p.log) }() // stop waits for it
+	go func() { done <- Run(ctx, args, io.Discard, p.log) }() // stop waits for this goroutine
 	p.stop = sync.OnceValue(func() int {
 		cancel()
 		return <-done
@@ -153,7 +153,7 @@ func newChroot(t *testing.T) string {
 	return kafkatest.SharedZooKeeper(t).Addr() + "/" + strings.ToLower(t.Name())
 }
 
-// idle is a worker whose transitions succeed immediately.
+// idle is a worker whose partition state transitions succeed immediately.
 type idle struct{}
 
 func (idle) Transition(context.Context, helix.Transition) error { return nil }
@@ -161,7 +161,7 @@ func (idle) Reset(context.Context, []helix.Partition)           {}
 func (idle) Suspend()                                           {}
 func (idle) Resume()                                            {}
 
-// join runs a worker until leave is called.
+// join runs a worker until the returned function is called.
 func join(t *testing.T, zookeeper, cluster, name string) (leave func()) {
 	t.Helper()
 	cfg := helix.DefaultParticipantConfig()
@@ -169,7 +169,7 @@ func join(t *testing.T, zookeeper, cluster, name string) (leave func()) {
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: idle{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }() // leave waits for it
+	go func() { done <- p.Run(ctx) }() // leave waits for this goroutine
 	leave = sync.OnceFunc(func() {
 		cancel()
 		<-done

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	handoverInterval = 100 * time.Millisecond // between two queries of a new owner
-	handoverExpiry   = 10 * handoverInterval  // a handover is forgotten this long after the latest call of Started
+	handoverInterval = 100 * time.Millisecond // interval between two queries of a partition's new owner
+	handoverExpiry   = 10 * handoverInterval  // a partition move is no longer tracked if Started is not called for this long
 )
 
-// handovers finds out whether the new owners of moving partitions have started. It queries only the workers that
-// Started was recently called for.
+// handovers finds out whether the new owners of moving partitions have started to mirror them. It queries a worker only
+// if Started was recently called for that worker.
 type handovers struct {
 	workers *workerPool
 	log     hclog.Logger
@@ -30,14 +30,14 @@ type handovers struct {
 	pending map[assignment]*handover // guarded by mu
 }
 
-// assignment is a partition on its new owner.
+// assignment identifies a partition and the worker that it is moving to.
 type assignment struct {
 	worker    string
 	partition route.Partition
 }
 
 type handover struct {
-	checked time.Time // the latest call of Started
+	checked time.Time // time of the latest call of Started
 	started bool
 }
 
@@ -45,8 +45,8 @@ func newHandovers(workers *workerPool, log hclog.Logger) *handovers {
 	return &handovers{workers: workers, log: log, pending: map[assignment]*handover{}}
 }
 
-// Started reports whether a worker is known to mirror a partition, or the partition is halted or paused there, so that
-// further waiting would not help. It does not block.
+// Started reports whether the worker is known to be mirroring the partition. It also returns true if the partition is
+// halted or paused on that worker, because further waiting would not help. It does not block.
 func (h *handovers) Started(topic, partition, worker string) bool {
 	n, err := strconv.ParseInt(partition, 10, 32)
 	if err != nil {
@@ -55,14 +55,14 @@ func (h *handovers) Started(topic, partition, worker string) bool {
 	key := assignment{worker, route.Partition{Topic: topic, Partition: int32(n)}}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if old := h.pending[key]; old == nil || time.Since(old.checked) > handoverExpiry { // an earlier move does not count
+	if old := h.pending[key]; old == nil || time.Since(old.checked) > handoverExpiry { // ignore the result of an earlier move to the same worker
 		h.pending[key] = &handover{}
 	}
 	h.pending[key].checked = time.Now()
 	return h.pending[key].started
 }
 
-// run queries the new owners until ctx ends.
+// run queries the new owners of moving partitions until ctx ends.
 func (h *handovers) run(ctx context.Context) {
 	for backoff.Sleep(ctx, handoverInterval) {
 		if err := h.query(ctx); err != nil {
@@ -71,7 +71,8 @@ func (h *handovers) run(ctx context.Context) {
 	}
 }
 
-// query sends one request for each worker and topic with a partition that has not started on its new owner.
+// query asks the new owners about the moving partitions that have not started yet. It sends one request for each
+// combination of worker and topic.
 func (h *handovers) query(ctx context.Context) error {
 	type request struct{ worker, topic string }
 	requests := map[request]bool{}

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 )
 
-// A partition counts as started only when its new owner reports that partition. No worker is queried without a
-// handover.
+// A moving partition counts as started only when its new owner reports that partition. No worker is queried unless a
+// partition is moving.
 func TestHandoverQueriesTheNewOwner(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32
@@ -30,7 +30,7 @@ func TestHandoverQueriesTheNewOwner(t *testing.T) {
 	b := newHandovers(poolOf(t, addresses{"w1": w.URL}), hclog.NewNullLogger())
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); b.run(ctx) }() // owned by the test, which waits for it
+	go func() { defer close(ended); b.run(ctx) }() // the test waits for this goroutine
 	t.Cleanup(func() { cancel(); <-ended })
 	require.Zero(t, requests.Load(), "no worker must be queried without a pending handover")
 	require.False(t, b.Started("orders", "0", "w1"))

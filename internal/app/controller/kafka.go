@@ -27,9 +27,9 @@ const requestTimeout = 30 * time.Second
 type kafka struct {
 	at         endpoint
 	role       string // source or target
-	committed  bool   // Ends returns the last stable offsets
+	committed  bool   // if true, Ends returns the last stable offsets
 	log        hclog.Logger
-	connecting chan struct{} // holds a token while a goroutine connects
+	connecting chan struct{} // a lock that allows only one goroutine at a time to connect
 	client     atomic.Pointer[wire.Client]
 }
 
@@ -45,8 +45,8 @@ func (k *kafka) close() {
 	}
 }
 
-// connect returns the client, and creates it if necessary. Only one caller at a time looks up the brokers. The others
-// wait for it or until their contexts end.
+// connect returns the client, and creates it if necessary. Only one caller at a time looks up the brokers. Other
+// callers wait until the lookup finishes or their contexts end.
 func (k *kafka) connect(ctx context.Context) (*wire.Client, error) {
 	select {
 	case k.connecting <- struct{}{}:

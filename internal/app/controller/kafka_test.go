@@ -24,7 +24,7 @@ func TestBrokerLookupDoesNotBlockOtherCallers(t *testing.T) {
 	k := newKafka(endpoint{zookeeper: silent.Addr().String()}, "source", false, hclog.NewNullLogger())
 	first, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { // owned by the test, which reads ended
+	go func() { // the test waits for this goroutine
 		_, err := k.Counts(first)
 		ended <- err
 	}()

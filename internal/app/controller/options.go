@@ -22,7 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
-// Defaults of uReplicator that are not numbers.
+// The default values of uReplicator's non-numeric options.
 const (
 	defaultBackupDir = "/var/log/kafka-mirror-maker-controller"
 	offsetsTopic     = "__consumer_offsets"
@@ -116,7 +116,8 @@ func fromOptions(args []string) (settings, error) {
 	return fromValues(v)
 }
 
-// withExamples returns the properties of the file, with the settings of -example1 or -example2 as defaults.
+// withExamples returns the properties from the file. If -example1 or -example2 is given, the settings of that example
+// are used for the properties that the file does not set.
 func withExamples(v *legacyflags.Values, file map[string]string) map[string]string {
 	example := map[string]string{}
 	if v.IsSet("example1") || v.IsSet("example2") {

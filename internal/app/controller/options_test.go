@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// minimalArgs returns the required options, followed by more.
+// minimalArgs returns the required command-line options, followed by the given extra arguments.
 func minimalArgs(more ...string) []string {
 	return append([]string{"-helixClusterName", "mirrors", "-zookeeper", "zk:2181/helix/", "-port", "9000"}, more...)
 }
@@ -146,7 +146,8 @@ func TestFederatedModeOptionsCauseAWarning(t *testing.T) {
 	}
 }
 
-// Regression test: the source name was shown as the target topic until a worker had reported the partition.
+// Regression test: until a worker had reported a partition, the API showed the name of the source topic as its target
+// topic.
 func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 	file := func(topics string) settings {
 		path := filepath.Join(t.TempDir(), "causeway.yaml")

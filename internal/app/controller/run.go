@@ -23,7 +23,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
-// Run is causeway-controller: a controller over the ZooKeeper backend. It returns the exit code.
+// Run implements the program causeway-controller, which runs a controller with the ZooKeeper backend. It returns the
+// exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return program.Program{Name: "causeway-controller", Options: options}.Run(args, stdout, stderr, func() error {
 		s, err := read(args)
@@ -34,7 +35,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	})
 }
 
-// serve runs until ctx ends. ZooKeeper and Kafka may be down.
+// serve runs the controller until ctx ends. It starts even if ZooKeeper or Kafka is down.
 func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	queue := lines.NewQueue()
 	defer queue.Serve()(program.LogFlushTimeout)
@@ -54,8 +55,9 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	return p.Run(ctx, func(ctx context.Context) error { return check.Run(ctx, c.Run) })
 }
 
-// routeChecker returns the checker for the route record. With uReplicator's options, it can check only the two cluster
-// IDs.
+// routeChecker returns a checker that compares this controller's configuration with the route that is recorded in
+// ZooKeeper. If the controller is configured with uReplicator's options, only the source and target cluster IDs are
+// compared.
 func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) routecheck.Checker {
 	if s.file != nil {
 		c := routecheck.New(store, s.file, s.handler, log)

@@ -34,18 +34,19 @@ type settings struct {
 	source, target endpoint
 	mapped         func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	deadLetter     string                    // pattern of the dead-letter topics' names
-	dropsLoops     bool                      // route.loops is drop
+	dropsLoops     bool                      // true if the setting route.loops is "drop"
 	committed      bool                      // lag is measured against the last stable offset
 	controller     controller.Config
-	checkpoints    zk.Config // without an address lag is not measured
+	checkpoints    zk.Config // if no address is set, lag is not measured
 	trees          config.ZooKeeperTrees
 	compat         ureplicator.Config
 	chaperone      string
-	graphite       graphite.Config // without an address nothing is reported
+	graphite       graphite.Config // if no address is set, no Graphite metrics are reported
 	log            config.Log
 	warnings       []string
 
-	// These are nil with uReplicator's options. handler is also nil if only the workers have the mapping file.
+	// These fields are nil if the controller is configured with uReplicator's options. The field handler is also nil if
+	// only the workers have the topic mapping file.
 	file    *config.File
 	reload  process.Loader
 	handler *handler.Handler
@@ -56,14 +57,14 @@ type settings struct {
 type endpoint struct {
 	cluster   cluster.Config
 	zookeeper string
-	security  zkconn.Security // for zookeeper
+	security  zkconn.Security // credentials and TLS settings for the ZooKeeper connection
 }
 
 func (e endpoint) known() bool { return len(e.cluster.Bootstrap) > 0 || e.zookeeper != "" }
 
 // read parses the command line, which has either a configuration file or uReplicator's options.
 func read(args []string) (settings, error) {
-	// uReplicator's option of the same name takes a properties file.
+	// In uReplicator, the -config option names a properties file, so a .properties file is not read as YAML.
 	if path := legacyflags.ConfigFile(args); path != "" && !strings.HasSuffix(path, ".properties") {
 		return fromFile(path)
 	}
@@ -100,7 +101,7 @@ func fromFile(path string) (settings, error) {
 // routeSettings returns the settings that do not depend on the coordination backend. h may be nil.
 func routeSettings(f *config.File, h *handler.Handler) settings {
 	c := controller.DefaultConfig()
-	c.Replicas = f.Replicas // also if it is 1 for all topics: an earlier assignment may have standbys
+	c.Replicas = f.Replicas // needed even without hot standbys, so that standbys from an earlier configuration are removed
 	c.Discovery.Interval, c.Discovery.NeedTarget = f.Route.Topics.DiscoverInterval.Duration(), !f.Route.Topics.Create
 	c.Discovery.SameCluster = config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	c.Discovery = withSelection(c.Discovery, f)
@@ -124,7 +125,7 @@ func routeSettings(f *config.File, h *handler.Handler) settings {
 
 // withSelection returns d with the topic patterns of a validated file.
 func withSelection(d controller.Discovery, f *config.File) controller.Discovery {
-	filter, _ := f.Filter() // ValidateRoute has reported the errors
+	filter, _ := f.Filter() // ValidateRoute has already reported any error
 	d.Lists, d.Exclusion, d.SkipReason = filter.Lists(), filter.Exclusion, nil
 	if len(f.Route.Topics.Include) > 0 {
 		d.SkipReason = func(topic string) string { return filter.SkipReason(topic, false) }
@@ -132,14 +133,16 @@ func withSelection(d controller.Discovery, f *config.File) controller.Discovery 
 	return d
 }
 
-// secureZooKeeper applies the credentials and TLS settings for coordination and for offsets.
+// secureZooKeeper applies the credentials and TLS settings to the ZooKeeper connections for coordination and for the
+// offset store.
 func (s *settings) secureZooKeeper(f *config.File) (err error) {
 	s.trees, err = f.ZooKeeperTrees()
 	s.coordination.Security, s.checkpoints.Security = s.trees.Coordination.Security, s.trees.Offsets.Security
 	return err
 }
 
-// noTargetName is settings.mapped for a controller that does not know the topic mapping.
+// noTargetName returns "" for every topic. It is used as settings.mapped if the controller does not know the topic
+// mapping.
 func noTargetName(string) string { return "" }
 
 // Defaults of uReplicator.

@@ -18,7 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// translator implements api.Translator for the whole route. It sends each offset to the owner of its partition.
+// translator implements api.Translator for the whole route. It forwards each offset translation to the worker that owns
+// the partition.
 type translator struct {
 	view   *view
 	source endpoint
@@ -34,8 +35,8 @@ func (t translator) Translate(ctx context.Context, p route.Partition, offset rou
 	return translateAtOwner(ctx, state, clients, p, offset)
 }
 
-// TranslateGroup implements api.Translator. The controller reads the group's offsets itself, because the workers'
-// lists would silently lack the partitions that are moving or have no worker.
+// TranslateGroup implements api.Translator. The controller reads the consumer group's offsets itself. If it combined
+// the results of the workers instead, partitions that are moving or have no worker would be missing without an error.
 func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
 	if !t.source.known() {
 		return nil, control.ErrNoSource
@@ -62,14 +63,15 @@ func (t translator) owners(ctx context.Context) (*coordination.State, map[string
 	if err != nil {
 		return nil, nil, err
 	}
-	if done, problem := term.DiscoveryStatus(); !done && len(term.Topics()) == 0 { // "not mirrored" would hide the cause
+	if done, problem := term.DiscoveryStatus(); !done && len(term.Topics()) == 0 { // otherwise the error would be a misleading "not mirrored"
 		return nil, nil, fmt.Errorf("cannot translate offsets before the topics are discovered: %s", cmp.Or(problem, "retry later"))
 	}
 	clients, err := t.view.workers.clients(ctx)
 	return term.State(), clients, err
 }
 
-// translateAll returns one item for each offset in a mirrored topic. A failure becomes the reason of its item.
+// translateAll returns one result for each offset in a mirrored topic. If an offset cannot be translated, its result
+// contains the reason.
 func (t translator) translateAll(ctx context.Context, s *coordination.State, clients map[string]workerClient,
 	committed map[route.Partition]route.Offset,
 ) []api.Translation {

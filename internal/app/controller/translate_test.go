@@ -16,7 +16,7 @@ import (
 func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	t.Parallel()
 	healthy := serving(t, func(r *http.Request) (int, any) {
-		if r.URL.Query().Get("partition") == "0" { // it is still moving to this worker
+		if r.URL.Query().Get("partition") == "0" { // partition 0 is still moving to this worker
 			return http.StatusNotFound, api.ErrorResponse{Message: "elsewhere"}
 		}
 		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: 1, TargetOffset: 7}}}

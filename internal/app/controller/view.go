@@ -34,7 +34,7 @@ type view struct {
 func (v *view) pollWorkers(ctx context.Context, every time.Duration) {
 	backoff.Every(ctx, every, func() {
 		if _, err := v.controller.Term(); err == nil {
-			_ = v.workers.poll(ctx) // the pool logs the workers that stop responding
+			_ = v.workers.poll(ctx) // the worker pool itself logs the workers that stop responding
 		}
 	})
 }
@@ -56,7 +56,7 @@ func (v *view) snapshot() api.Snapshot {
 		return v.standbySnapshot(v.controller.Leader(ctx))
 	}
 	v.joined.Store(true)
-	discovered, problem := t.DiscoveryStatus() // before the state, which then has the discovered topics
+	discovered, problem := t.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
 	s := t.State()
 	known := v.workers.current()
 	out := api.Snapshot{State: api.StateMirroring, Selection: t.SelectionProblems()}
@@ -77,7 +77,8 @@ func (v *view) snapshot() api.Snapshot {
 			if other := topic.Standby(n); other != "" && one.State == api.StateMirroring && one.Reason == "" {
 				one.Reason = "hot standby: " + other
 			}
-			// A paused partition may have no lane. During an outage the controller's measurement may be stale too.
+			// Use the controller's own lag measurement if the worker reports no lag, which can happen for a paused
+			// partition. During a Kafka outage, the controller's measurement is not used because it may be stale.
 			if (!reported || one.LagRecords < 0 || one.State == api.StatePaused) && out.Unreachable == "" {
 				if lag, ok := t.Lag(p); ok {
 					addMeasuredLag(lag, &one)
@@ -129,9 +130,9 @@ func addMeasuredLag(lag controller.Sample, one *api.Partition) {
 	}
 }
 
-// partitionStatus returns the status of a partition. It uses the owner's latest report if there is one, and reported is
-// then true. Otherwise it derives the status from the coordination state, and takes the target topic from any worker
-// that reports the partition.
+// partitionStatus returns the status of a partition. If the partition's owner has reported the partition, it uses the
+// latest report and sets the result reported to true. Otherwise it derives the status from the coordination state, and
+// takes the name of the target topic from any worker that reports the partition.
 func (v *view) partitionStatus(s *coordination.State, topic coordination.Topic, p route.Partition, known *reports) (one api.Partition, reported bool) {
 	owner := topic.Owner(p.Partition)
 	last := known.partition(p, owner)
@@ -209,11 +210,12 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 	return present, ok && err == nil, err
 }
 
-// refresh updates the snapshot, which the API checks for halted partitions and risks before a wait succeeds. It fails if
-// a worker that owns a partition of the topic ("" means any) has stopped responding, or finds that the
-// target has lost records.
+// refresh updates the route's status before a wait for catch-up succeeds, so that the API can check it for halted
+// partitions and risks. It fails if a worker that owns a partition of the topic ("" means any topic) has stopped
+// responding, or if such a worker finds that the target has lost records.
 func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
-	// Only the failures of the owners matter; they are checked below. For a worker without an API, its Helix states are used.
+	// The poll error is ignored, because only failures of the partitions' owners matter and those are checked below.
+	// For a worker that serves no API, the partition states in Helix are used.
 	if _ = v.workers.poll(ctx); ctx.Err() != nil {
 		return fmt.Errorf("query the workers: %w", ctx.Err())
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// BenchmarkLocalView measures what the controller adds to a worker's snapshot of 10,000 partitions in standalone mode.
+// BenchmarkLocalView measures the controller's overhead when it builds the status of 10,000 partitions from a worker's
+// snapshot in standalone mode.
 func BenchmarkLocalView(b *testing.B) {
 	w, topic := &fakeWorker{}, coordination.Topic{Name: "orders", Partitions: 10_000, Assigned: coordination.Assignment{}}
 	for p := range topic.Partitions {

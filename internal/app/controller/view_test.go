@@ -27,8 +27,9 @@ func (s emptySource) LogEnds(ctx context.Context, parts []route.Partition) (map[
 	return s.Ends(ctx, parts)
 }
 
-// Regression test: an obstacle made the view skip the target check and report success. If the obstacle cleared before
-// the API took its own snapshot, the wait succeeded.
+// Regression test: if a problem prevented the route from catching up, refresh skipped the check for lost records on the
+// target and returned no error. If the problem disappeared before the API read the status, the wait for catch-up
+// wrongly succeeded.
 func TestSkippedTargetCheckIsNotASuccess(t *testing.T) {
 	t.Parallel()
 	backend, err := local.Open("")

@@ -21,20 +21,21 @@ import (
 // Limits of the requests to workers and to Chaperone.
 const (
 	workerTimeout    = 5 * time.Second
-	translateTimeout = 2 * time.Minute // a translation may scan a log
+	translateTimeout = 2 * time.Minute // translating an offset may require scanning a partition's log
 	maxResponseBytes = 64 << 20
 	pageSize         = 100_000 // the API's maximum, because a worker builds and sorts its whole list for each page
 )
 
-// workerClient is one worker as the controller queries it.
+// workerClient is the interface through which the controller queries one worker.
 type workerClient interface {
 	// Report returns the worker's current state, and the topics that it is assigned but does not mirror.
 	Report(ctx context.Context) (api.Snapshot, []api.Excluded, error)
 	// Partitions returns the worker's partitions of a topic ("" means all topics).
 	Partitions(ctx context.Context, topic string) ([]api.Partition, error)
-	// ConfirmTarget checks that the target still has the records of a topic ("" means all) that it acknowledged.
+	// ConfirmTarget checks that the target cluster still has the records that it acknowledged for a topic ("" means all
+	// topics).
 	ConfirmTarget(ctx context.Context, topic string) error
-	// Translate finds a source offset of one of the worker's partitions on the target.
+	// Translate returns the target offset that corresponds to a source offset in one of the worker's partitions.
 	Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error)
 }
 
@@ -60,7 +61,7 @@ func (c localClient) Partitions(_ context.Context, topic string) ([]api.Partitio
 // ConfirmTarget implements workerClient.
 func (c localClient) ConfirmTarget(ctx context.Context, topic string) error {
 	if parts, _ := c.Partitions(ctx, topic); len(parts) == 0 {
-		return nil // all are paused; the controller has checked their states itself
+		return nil // all partitions are paused, and the controller has already checked their states
 	}
 	_, _, err := c.WaitCaughtUp(ctx, topic, math.MaxInt64)
 	return err
@@ -71,7 +72,8 @@ type directory interface {
 	Workers(ctx context.Context) (map[string]coordination.Endpoint, error)
 }
 
-// httpWorkers are the workers of a cluster. The client must have no timeout, because each request has its own.
+// httpWorkers gives access to the workers of a cluster over HTTP. The HTTP client must have no timeout, because each
+// request sets its own timeout.
 type httpWorkers struct {
 	directory directory
 	client    *http.Client
@@ -95,7 +97,8 @@ type httpClient struct {
 	client   *http.Client
 }
 
-// errSuccessor means that the worker was killed, its session has not expired yet, and a new process has its address.
+// errSuccessor means that the worker was killed, its session has not expired yet, and a new process is listening at the
+// worker's address.
 var errSuccessor = errors.New("another process responds at the worker's address")
 
 // Report implements workerClient.
@@ -109,10 +112,12 @@ func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, e
 		return api.Snapshot{}, nil, err
 	}
 	s := api.Snapshot{State: status.Route.State, Reason: status.Route.Reason, Unreachable: status.Route.Unreachable, Partitions: parts}
-	if s.State == api.StateDegraded && s.Reason == api.AllAtRisk(len(parts)) { // the controller derives that for the whole route
+	// Ignore the worker's report that all its partitions are at risk. The controller evaluates this condition itself,
+	// for the whole route.
+	if s.State == api.StateDegraded && s.Reason == api.AllAtRisk(len(parts)) {
 		s.State, s.Reason = api.StateMirroring, ""
 	}
-	excluded, _ := listAll[api.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{}) // older workers have no such list
+	excluded, _ := listAll[api.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{}) // workers of older releases do not have this endpoint
 	return s, excluded, nil
 }
 
@@ -121,7 +126,8 @@ func (c httpClient) Partitions(ctx context.Context, topic string) ([]api.Partiti
 	return listAll[api.Partition](ctx, c, "/api/v1/partitions", url.Values{"topic": {topic}})
 }
 
-// ConfirmTarget runs a wait that allows any lag, so that only its other checks remain.
+// ConfirmTarget calls the worker's wait endpoint with an unlimited lag, so that the worker only runs the endpoint's
+// other checks, such as the check for lost records on the target.
 func (c httpClient) ConfirmTarget(ctx context.Context, topic string) error {
 	const timeout = workerTimeout * 4 / 5 // the worker must respond before the client gives up
 	query := url.Values{"topic": {topic}, "lag": {strconv.FormatInt(math.MaxInt64, 10)}, "timeout": {timeout.String()}}
@@ -149,7 +155,7 @@ func (c httpClient) get(ctx context.Context, timeout time.Duration, path string,
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	header, err := getJSON(ctx, c.client, c.endpoint.Address+path, into)
-	if session := header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session { // older workers omit it
+	if session := header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session { // workers of older releases omit the header
 		return errSuccessor
 	}
 	return err
@@ -174,7 +180,7 @@ func listAll[T any](ctx context.Context, c httpClient, path string, query url.Va
 // statusError is a response with a status other than 200.
 type statusError struct {
 	status int
-	body   api.WaitResponse // a superset of api.Failure
+	body   api.WaitResponse // has all fields of api.Failure, so it can also decode an error response
 }
 
 func (e *statusError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.status, e.body.Message) }
@@ -193,7 +199,7 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
 	if resp.StatusCode != http.StatusOK {
 		failed := &statusError{status: resp.StatusCode, body: api.WaitResponse{LagRecords: -1}}
-		_ = decoder.Decode(&failed.body) // the status alone is enough
+		_ = decoder.Decode(&failed.body) // if the body cannot be decoded, the HTTP status is enough
 		return resp.Header, failed
 	}
 	if err = decoder.Decode(into); err != nil {

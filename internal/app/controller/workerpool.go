@@ -22,17 +22,18 @@ import (
 
 const (
 	maxConcurrentWorkers = 16
-	// maxReportAge is the age up to which the balancer uses the latest poll instead of polling again.
+	// maxReportAge is how long the result of a worker poll is reused for load balancing before the workers are polled
+	// again.
 	maxReportAge = 2 * pollInterval
 )
 
-// workerPool knows the state of the workers. The workers of a cluster are polled. A local worker is read whenever its
-// state is needed.
+// workerPool tracks the state of the workers. In cluster mode it polls the workers over HTTP. In standalone mode it
+// reads the state of the local worker on demand.
 type workerPool struct {
 	clients func(context.Context) (map[string]workerClient, error)
 	local   map[string]LocalWorker
 	log     hclog.Logger
-	polling chan struct{}           // holds a token during a poll
+	polling chan struct{}           // a lock that allows one poll at a time
 	last    atomic.Pointer[reports] // never nil
 }
 
@@ -51,20 +52,21 @@ func newLocalWorkerPool(id string, worker LocalWorker, log hclog.Logger) *worker
 	return p
 }
 
-// reports is the result of one poll. It is immutable.
+// reports is the result of polling all workers once. It is immutable.
 type reports struct {
 	at time.Time
-	// byWorker has the workers that have ever responded.
+	// byWorker holds the report of each worker that has responded at least once.
 	byWorker map[string]*report
-	// unreached has the other workers that have published an address. They are not silent and keep getting partitions,
-	// because the likely cause is a wrong token, CA or advertised host. A worker without an API is in neither map.
+	// unreached holds the workers that have published an address but have never responded. They do not count as
+	// unresponsive and keep getting partitions, because the likely cause is a wrong token, CA or advertised host. A
+	// worker that serves no API is in neither byWorker nor unreached.
 	unreached map[string]pollFailure
 }
 
-// pollFailure is why a worker has never responded.
+// pollFailure describes why a worker has never responded to a poll.
 type pollFailure struct {
-	since time.Time // of the first poll
-	err   error     // of the latest poll
+	since time.Time // time of the first poll
+	err   error     // error of the latest poll
 }
 
 func (f pollFailure) String() string {
@@ -73,13 +75,13 @@ func (f pollFailure) String() string {
 
 // report is the state of one worker.
 type report struct {
-	api.Snapshot // empty while the worker is silent, because the worker may be gone
+	api.Snapshot // empty while the worker does not respond, because the worker may have crashed
 
-	at       time.Time // of the latest response
+	at       time.Time // time of the latest response
 	silent   bool      // the worker did not respond to the latest poll
 	excluded []api.Excluded
 	index    map[route.Partition]*api.Partition
-	spilled  []route.Partition // kept while the worker is silent, because the records are still on its disk
+	spilled  []route.Partition // kept while the worker does not respond, because the spilled records are still on its disk
 }
 
 func newReport(s api.Snapshot, excluded []api.Excluded) *report {
@@ -94,8 +96,9 @@ func newReport(s api.Snapshot, excluded []api.Excluded) *report {
 	return r
 }
 
-// partition returns a partition as its owner reports it. While it moves, only other workers may have it; the first of
-// them by name is used then. The result is zero if no worker has it.
+// partition returns the status of a partition as reported by its owner. While the partition moves, it may be reported
+// only by other workers; the report of the worker whose name sorts first is then used. The result is the zero value if
+// no worker reports the partition.
 func (r *reports) partition(p route.Partition, owner string) (found api.Partition) {
 	if own := r.byWorker[owner]; own != nil && own.index[p] != nil {
 		return *own.index[p]
@@ -116,8 +119,9 @@ func (r *reports) silentFor(id string) time.Duration {
 	return 0
 }
 
-// health returns why the route is degraded, or "", and which cluster is unreachable, or "". The reason names the first
-// affected worker, and prefers a worker that cannot reach a cluster.
+// health returns why the route is degraded and which cluster is unreachable. Each result is "" if it does not apply.
+// The reason names a worker that cannot reach a cluster if there is such a worker, and otherwise the first affected
+// worker.
 func (r *reports) health() (reason, unreachable string) {
 	first, affected := "", 0
 	for _, id := range slices.Sorted(maps.Keys(r.byWorker)) {
@@ -133,7 +137,7 @@ func (r *reports) health() (reason, unreachable string) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.unreached)) {
-		if f := r.unreached[id]; controller.SilentFor(f.since) > 0 { // a worker that has just joined may not be serving yet
+		if f := r.unreached[id]; controller.SilentFor(f.since) > 0 { // a worker that has just joined may not be serving its API yet
 			if affected++; first == "" {
 				first, reason = id, f.String()
 			}
@@ -192,7 +196,7 @@ func (p *workerPool) poll(ctx context.Context) error {
 		}
 		return nil
 	})
-	if ctx.Err() != nil { // the requests were canceled, so their failures are not the workers' failures
+	if ctx.Err() != nil { // the controller canceled the requests, so the errors do not mean that the workers failed
 		return ctx.Err()
 	}
 	for id, r := range next {
@@ -230,7 +234,7 @@ func (p *workerPool) Poll(ctx context.Context) error {
 	if err := p.poll(ctx); ctx.Err() != nil || len(p.Silent()) == 0 {
 		return err
 	}
-	return nil // even if no worker responded: Silent reports that
+	return nil // unresponsive workers are not an error here; the method Silent reports them
 }
 
 // Silent implements controller.Liveness.
@@ -267,7 +271,8 @@ func (p *workerPool) Spilled() map[string][]route.Partition {
 	return spilled
 }
 
-// Rates implements controller.Workload. A partition that is moving has the higher rate of its two workers.
+// Rates implements controller.Workload. If two workers report a partition because it is moving, the higher rate is
+// used.
 func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.Rate, error) {
 	if time.Since(p.last.Load().at) > maxReportAge {
 		if err := p.poll(ctx); err != nil {
@@ -285,8 +290,8 @@ func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.
 	return rates, nil
 }
 
-// confirmTargets runs ConfirmTarget on those of the given workers that have an API. It fails if one of them has never
-// responded to a poll, because the states of its partitions are then unknown.
+// confirmTargets calls ConfirmTarget on each of the given workers that serves an API. It fails if one of these workers
+// has never responded to a poll, because the states of that worker's partitions are then unknown.
 func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool, topic string) error {
 	clients, err := p.clients(ctx)
 	if err != nil {
@@ -305,8 +310,9 @@ func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool
 	})
 }
 
-// withAcked returns the store with the acknowledged offsets of a local worker in place of the committed ones, so that
-// a wait does not last until the next commit. In a cluster it returns the store itself.
+// withAcked wraps the checkpoint store in standalone mode. The wrapper returns the offsets that the target has
+// acknowledged to the local worker instead of the committed offsets, so that a wait for catch-up does not last until
+// the next commit. In cluster mode, withAcked returns the store unchanged.
 func (p *workerPool) withAcked(store controller.Checkpoints) controller.Checkpoints {
 	if p.local == nil {
 		return store

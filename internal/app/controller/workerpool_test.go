@@ -46,7 +46,7 @@ func partitionsSeen(p *workerPool) (all []api.Partition) {
 	return all
 }
 
-// reportsOf returns a poll in which one worker has one partition.
+// reportsOf returns a poll result in which one worker reports one partition.
 func reportsOf(p api.Partition) *reports {
 	return &reports{byWorker: map[string]*report{p.Worker: newReport(api.Snapshot{Partitions: []api.Partition{p}}, nil)}}
 }
@@ -75,7 +75,7 @@ func (c checkpoints) Load(context.Context, []route.Partition) (map[route.Partiti
 func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
 	t.Parallel()
 	healthy, cut := api.Route{State: api.StateMirroring}, api.Route{State: api.StateDegraded, Reason: "refused", Unreachable: "target"}
-	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"} // also what an older worker reports in an outage
+	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"} // a worker of an older release also reports this during a Kafka outage
 	for name, row := range map[string]struct {
 		w1, w2              api.Route
 		reason, unreachable string
@@ -121,7 +121,7 @@ func TestLocalWorkerIsReadWithoutAPoll(t *testing.T) {
 	w := &fakeWorker{}
 	pool := newLocalWorkerPool("w1", w, hclog.NewNullLogger())
 	store := pool.withAcked(checkpoints{stored: map[route.Partition]offsets.Checkpoint{p: {SourceOffset: 5, SourceTopicID: id}}})
-	for topicID, want := range map[route.TopicID]route.Offset{id: 9, {2}: 5} { // the offsets of a recreated topic do not count
+	for topicID, want := range map[route.TopicID]route.Offset{id: 9, {2}: 5} { // offsets that belong to another topic ID are ignored
 		w.snapshot.Partitions = []api.Partition{{Topic: p.Topic, Worker: "w1", Acked: 9, SourceTopicID: topicID.String()}}
 		require.Equal(t, w.snapshot.Partitions[0], pool.current().partition(p, "w1"))
 		loaded, err := store.Load(t.Context(), []route.Partition{p})
@@ -222,7 +222,7 @@ func TestUnresponsiveWorkerIsSilentAndItsReportIsDropped(t *testing.T) {
 	require.Len(t, partitionsSeen(c), 1)
 }
 
-// Regression test: a restarted worker responded on the port of its killed predecessor, so the predecessor's partitions
+// Regression test: a restarted worker responded on the port of the killed worker, so the killed worker's partitions
 // were shown as mirroring.
 func TestRestartedWorkerIsNotMistakenForItsPredecessor(t *testing.T) {
 	var session atomic.Value
@@ -271,7 +271,7 @@ func TestPartitionsOfASilentWorkerAreDegraded(t *testing.T) {
 	require.Equal(t, api.StateUnassigned, one.State, "the session has expired")
 }
 
-// Regression test: map iteration order decided which of the two workers' reports was shown.
+// Regression test: if two workers reported a moving partition, map iteration order decided which report was shown.
 func TestAPartitionThatMovesIsShownAsItsOwnerSeesIt(t *testing.T) {
 	list := func(p api.Partition) string {
 		return serving(t, func(r *http.Request) (int, any) {
@@ -334,13 +334,14 @@ func TestMeasuredLagDoesNotShowAHaltedPartitionAsCaughtUp(t *testing.T) {
 	}
 }
 
-// Regression test: with a wrong token, CA or advertised host, the route was healthy and a wait skipped the worker.
+// Regression test: if a worker was unreachable because of a wrong token, CA or advertised host, the route was shown as
+// healthy and a wait for catch-up ignored that worker.
 func TestWorkerThatWasNeverReachedFailsAWaitAndDegradesTheRoute(t *testing.T) {
 	t.Parallel()
 	var status atomic.Int32
 	worker := serving(t, func(*http.Request) (int, any) { return int(status.Load()), nil })
 	pool, ctx := poolOf(t, addresses{"w1": worker.URL}), t.Context()
-	for _, code := range []int32{http.StatusNotFound, http.StatusUnauthorized} { // 404: another service has the address
+	for _, code := range []int32{http.StatusNotFound, http.StatusUnauthorized} { // 404 means that another service is listening at the worker's address
 		status.Store(code)
 		require.Error(t, pool.poll(ctx))
 		require.ErrorContains(t, pool.confirmTargets(ctx, map[string]bool{"w1": true}, ""), "w1")

@@ -38,9 +38,10 @@ func (c *Certificates) Collect(ch chan<- prometheus.Metric) {
 }
 
 const (
-	// expiryNotice is how long before the expiry the warnings start. It matches the alert CausewayCertificateExpires.
+	// expiryNotice is how long before a certificate expires the warnings start. It matches the alert
+	// CausewayCertificateExpires.
 	expiryNotice = 14 * 24 * time.Hour
-	// expiryTick is the interval between checks, and between repeated warnings.
+	// expiryTick is the interval between checks of certificate expiry, and between repeated warnings.
 	expiryTick = 24 * time.Hour
 )
 

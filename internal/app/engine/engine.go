@@ -35,7 +35,7 @@ type Deps struct {
 	Events     *events.Log
 	Handler    *handler.Handler
 	Admit      connector.AdmitFunc
-	Shared     bool // other workers run the partitions that this one does not
+	Shared     bool // true if the route's partitions may be spread over several workers
 }
 
 // Engine is the data path of a route on one worker. It adapts connector.Connector to the interfaces of the API.
@@ -45,7 +45,7 @@ type Engine struct {
 	worker   string
 	events   *events.Log
 	clusters []cluster.Config
-	limits   atomic.Pointer[config.Limits] // of the latest configuration
+	limits   atomic.Pointer[config.Limits] // the rate limits from the latest configuration
 }
 
 // New builds the data path. It does no I/O.
@@ -73,7 +73,8 @@ func LimitMemory(f *config.File) {
 	batch.SetMemoryLimit(int64(f.Worker.Memory))
 }
 
-// Reconfigure applies a reloaded file. A rate from SetRecordRate stays unless route.limits has changed.
+// Reconfigure applies a reloaded configuration file. A rate limit that was set with SetRecordRate stays in effect
+// unless route.limits has changed in the file.
 func (e *Engine) Reconfigure(f *config.File) {
 	e.Connector.Reconfigure(Selection(f))
 	if *e.limits.Swap(&f.Route.Limits) != f.Route.Limits {
@@ -81,7 +82,7 @@ func (e *Engine) Reconfigure(f *config.File) {
 	}
 }
 
-// SetRecordRate replaces route.limits.records_per_second.
+// SetRecordRate overrides the configured rate limit route.limits.records_per_second.
 func (e *Engine) SetRecordRate(perSecond float64) {
 	e.SetLimits(mirror.Limits{RecordsPerSecond: perSecond, BytesPerSecond: float64(e.limits.Load().BytesPerSecond)})
 }
@@ -96,11 +97,12 @@ func (e *Engine) Run(ctx context.Context) error {
 	return e.Connector.Run(ctx)
 }
 
-// shortTimers is set by the linker for process tests (testkit.ShortTimers), so nothing can set it in a release.
+// shortTimers shortens timers in end-to-end tests. Only a linker flag sets it (see testkit.ShortTimers), so it cannot
+// be enabled in a release binary.
 var shortTimers string
 
-// Config converts the configuration file to a connector configuration. If route.start is a duration, it is subtracted
-// from now.
+// Config converts the configuration file to a connector configuration. If route.start is a duration, the start time is
+// that long before the parameter now.
 func Config(f *config.File, now time.Time) (connector.Config, error) {
 	inFlight, err := f.InFlight()
 	if err != nil {
@@ -188,8 +190,8 @@ func (e *Engine) Excluded() []api.Excluded {
 	return out
 }
 
-// WaitCaughtUp implements api.Mirror. If topic is empty, it waits for all topics concurrently. The limit lag then
-// applies to each topic separately, and present is the sum of their lags.
+// WaitCaughtUp implements api.Mirror. If topic is empty, it waits for all topics concurrently. The maximum lag then
+// applies to each topic separately, and the returned lag is the sum over all topics.
 func (e *Engine) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
 	names := map[string]struct{}{topic: {}}
 	if topic == "" {

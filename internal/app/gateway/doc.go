@@ -1,3 +1,3 @@
-// Package gateway wires `causeway gateway`: it opens the ports, runs the proxy of internal/gateway, and serves its
-// metrics.
+// Package gateway implements the command `causeway gateway`: it opens the ports, runs the proxy from internal/gateway,
+// and serves the proxy's metrics.
 package gateway

@@ -20,7 +20,7 @@ import (
 	proxy "github.com/causeway-mirror/causeway/internal/gateway"
 )
 
-// Config holds the settings of a gateway process. Errors name the corresponding flags.
+// Config holds the settings of a gateway process. Validation errors refer to the settings by their command-line flags.
 type Config struct {
 	Proxy         proxy.Config
 	Listen        string   // HOST:PORT of the bootstrap listener
@@ -39,7 +39,8 @@ func (c *Config) Validate() error {
 	return errors.Join(quotasErr, portsErr, c.Proxy.Validate(), c.Proxy.TLS.Check())
 }
 
-// Run serves until ctx is canceled. Once the ports are open, it prints their addresses with announce.
+// Run serves clients until ctx is canceled. Once the ports are open, it calls the function announce to print their
+// addresses.
 func Run(ctx context.Context, cfg Config, log hclog.Logger, announce func(format string, args ...any)) error {
 	quotas, quotasErr := cfg.quotas()
 	ports, portsErr := cfg.portBounds()

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	defaultPorts = 100 // the number of broker ports without --port-range
+	defaultPorts = 100 // the number of broker ports if --port-range is not set
 	lastPort     = 65535
 )
 
@@ -29,12 +29,12 @@ func (c *Config) quotas() (map[string]int, error) {
 			errs = append(errs, config.InvalidValue("--max-connections-of", text, "must be IP=N, where N is 0 or greater"))
 			continue
 		}
-		quotas[address.String()] = n // the canonical form, as in a remote address
+		quotas[address.String()] = n // use the canonical form of the IP address, so that it matches the remote address of a connection
 	}
 	return quotas, errors.Join(errs...)
 }
 
-// bounds are the first and last broker port. The zero value means any free ports.
+// bounds is the range of broker ports. The zero value means that any free ports may be used.
 type bounds struct{ first, last int }
 
 // String returns the range in the format of --port-range.
@@ -42,7 +42,7 @@ func (b bounds) String() string { return fmt.Sprintf("%d-%d", b.first, b.last) }
 
 // portBounds reads --port-range.
 func (c *Config) portBounds() (b bounds, err error) {
-	_, text, _ := net.SplitHostPort(c.Listen) // listen reports an invalid address
+	_, text, _ := net.SplitHostPort(c.Listen) // an invalid address is reported later, when the port is opened
 	bootstrapPort, _ := strconv.Atoi(text)
 	switch {
 	case c.Proxy.Names != "" && c.PortRange != "":
@@ -70,8 +70,8 @@ func (c *Config) portBounds() (b bounds, err error) {
 // listeners are the sockets of a gateway.
 type listeners struct {
 	bootstrap net.Listener
-	brokers   []net.Listener // empty with --broker-names
-	metrics   net.Listener   // nil without --metrics
+	brokers   []net.Listener // empty if --broker-names is set
+	metrics   net.Listener   // nil if --metrics is not set
 }
 
 // open opens all ports. If any fails, it closes the others and reports every failure.
@@ -90,7 +90,7 @@ func (c *Config) open(ctx context.Context, b bounds) (d listeners, err error) {
 	d.bootstrap = listen("--listen", c.Listen, c.Listen)
 	host, _, _ := net.SplitHostPort(c.Listen) // an invalid address has just been reported
 	switch {
-	case d.bootstrap == nil: // the host may be wrong, so the other ports would repeat the error
+	case d.bootstrap == nil: // the host may be wrong, and opening the other ports would only repeat the error
 	case c.Proxy.Names != "":
 	case b == bounds{}:
 		for range defaultPorts {
@@ -106,7 +106,7 @@ func (c *Config) open(ctx context.Context, b bounds) (d listeners, err error) {
 	}
 	if err = errors.Join(errs...); err != nil {
 		for _, l := range all {
-			_ = l.Close() // unused
+			_ = l.Close() // the listener was never used, so the error does not matter
 		}
 	}
 	return d, err

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fakeFeed is an event store. Its mark is the number of events that have been read.
+// fakeFeed is an in-memory event store. Its read cursor is the number of events that have been read.
 type fakeFeed struct {
 	mu    sync.Mutex
 	texts [][]byte
@@ -47,7 +47,7 @@ func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 	hourAgo := time.Now().Add(-time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { // owned by the test, which waits for ended
+	go func() { // the test waits for this goroutine
 		defer close(ended)
 		h.Follow(ctx, store, time.Millisecond)
 	}()

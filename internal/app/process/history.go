@@ -22,7 +22,8 @@ const storeRetryInterval = time.Second
 
 // EventFeed reads the events that the workers of a route store. zk.Store implements it.
 type EventFeed interface {
-	// EventsAfter returns the events stored after a mark ("" means all), oldest first, and the next mark.
+	// EventsAfter returns the events that were stored after the cursor mark, oldest first, and the cursor for the next
+	// call. An empty cursor returns all events.
 	EventsAfter(ctx context.Context, mark string) (found [][]byte, next string, err error)
 }
 
@@ -45,7 +46,7 @@ func NewHistory(log *events.Log, logger hclog.Logger) *History {
 // Since returns the stored and the new events with an ID greater than id, oldest first.
 func (h *History) Since(id int64) []events.Event {
 	fresh := h.Log.Since(id)
-	known := map[int64]bool{} // the store may have been read after this process wrote to it
+	known := map[int64]bool{} // removes duplicates: the stored events may include events of this process
 	for i := range fresh {
 		known[fresh[i].ID] = true
 	}
@@ -60,7 +61,8 @@ func (h *History) Since(id int64) []events.Event {
 	return append(found, fresh...)
 }
 
-// Load reads the events that earlier processes have stored. New events get higher IDs.
+// Load reads the events that earlier processes have stored. Events that are emitted afterwards get higher IDs than the
+// stored events.
 func (h *History) Load(ctx context.Context, store offsets.EventReader) error {
 	texts, err := store.Events(ctx)
 	if err != nil {
@@ -83,8 +85,9 @@ func (h *History) LoadWhenAvailable(ctx context.Context, store offsets.EventRead
 	}
 }
 
-// Persist flushes the log after each event until ctx ends, and once more then. A commit also flushes the log, but not
-// every error is followed by a commit. An unreachable store is retried. Any other store error is returned.
+// Persist writes pending events to the store after each new event, and one last time when ctx ends. A checkpoint commit
+// also writes pending events, but not every error event is followed by a commit. Persist retries if the store is
+// unreachable, and returns any other store error.
 func (h *History) Persist(ctx context.Context) error {
 	last := context.WithoutCancel(ctx)
 	for id := int64(0); ; {
@@ -103,7 +106,7 @@ func (h *History) Persist(ctx context.Context) error {
 	}
 }
 
-// Follow adds the events that workers store to the history, until ctx ends.
+// Follow periodically reads the events that the workers have stored and adds them to the history, until ctx ends.
 func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Duration) {
 	mark, first, warned := "", true, false
 	for {
@@ -127,8 +130,9 @@ func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Dura
 	}
 }
 
-// numberByTime sorts the events of several workers, whose IDs are unrelated, and derives new IDs from their times. These
-// are usually lower than the IDs of this process, so a client that followed an earlier process gets few events twice.
+// numberByTime sorts the events of several workers by time, and replaces their unrelated IDs with IDs that are derived
+// from the timestamps. The new IDs are usually lower than the event IDs of this process, so a client that was polling
+// an earlier process receives few duplicates.
 func numberByTime(stored []events.Event) []events.Event {
 	slices.SortStableFunc(stored, func(a, b events.Event) int { return a.Time.Compare(b.Time) })
 	last := int64(0)

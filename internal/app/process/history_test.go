@@ -33,7 +33,7 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	log, _, stop := process()
 	log.Emit(events.Event{Type: events.TopicDiscovered, Severity: events.Info, Message: "passing"})
 	skipped := log.Emit(events.Of(route.Partition{Topic: "t", Partition: 3}, events.RangeSkipped, events.Error, "skipped").Range(5, 9))
-	stop() // events emitted just before the stop are still stored
+	stop() // events that are emitted just before shutdown are still stored
 
 	log, h, stop := process()
 	defer stop()

@@ -43,9 +43,9 @@ type Process struct {
 	Handler *handler.Handler
 
 	cfg      Config
-	listener net.Listener // nil: no HTTP is served
+	listener net.Listener // nil if the process serves no HTTP
 	server   *api.Server
-	ready    <-chan struct{} // nil: the API serves at once
+	ready    <-chan struct{} // if nil, the API serves requests immediately
 	mirror   api.Mirror
 	jobs     []func(context.Context)
 	closers  []func() error
@@ -61,7 +61,7 @@ func New(cfg Config, log hclog.Logger) *Process {
 	return p
 }
 
-// ID is the name of the process in its cluster.
+// ID returns the name of the process in its cluster.
 func (p *Process) ID() string { return p.cfg.ID }
 
 // Listen opens the port of the API. Without this call the process serves no HTTP.
@@ -88,7 +88,7 @@ func (p *Process) ListenURL() string {
 	return "http://" + p.listener.Addr().String()
 }
 
-// LoadHandler sets Handler. It reads the mapping file.
+// LoadHandler reads the topic mapping file and sets p.Handler.
 func (p *Process) LoadHandler(f *config.File) (err error) {
 	p.Handler, err = f.Handler()
 	return err
@@ -112,11 +112,11 @@ func (p *Process) Serve(deps api.Deps) (err error) {
 // Go adds a background job. Run starts it, and cancels its context after the components have stopped.
 func (p *Process) Go(job func(context.Context)) { p.jobs = append(p.jobs, job) }
 
-// OnClose adds a function that Close calls. Close calls the last one first.
+// OnClose adds a function that Close calls. Close calls these functions in reverse order of addition.
 func (p *Process) OnClose(release func() error) { p.closers = append(p.closers, release) }
 
-// Run calls run, whose context ends with ctx or when the API server fails, and then calls Close. The API stops last, so
-// that operators and probes can watch partitions drain.
+// Run calls the function run, and then calls Close. The context of run is canceled when ctx ends or the API server
+// fails. The API server stops last, so that operators and health checks can watch partitions drain.
 func (p *Process) Run(ctx context.Context, run func(context.Context) error) error {
 	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopServing()
@@ -134,7 +134,7 @@ func (p *Process) Run(ctx context.Context, run func(context.Context) error) erro
 			}
 			if err := p.server.Run(serving, p.listener); err != nil {
 				serveErr = fmt.Errorf("%w: %w", program.ErrInternal, err)
-				cancel() // a mirror that cannot be monitored must not keep running unnoticed
+				cancel() // stop the process if the API server fails, because the mirror could no longer be monitored
 			}
 		})
 	}
@@ -150,7 +150,7 @@ func (p *Process) Run(ctx context.Context, run func(context.Context) error) erro
 	return err
 }
 
-// Close releases everything that was opened. Call it only if the setup failed: Run calls it otherwise.
+// Close releases everything that was opened. Call it only if the setup failed; otherwise Run calls it.
 func (p *Process) Close() error {
 	p.Events.Close()
 	var errs []error
@@ -158,7 +158,7 @@ func (p *Process) Close() error {
 		errs = append(errs, release())
 	}
 	if p.listener != nil {
-		_ = p.listener.Close() // the API server has closed it if it ran
+		_ = p.listener.Close() // the listener is already closed if the API server has run
 	}
 	return errors.Join(errs...)
 }

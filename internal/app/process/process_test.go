@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 )
 
-// runningOrders is a mirror that runs the topic orders.
+// runningOrders is a fake mirror that reports the topic "orders" as running.
 type runningOrders struct{ api.Mirror }
 
 func (runningOrders) Snapshot() api.Snapshot {

@@ -22,10 +22,11 @@ import (
 // Loader reads and validates the configuration file, and applies the command-line flags to it.
 type Loader func() (*config.File, error)
 
-// RestartError rejects a reload that changes a key which a running process cannot apply.
+// RestartError means that a configuration reload was rejected, because it changes a key that takes effect only after a
+// restart.
 type RestartError struct {
 	Keys  []string
-	Topic string // set if the key cannot change only because this topic is running
+	Topic string // if set, the change was rejected only because this topic is currently being mirrored
 }
 
 func (e *RestartError) Error() string {
@@ -40,8 +41,9 @@ func (e *RestartError) Error() string {
 // functions that were added before it. It cannot fail, because the configuration has passed all checks.
 func (p *Process) OnReload(apply func(next *config.File)) { p.reloads = append(p.reloads, apply) }
 
-// ReloadOnSIGHUP makes the process reload its configuration on SIGHUP. initial is the configuration that the process
-// started with. load is nil if there is no file. From this call on, SIGHUP does not terminate the process.
+// ReloadOnSIGHUP makes the process reload its configuration on SIGHUP. The parameter initial is the configuration that
+// the process started with. The parameter load is nil if there is no configuration file. After this call, SIGHUP no
+// longer terminates the process.
 func (p *Process) ReloadOnSIGHUP(initial *config.File, load Loader) {
 	successful := promauto.With(p.Registry).NewGauge(prometheus.GaugeOpts{
 		Name: "causeway_config_last_reload_successful", ConstLabels: prometheus.Labels{"route": p.cfg.Route.String()},
@@ -49,7 +51,7 @@ func (p *Process) ReloadOnSIGHUP(initial *config.File, load Loader) {
 	})
 	successful.Set(1)
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGHUP) // never stopped: a SIGHUP during the shutdown must not kill the process
+	signal.Notify(signals, syscall.SIGHUP) // signal.Stop is never called, because a SIGHUP during shutdown must not kill the process
 	p.Go(func(ctx context.Context) {
 		for {
 			select {
@@ -85,7 +87,7 @@ func (p *Process) reload(initial *config.File, load Loader) error {
 	}
 	rules, err := next.Handler()
 	switch {
-	case p.Handler == nil && errors.Is(err, fs.ErrNotExist): // a controller need not have the workers' mapping file
+	case p.Handler == nil && errors.Is(err, fs.ErrNotExist): // a controller may run without the workers' topic mapping file
 	case err != nil:
 		return err
 	case p.Handler != nil:
@@ -101,8 +103,9 @@ func (p *Process) reload(initial *config.File, load Loader) error {
 	return nil
 }
 
-// checkRunningTopics fails if next changes what is sent for an offset of a running topic. Sequence numbers depend on
-// that, so such a change is safe only when a partition starts from its checkpoint.
+// checkRunningTopics fails if the new configuration changes how the records of a running topic are mapped to the
+// target. Producer sequence numbers depend on that mapping, so such a change is safe only when a partition starts from
+// its checkpoint.
 func (p *Process) checkRunningTopics(next *handler.Handler) error {
 	partitions := p.mirror.Snapshot().Partitions
 	for i := range partitions {

@@ -27,8 +27,8 @@ func APIConfig(s config.Server) api.Config {
 }
 
 // advertisedAddress returns the base URL that other processes use to reach the API listening at the given address. It
-// prefers the host in server.listen, because a TLS certificate is issued for a name. For a wildcard address it uses
-// hostname, or the name of this machine if hostname is empty.
+// uses the host in server.listen if possible, because a TLS certificate is issued for a host name. For a wildcard
+// address it uses the parameter hostname, or the name of this machine if that parameter is empty.
 func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	scheme := "http://"
 	if s.TLS.Enabled() {

@@ -2,7 +2,7 @@ package program
 
 import "errors"
 
-// logFormatError is an error of a process whose log format is known.
+// logFormatError wraps an error together with the log format in which it must be printed.
 type logFormatError struct {
 	format string
 	err    error

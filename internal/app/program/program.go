@@ -38,8 +38,8 @@ type Program struct {
 	Options func() []legacyflags.Option
 }
 
-// Run calls work and returns the exit code. If the arguments request the version or the usage, Run prints it and does
-// not call work. A panic in work is reported as an internal error.
+// Run calls the function work and returns the exit code. If the arguments request the version or the usage text, Run
+// prints that instead. A panic in work is reported as an internal error.
 func (p Program) Run(args []string, stdout, stderr io.Writer, work func() error) (code int) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
@@ -74,8 +74,8 @@ func (p Program) Report(err error, stderr io.Writer) int {
 }
 
 // PrintError prints each line of err after the program's name, with secrets masked. If the error's log format is json,
-// it prints each line as a JSON log entry. It waits at most LogFlushTimeout for the reader, so that a failed process
-// always exits.
+// it prints each line as a JSON log entry. If stderr blocks, PrintError waits at most LogFlushTimeout, so that a failed
+// process always exits.
 func PrintError(stderr io.Writer, name string, err error) {
 	queue := lines.NewQueue()
 	defer queue.Serve()(LogFlushTimeout)
@@ -88,7 +88,7 @@ func PrintError(stderr io.Writer, name string, err error) {
 	}
 }
 
-// The Makefile sets both with the linker's -X flag.
+// The Makefile sets version and revision with the linker's -X flag.
 var version, revision = "dev", ""
 
 // Version returns the release that this program was built as, or "dev".

@@ -1,10 +1,13 @@
-// Package routecheck keeps a process out of a cluster, or a state directory, that belongs to another route. It compares
-// the configuration with the coordination.Route record at three points:
+// Package routecheck prevents a process from using a cluster, or a state directory, that belongs to another route. It
+// compares the configuration with the stored coordination.Route record at three points:
 //
-//   - before the process joins, with the Kafka cluster IDs that can be read within ProbeTimeout, so that the start does
-//     not depend on Kafka. Only a controller with new bootstrap addresses waits for the IDs;
-//   - when a cluster ID becomes readable later, and the process then leaves;
-//   - before a worker creates a target topic or writes to it. Both IDs are known then, so this check is the guarantee.
+//   - Before the process joins. This check uses only the Kafka cluster IDs that can be read within ProbeTimeout, so
+//     that startup does not depend on Kafka. Only a controller whose bootstrap addresses have changed waits for the
+//     IDs.
+//   - When a cluster ID becomes readable later. If the ID differs from the record, the process leaves the cluster.
+//   - Before a worker creates a target topic or writes to it. Both cluster IDs are known at that point, so this check
+//     guarantees that no records are copied for the wrong route.
 //
-// The first process that knows a value records it. A tree from an older release or from uReplicator has no record yet.
+// Each value is recorded by the first process that knows it. A ZooKeeper tree that was created by an older release or
+// by uReplicator has no route record yet.
 package routecheck

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// ProbeTimeout is the longest time by which an unreachable Kafka cluster delays the join.
+	// ProbeTimeout is the longest time by which an unreachable Kafka cluster delays a process from joining its Causeway
+	// cluster.
 	ProbeTimeout   = 2 * time.Second
 	retryInterval  = 5 * time.Second
 	requestTimeout = 30 * time.Second
@@ -29,7 +30,8 @@ const (
 // Probe reads the ID of a Kafka cluster. The ID is empty if the brokers do not report one.
 type Probe func(ctx context.Context) (string, error)
 
-// ClusterID returns a Probe that connects to the brokers for each call.
+// ClusterID returns a function that reads the Kafka cluster ID. The function opens a new broker connection for each
+// call.
 func ClusterID(cfg cluster.Config) Probe {
 	return func(ctx context.Context) (string, error) {
 		client, err := wire.NewClient(cfg, hclog.NewNullLogger()) // the data path reports connection errors
@@ -41,22 +43,25 @@ func ClusterID(cfg cluster.Config) Probe {
 	}
 }
 
-// Checker checks one process.
+// Checker compares the configuration of one process with the stored route record.
 type Checker struct {
 	Store coordination.RouteStore
-	// Route has the Group and the Rename of the process, if it knows them.
+	// Route holds the offsets group and the topic rename pattern of the process, if the process knows them.
 	Route coordination.Route
-	// TargetTopic returns the target of a source topic, or "" if the process does not know it or does not select the
-	// topic. It may be nil.
+	// TargetTopic returns the target topic for a source topic, or "" if the process does not know the mapping or does
+	// not select the topic. The function may be nil.
 	TargetTopic func(topic string) string
-	// Source and Target are nil if the process does not know the cluster.
+	// Source and Target read the IDs of the two Kafka clusters. Each is nil if the process has no configuration for
+	// that cluster.
 	Source, Target Probe
-	// SourceBootstrap and TargetBootstrap are set only for the controller of a cluster; see confirm.
+	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. They are set only for a controller in
+	// cluster mode, which compares them with the recorded addresses while it cannot read a cluster ID.
 	SourceBootstrap, TargetBootstrap []string
 	Log                              hclog.Logger
 }
 
-// New returns the checker of a process with a validated file. h is nil if the process does not have the mapping file.
+// New returns the checker for a process. The configuration file f must be validated. h is nil if the process does not
+// have the topic mapping file.
 func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log hclog.Logger) Checker {
 	c := Checker{
 		Store: store, Route: coordination.Route{Rename: f.RenamePattern()}, Log: log,
@@ -65,9 +70,10 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 	if f.Offsets.Store != config.StoreFile {
 		c.Route.Group = f.Group()
 	}
-	filter, _ := f.Filter() // ValidateRoute has reported the errors
+	filter, _ := f.Filter() // ValidateRoute has already reported any error
 	c.TargetTopic = func(topic string) string {
-		// The mapping of a topic may be removed together with its selection. Admit checks the topics added by hand.
+		// Skip topics that the configuration does not select, because an operator may remove a topic's mapping together
+		// with its include pattern. Admit checks the topics that were added by hand.
 		if h == nil || filter.Exclusion(topic) != "" || len(f.Route.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
 			return ""
 		}
@@ -76,8 +82,9 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 	return c
 }
 
-// Run checks the route and then calls join, which takes part in the cluster until its context ends. If the route
-// differs, Run returns a *coordination.RouteMismatchError, without calling join or after stopping it.
+// Run checks the route and then calls the function join, which takes part in the cluster until its context ends. If the
+// configured route differs from the recorded route, Run returns a *coordination.RouteMismatchError. In that case join
+// is either never called or is stopped first.
 func (c Checker) Run(ctx context.Context, join func(context.Context) error) error {
 	c.probe(ctx, ProbeTimeout)
 	if err := c.check(ctx); err != nil || ctx.Err() != nil {
@@ -103,7 +110,8 @@ func (c Checker) Run(ctx context.Context, join func(context.Context) error) erro
 	return errors.Join(mismatch, err)
 }
 
-// probe reads the missing cluster IDs into c.Route, clears the probes that succeeded, and reports whether there were any.
+// probe reads the Kafka cluster IDs that are still unknown into c.Route. It sets c.Source or c.Target to nil after a
+// successful read, and reports whether it learned a new ID.
 func (c *Checker) probe(ctx context.Context, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -123,8 +131,8 @@ func (c *Checker) probe(ctx context.Context, timeout time.Duration) bool {
 	return source != c.Route.SourceID || target != c.Route.TargetID
 }
 
-// check merges the process's route into the record. It retries until it has a result or ctx ends, and returns only a
-// *coordination.RouteMismatchError.
+// check merges this process's route configuration into the stored route record. It retries until it has a result or ctx
+// ends. The only error that it returns is *coordination.RouteMismatchError.
 func (c *Checker) check(ctx context.Context) error {
 	for {
 		err := c.Store.UpdateRoute(ctx, func(recorded *coordination.Route) error {
@@ -155,9 +163,10 @@ func (c *Checker) check(ctx context.Context) error {
 	}
 }
 
-// confirm records the addresses at which a cluster ID was read. Without the ID, it requires one of the recorded addresses.
-// Admit does not guard against a controller of another route, which as the leader would stop this route's topics and
-// have the workers copy its own.
+// confirm records the bootstrap addresses from which a cluster ID was read. If the ID could not be read, it requires
+// that one of the configured addresses is already recorded. This check is needed because Admit runs only on workers. If
+// a controller of another route became the leader, it would stop this route's topics and assign the other route's
+// topics to the workers.
 func confirm(key string, own []string, hasID bool, recorded *string) error {
 	isOwn := func(address string) bool { return slices.Contains(own, address) }
 	switch {
@@ -171,8 +180,9 @@ func confirm(key string, own []string, hasID bool, recorded *string) error {
 	return nil
 }
 
-// Admit is a connector.AdmitFunc. It records the target of each topic that has none yet. A topic with another
-// recorded target is rejected alone: during a rolling change of the mapping, the other topics must keep running.
+// Admit is a connector.AdmitFunc. It records the target topic of each source topic that has no recorded target yet. If
+// a topic has a different recorded target, only that topic is rejected, because the other topics must keep running
+// during a rolling change of the topic mapping.
 func (c Checker) Admit(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -25,7 +25,7 @@ func unreachable(ctx context.Context) (string, error) {
 	return "", ctx.Err()
 }
 
-// recorded returns the checker of a worker that has started the topic orders.
+// recorded returns the checker of a worker that has started to mirror the topic "orders".
 func recorded(t *testing.T) routecheck.Checker {
 	t.Helper()
 	store, err := local.Open("")
@@ -63,7 +63,7 @@ func TestOnlyAProcessOfTheRecordedRouteJoins(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		change func(*routecheck.Checker)
-		want   [3]string // key, recorded value, own value
+		want   [3]string // the config key, the recorded value and the configured value
 	}{
 		"same":                 {change: func(*routecheck.Checker) {}},
 		"clusters are down":    {change: func(c *routecheck.Checker) { c.Source, c.Target = unreachable, unreachable }},
@@ -149,7 +149,8 @@ func TestMappingOfATopicMayBeRemovedTogetherWithItsSelection(t *testing.T) {
 	}
 }
 
-// Regression test: such a controller became the leader and replaced the route's topics with its own.
+// Regression test: a controller of another route that could not read the cluster IDs became the leader, and replaced
+// this route's topics with its own topics.
 func TestControllerThatCannotReadAClusterIDJoinsOnlyWithAKnownAddress(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

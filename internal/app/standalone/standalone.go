@@ -19,8 +19,8 @@ import (
 // Config describes a standalone mirror.
 type Config struct {
 	File     *config.File // validated
-	StateKey string       // how errors name the state directory
-	// ResetError, if set, is the reason why every reset of a partition is rejected.
+	StateKey string       // the name of the state directory setting, for use in error messages
+	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
 }
 
@@ -28,7 +28,7 @@ type Config struct {
 type Mirror struct {
 	*process.Process
 
-	// Route is the route as the API shows it.
+	// Route provides the route's status to the API.
 	Route api.Mirror
 
 	controller *controller.Controller
@@ -61,7 +61,7 @@ func (m *Mirror) compose(ctx context.Context, cfg Config, store *bolt.Store) err
 	if err != nil {
 		return err
 	}
-	if err = m.History.Load(ctx, store); err != nil { // before the first new event, so that event IDs keep growing
+	if err = m.History.Load(ctx, store); err != nil { // load before any new event is emitted, so that event IDs keep increasing
 		return err
 	}
 	m.check = routecheck.New(backend, cfg.File, m.Handler, m.Log)
@@ -81,7 +81,8 @@ func (m *Mirror) compose(ctx context.Context, cfg Config, store *bolt.Store) err
 	return m.Serve(deps)
 }
 
-// Run mirrors until ctx ends, drains, and closes everything. Errors wrap program.ErrFault if the process itself failed.
+// Run mirrors until ctx ends, then drains the partitions and closes everything. An error wraps program.ErrInternal if
+// it is an internal error of the process.
 func (m *Mirror) Run(ctx context.Context) error {
 	mirror := func(ctx context.Context) error { return m.controller.RunWith(ctx, m.worker.Run) }
 	return m.Process.Run(ctx, func(ctx context.Context) error { return m.check.Run(ctx, mirror) })

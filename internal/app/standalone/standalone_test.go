@@ -41,7 +41,7 @@ func TestRouteIsStartingAndNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- m.Run(ctx) }() // the test reads ended
+	go func() { ended <- m.Run(ctx) }() // the test waits for this goroutine
 	<-m.controller.Elected()
 	_, ok, err := m.Route.WaitCaughtUp(ctx, "", 0)
 	require.False(t, ok, "unknown topics are not the same as no lag")

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	saveFromTimeout   = 5 * time.Second // the data path waits for this write
+	saveFromTimeout   = 5 * time.Second // timeout for saving the producer epoch in a reset command; the data path waits for this write
 	commandRetryDelay = time.Second
 )
 
@@ -29,14 +29,15 @@ type dataPath interface {
 	Reset(ctx context.Context, p route.Partition, r connector.Reset) error
 }
 
-// clusterHandler implements coordination.Handler for every backend. Reset, Suspend and Resume are the model's.
+// clusterHandler implements coordination.Handler for every backend. The methods Reset, Suspend and Resume come from the
+// embedded state model.
 type clusterHandler struct {
 	*statemodel.Model
 
 	data     dataPath
 	log      hclog.Logger
 	started  chan struct{}            // signals that a partition has started, which a command may be waiting for
-	settings map[string]control.Topic // as last applied
+	settings map[string]control.Topic // the topic settings that were last applied
 }
 
 func newHandler(model *statemodel.Model, data dataPath, log hclog.Logger) *clusterHandler {
@@ -107,12 +108,12 @@ func (h *clusterHandler) ServeCommands(ctx context.Context, commands coordinatio
 	}
 }
 
-// run executes a command and completes it. After a retriable error the command stays pending.
+// run executes a command and marks it as completed. After a retriable error the command stays pending.
 func (h *clusterHandler) run(ctx context.Context, commands coordination.Commands, c coordination.Command) {
 	log := h.log.With("partition", c.Partition.String(), "command", c.String())
 	rejection := ""
 	err := h.execute(ctx, commands, &c)
-	if connector.ResetRejected(err) { // the connector has emitted the event
+	if connector.ResetRejected(err) { // the connector has already reported the rejection as an event
 		rejection, err = err.Error(), nil
 	}
 	if err == nil {

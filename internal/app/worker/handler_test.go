@@ -140,7 +140,7 @@ func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
 	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
 	require.True(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5")(), "the reset must not run twice")
 
-	st.writeProperty(t, func(r *helix.Record) { control.Command{}.Write(r.Simple) }, "commands", "orders", "2") // repairs the unreadable command
+	st.writeProperty(t, func(r *helix.Record) { control.Command{}.Write(r.Simple) }, "commands", "orders", "2") // overwrites the unreadable command with a valid command
 	require.Eventually(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5", "orders-2 retry"), soon, poll)
 }
 

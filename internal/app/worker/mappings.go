@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// watchMappingFile adds a job that reports the entries of the mapping file that name no topic of the source. The
+// watchMappingFile adds a job that reports the entries in the topic mapping file whose source topic does not exist. The
 // controller checks all other topic lists, but it may not have this file.
 func (w *Worker) watchMappingFile(p *process.Process, f *config.File) {
 	var lists atomic.Pointer[selection.Lists]
@@ -29,7 +29,7 @@ func (w *Worker) watchMappingFile(p *process.Process, f *config.File) {
 		for running := true; running; running = backoff.Sleep(ctx, f.Route.Topics.DiscoverInterval.Duration()) {
 			if len(lists.Load().Settings) == 0 {
 				w.mappings.Update(p.Events, nil)
-			} else if found, err := admin.Topics(ctx); err == nil { // the data path reports an unreachable source
+			} else if found, err := admin.Topics(ctx); err == nil { // the error is ignored, because the data path reports an unreachable source
 				w.mappings.Update(p.Events, lists.Load().Check(selection.Source{
 					Topics: slices.Sorted(maps.Keys(found)), SkipReason: func(string) string { return "" },
 				}))

@@ -33,9 +33,9 @@ type recorder struct {
 	breaks    int // number of remaining calls of Online that fail
 
 	settings map[string]control.Topic
-	done     []string // commands
+	done     []string // the commands that were executed
 	reset    map[route.Partition]bool
-	cut      int // number of remaining resets that fail after they are stored
+	cut      int // number of further resets that return an error after they have been stored
 }
 
 func (r *recorder) Online(_ context.Context, p route.Partition) error {
@@ -120,7 +120,7 @@ func newFixture(t *testing.T, cluster string) *fixture {
 	st.member = newMember(proxy.Addr(), cluster)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- st.member.Run(ctx, newHandler(st.model, st.recorder, hclog.NewNullLogger())) }() // end waits for it
+	go func() { ended <- st.member.Run(ctx, newHandler(st.model, st.recorder, hclog.NewNullLogger())) }() // the test waits for this goroutine
 	st.end = sync.OnceValue(func() error { cancel(); return <-ended })
 	t.Cleanup(func() { require.NoError(t, st.end()) })
 	return st
@@ -138,7 +138,7 @@ func (st *fixture) lead(t *testing.T, address string) {
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- c.Run(ctx) }() // the test's cleanup waits for it
+	go func() { ended <- c.Run(ctx) }() // the test's cleanup waits for this goroutine
 	t.Cleanup(func() { cancel(); require.NoError(t, <-ended) })
 }
 
@@ -177,7 +177,7 @@ func TestZooKeeperConnectionErrorIsReportedImmediately(t *testing.T) {
 	m := newMember(address, "mirrors")
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- m.Run(ctx, nil) }() // owned by the test, which waits below
+	go func() { ended <- m.Run(ctx, nil) }() // the test waits for this goroutine below
 	require.Eventually(t, func() bool {
 		why := m.Status().Reason
 		return strings.Contains(why, "zookeeper "+address+" is not responding") && strings.Contains(why, "connection refused")

@@ -38,7 +38,7 @@ func (f *files) write(name, text string) string {
 	return path
 }
 
-// args returns the arguments of a typical start script, followed by more.
+// args returns the arguments of a typical start script, followed by the given extra arguments.
 func (f *files) args(more ...string) []string {
 	args := []string{"-enable_filter", "true"}
 	for _, name := range []string{"helix", "consumer", "producer"} {

@@ -24,14 +24,15 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
-// minStoreSession is the shortest ZooKeeper session of the checkpoint store. The store has no ephemeral nodes, so a short
-// session gains nothing.
+// minStoreSession is the minimum ZooKeeper session timeout for the checkpoint store. The store has no ephemeral nodes,
+// so a short timeout has no benefit.
 const minStoreSession = 10 * time.Second
 
-// errNoLimiter matches uReplicator's worker, which also rejects the request.
+// errNoLimiter rejects a request to change the rate limit when no limit is configured. uReplicator's worker also
+// rejects such a request.
 var errNoLimiter = errors.New("no rate limiter: consumer.num.of.messages.rate is not set")
 
-// Run is causeway-worker: a worker over the ZooKeeper backend. It returns the exit code.
+// Run implements the program causeway-worker, which runs a worker with the ZooKeeper backend. It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return program.Program{Name: "causeway-worker", Options: options}.Run(args, stdout, stderr, func() (err error) {
 		s, err := read(args)
@@ -55,7 +56,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	})
 }
 
-// setUp builds the process and reports all errors at once. ZooKeeper and Kafka may be down.
+// setUp builds the process and reports all errors at once. It succeeds even if ZooKeeper or Kafka is down.
 func setUp(ctx context.Context, s *settings, log hclog.Logger) (*process.Process, *Worker, error) {
 	trees, err := s.ZooKeeperTrees()
 	if err != nil {
@@ -115,7 +116,7 @@ func assemble(p *process.Process, s *settings, store Store, security zkconn.Secu
 	if s.graphite.Address != "" {
 		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newGraphiteMetrics(w, time.Now()).read).Run)
 	}
-	rateLimiter := ureplicator.NewRateLimiter(func(recordsPerSecond float64) error { // uReplicator's REST API of a worker
+	rateLimiter := ureplicator.NewRateLimiter(func(recordsPerSecond float64) error { // implements the rate limit endpoint of uReplicator's worker
 		if !s.rateAdjustable {
 			return errNoLimiter
 		}

@@ -31,7 +31,7 @@ func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {
 	require.True(t, strings.HasPrefix(p.Address(), "https://127.0.0.1:"), p.Address())
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- p.Run(ctx, w.Run) }() // owned by the test, which reads ended
+	go func() { ended <- p.Run(ctx, w.Run) }() // the test waits for this goroutine
 	peers := api.NewPeerTransport(ca.File)
 	defer peers.CloseIdleConnections()
 	code := func(method, path, token string) int {

@@ -18,9 +18,9 @@ type settings struct {
 	noHTTP         bool            // no HTTP is served
 	hostname       string          // advertised to other processes; if empty, the machine's host name is used
 	rateAdjustable bool            // PUT /ratelimiter may change route.limits.records_per_second
-	graphite       graphite.Config // without an address nothing is reported
+	graphite       graphite.Config // if no address is set, no Graphite metrics are reported
 	warnings       []string
-	reload         process.Loader // nil with uReplicator's options
+	reload         process.Loader // nil if the worker is configured with uReplicator's options
 }
 
 // read parses the command line, which has either a configuration file or uReplicator's options.

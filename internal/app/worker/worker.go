@@ -24,7 +24,8 @@ import (
 	"github.com/causeway-mirror/causeway/statemodel"
 )
 
-// stopGrace is added to worker.shutdown_timeout before the process exits without waiting for the data path.
+// stopGrace is how long the process waits for the data path after worker.shutdown_timeout has passed. The process then
+// exits, even if the data path has not stopped.
 const stopGrace = 5 * time.Second
 
 // Store keeps the checkpoints and the error events of a route.
@@ -55,7 +56,7 @@ type Worker struct {
 	draining  atomic.Bool
 }
 
-// New adds a worker to a process whose Handler is loaded. It does no network I/O.
+// New adds a worker to a process. The caller must have called p.LoadHandler. New does no network I/O.
 func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 	route := routecheck.New(deps.Member, f, p.Handler, p.Log)
 	e, err := engine.New(f, p.ID(), engine.Deps{
@@ -86,7 +87,7 @@ func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 		}
 	})
 	if !deps.Standalone {
-		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled) // for the controller
+		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled) // stored so that the controller can read them
 		p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
 		w.watchMappingFile(p, f)
 	}
@@ -101,14 +102,14 @@ func (w *Worker) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	mirrored := make(chan error, 1)
-	go func() { // Run waits for it, unless it does not stop in time; the process then exits
+	go func() { // Run waits for this goroutine; if it does not stop in time, the process exits anyway
 		mirrored <- w.engine.Run(mirroring)
 		cancel()
 	}()
 	return w.participate(ctx, w.join, stopMirroring, mirrored)
 }
 
-// join is a member of the cluster until ctx ends, if the cluster mirrors this worker's route.
+// join checks that the cluster belongs to this worker's route, and then takes part in the cluster until ctx ends.
 func (w *Worker) join(ctx context.Context) error {
 	member := func(ctx context.Context) error { return w.deps.Member.Run(ctx, newHandler(w.model, w.engine, w.log)) }
 	if w.deps.Standalone { // the process has checked the route before it started its controller
@@ -117,11 +118,12 @@ func (w *Worker) join(ctx context.Context) error {
 	return w.route.Run(ctx, member)
 }
 
-// participate runs member until ctx ends, and then stops the data path. Both share one shutdown timeout.
+// participate runs the function member until ctx ends, and then stops the data path. Leaving the cluster and stopping
+// the data path must together finish within the shutdown timeout.
 func (w *Worker) participate(ctx context.Context, member func(context.Context) error, stopMirroring func(), mirrored <-chan error) error {
 	var err error
 	left := make(chan struct{})
-	go func() { // participate waits for it, unless it does not stop in time; the process then exits
+	go func() { // participate waits for this goroutine; if it does not stop in time, the process exits anyway
 		defer close(left)
 		err = member(ctx)
 	}()
@@ -146,7 +148,7 @@ func (w *Worker) participate(ctx context.Context, member func(context.Context) e
 	}
 }
 
-// mirrorError converts the result of the data path into that of the process.
+// mirrorError converts the error that the data path returned into the error that the process exits with.
 func (w *Worker) mirrorError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):
@@ -158,7 +160,8 @@ func (w *Worker) mirrorError(err error) error {
 	return fmt.Errorf("%w: mirror stopped: %w", program.ErrInternal, err)
 }
 
-// Snapshot is the state of the data path, combined with that of the membership and the store.
+// Snapshot returns the status of the data path, combined with the status of the cluster membership and of the
+// checkpoint store.
 func (w *Worker) Snapshot() api.Snapshot {
 	s := w.engine.Snapshot()
 	s.Selection = w.mappings.Problems()
@@ -176,7 +179,7 @@ func (w *Worker) Snapshot() api.Snapshot {
 	case membership.Session == "":
 		s.State, s.Reason = api.StateStarting, membership.Reason
 	case s.State == api.StateMirroring && isRemote:
-		if err := remote.LastError(); err != nil { // partitions that wait for the store do not report a reason themselves
+		if err := remote.LastError(); err != nil { // partitions that are waiting for the checkpoint store do not report why they wait
 			s.State, s.Reason = api.StateDegraded, "checkpoint store: "+err.Error()
 		}
 	}

@@ -38,7 +38,7 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- p.Run(ctx, v.Run) }() // owned by the test, which reads ended
+	go func() { ended <- p.Run(ctx, v.Run) }() // the test waits for this goroutine
 	ask := func(method, path string) (code int, body string) {
 		req, err := http.NewRequestWithContext(t.Context(), method, p.Address()+path, http.NoBody)
 		require.NoError(t, err)

@@ -23,12 +23,13 @@ type Backend interface {
 	Member(id, address string) coordination.Member
 }
 
-// background runs a function until stop is called or the test ends. stop requires that it returned nil.
+// background runs a function until stop is called or the test ends. stop fails the test if the function returned an
+// error.
 func background(t *testing.T, run func(context.Context) error) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- run(ctx) }() // stop waits for it
+	go func() { ended <- run(ctx) }() // stop waits for this goroutine
 	stop = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(t, <-ended)
@@ -47,7 +48,7 @@ func receive[T any](t *testing.T, from <-chan T) (value T) {
 	return value
 }
 
-// candidate is a controller. Cluster is set once it has been elected.
+// candidate is a controller that takes part in leader election. Its field Cluster is set once it has been elected.
 type candidate struct {
 	coordination.Cluster
 
@@ -76,7 +77,8 @@ func lead(t *testing.T, b Backend) *candidate {
 	return c
 }
 
-// await waits for a state. It relies on Changed alone, so a missing notification fails the test.
+// await waits until the cluster state meets the condition. It checks again only when the Changed channel fires, so a
+// missing notification fails the test.
 func (c *candidate) await(t *testing.T, condition func(s *coordination.State) bool) {
 	t.Helper()
 	for changed := c.Changed(); !condition(c.State()); changed = c.Changed() {

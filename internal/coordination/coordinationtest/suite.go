@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// Run tests a backend. For each test, create makes empty storage and returns a function that opens it. A test calls that
-// function again to simulate a restart, after it has stopped all controllers and workers.
+// Run tests a backend. For each test, the function create makes empty storage and returns a function that opens the
+// storage. To simulate a restart, a test stops all controllers and workers and then opens the storage again.
 func Run(t *testing.T, create func(t *testing.T) (open func() Backend)) {
 	t.Helper()
 	for name, test := range map[string]func(*testing.T, Backend){
@@ -79,7 +79,7 @@ func adminState(t *testing.T, b Backend) {
 	c.await(t, func(s *coordination.State) bool { return s.Workers["w1"].Usable() })
 	require.True(t, c.State().Balancing)
 	require.ErrorIs(t, c.Drain(ctx, "unknown", true), control.ErrNotFound)
-	for _, pin := range []string{"w1", "w1", "", ""} { // each change twice
+	for _, pin := range []string{"w1", "w1", "", ""} { // apply each change twice, to check that it is idempotent
 		on := pin != ""
 		require.NoError(t, c.Exclude(ctx, "orders", on))
 		require.NoError(t, c.Pin(ctx, orders(0), pin))
@@ -128,7 +128,7 @@ func transitions(t *testing.T, b Backend) {
 	const partitions = 50
 	c, all := lead(t, b), make(chan struct{})
 	var started atomic.Int32
-	w := join(t, b, "w1", func(ctx context.Context, _ *worker, _ string) error { // returns only if all start in parallel
+	w := join(t, b, "w1", func(ctx context.Context, _ *worker, _ string) error { // this callback returns only if all partitions start concurrently
 		if started.Add(1) == partitions {
 			close(all)
 		}
@@ -152,7 +152,7 @@ func handover(t *testing.T, b Backend) {
 	t.Helper()
 	c := lead(t, b)
 	old := join(t, b, "w1", func(ctx context.Context, _ *worker, to string) error {
-		if to == coordination.Offline { // a slow drain
+		if to == coordination.Offline { // simulate a partition that is slow to drain
 			slow, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 			defer cancel()
 			<-slow.Done()
@@ -240,7 +240,7 @@ func rejection(t *testing.T, b Backend) {
 	t.Helper()
 	c, ctx, command := lead(t, b), t.Context(), resetTo(t, "5")
 	queue := receive(t, join(t, b, "w1", nil).commands)
-	for _, reason := range []string{"out of range", ""} { // the old rejection does not apply to the same command again
+	for _, reason := range []string{"out of range", ""} { // an earlier rejection must not be reported when the same command is sent again
 		require.NoError(t, c.Command(ctx, orders(0), command))
 		short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 		_, err := c.AwaitCommand(short, orders(0), command)
@@ -304,7 +304,7 @@ func someRoute() coordination.Route {
 	}
 }
 
-// routeRecord uses a controller and a worker that have not joined.
+// routeRecord tests the stored route record, with a controller and a worker that have not joined the cluster.
 func routeRecord(t *testing.T, b Backend) {
 	t.Helper()
 	controller, member := b.Coordinator("c1", ""), b.Member("w1", "")
@@ -341,7 +341,7 @@ func restart(t *testing.T, open func() Backend) {
 	topic := c.State().Topics["orders"].Clone()
 	require.EqualValues(t, 2, topic.Partitions)
 	require.Equal(t, coordination.OriginManual, topic.Origin)
-	for p := range topic.Partitions { // as the controller does; a backend does not have to store the assignment
+	for p := range topic.Partitions { // assign the partitions as the controller would, because a backend need not store the assignment
 		if topic.Owner(p) == "" {
 			topic.Assigned[p] = map[string]string{"w1": coordination.Online}
 		}

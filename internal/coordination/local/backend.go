@@ -12,25 +12,25 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// reportDelay collects the results of many transitions into one snapshot. A snapshot for each transition would make
-// the start of n partitions cost n² steps.
+// reportDelay is how long the results of partition state transitions are collected before one snapshot is published.
+// With a snapshot for each transition, starting n partitions would take O(n²) time.
 const reportDelay = 10 * time.Millisecond
 
-// Backend holds the coordination state of one route. It needs no Close.
+// Backend holds the coordination state of one route. It does not need to be closed.
 type Backend struct {
-	leading chan struct{} // holds a token during a term
+	leading chan struct{} // a lock that the leading controller holds
 
 	mu        sync.Mutex
 	files     *files
 	data      *data
-	changed   chan struct{} // closed and replaced with data
+	changed   chan struct{} // closed and replaced whenever the field data is replaced
 	leader    coordination.Leader
-	members   map[string]*member // the live ones
-	serial    int32              // the latest session or command version
-	reporting bool               // a new snapshot of the views is scheduled
+	members   map[string]*member // the live workers
+	serial    int32              // the last number that was used as a session ID or a command version
+	reporting bool               // a snapshot of the workers' partition states is already scheduled
 }
 
-// data is an immutable snapshot of everything but the partition states of the members.
+// data is an immutable snapshot of the coordination state, except for the partition states of the workers.
 type data struct {
 	coordination.State
 
@@ -39,11 +39,11 @@ type data struct {
 	route      coordination.Route
 }
 
-// rejection is the result of a partition's latest command.
+// rejection records why a worker rejected the latest command for a partition.
 type rejection struct{ command, reason string }
 
-// Open reads the files in the state directory. An unreadable file is an error, because a paused topic must not be
-// copied. If dir is empty, nothing is read or stored.
+// Open reads the files in the state directory. An unreadable file is an error, because the file may record that a topic
+// is paused and must not be copied. If dir is empty, nothing is read or stored.
 func Open(dir string) (*Backend, error) {
 	d := &data{
 		State: coordination.State{
@@ -69,7 +69,8 @@ func (b *Backend) snapshot() (*data, <-chan struct{}) {
 	return b.data, b.changed
 }
 
-// update applies change to a copy of the data, stores the copy and publishes it. After an error nothing has changed.
+// update applies the function change to a copy of the data, stores the copy and publishes it. If update returns an
+// error, the data is unchanged.
 func (b *Backend) update(change func(d *data) error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

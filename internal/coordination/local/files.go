@@ -16,11 +16,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// The files in the state directory. Older releases read settingsFile strictly, so it cannot get new fields.
+// The files in the state directory. Older releases reject unknown fields in settingsFile, so no fields can be added to
+// that file.
 const (
 	settingsFile     = "settings.json"
 	coordinationFile = "coordination.json"
-	routeFile        = "route.json" // separate, because an operator deletes it to change the route
+	routeFile        = "route.json" // a separate file, because an operator deletes it to change the route
 	fileVersion      = 1
 )
 
@@ -47,7 +48,7 @@ type storedRoute struct {
 	Route   coordination.Route `json:"route"`
 }
 
-// files writes a file only when its content changes.
+// files stores the coordination state in the state directory. It writes a file only when the file's content changes.
 type files struct {
 	dir     string
 	written map[string][]byte
@@ -71,7 +72,8 @@ func load(dir string, d *data) (*files, error) {
 	return &files{dir: dir, written: written}, err
 }
 
-// read decodes a file strictly, checks its version and calls apply. A missing file is not an error.
+// read decodes a file, rejecting unknown fields, checks the file's version and calls the function apply. A missing file
+// is not an error.
 func read(path string, into any, version *int, apply func() error) error {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -129,8 +131,9 @@ func (s *storedCoordination) apply(d *data) error {
 	return nil
 }
 
-// save stores d. After a crash between the first two files, a removed topic is gone and still has its settings. The other
-// order would leave the topic without them, and a paused topic would be copied.
+// save stores d. It writes the topic list before the settings. After a crash between these two writes, a removed topic
+// is gone but its settings remain, which is harmless. In the opposite order, a crash could leave a topic without its
+// settings, and a paused topic would be copied.
 func (f *files) save(d *data) error {
 	if f.dir == "" {
 		return nil
@@ -157,7 +160,7 @@ func encode(d *data) (map[string][]byte, error) {
 	for name, topic := range d.Settings {
 		settings.Topics[name] = topic.Clone()
 	}
-	for name, topic := range d.Topics { // the assignment is not stored, so its pauses are stored as settings
+	for name, topic := range d.Topics { // the assignment is not stored, so store its paused partitions as settings
 		for n := range topic.Assigned {
 			if own := settings.Topics[name]; topic.Blacklisted(n) {
 				own.Pause(n, true)
@@ -170,7 +173,7 @@ func encode(d *data) (map[string][]byte, error) {
 		Commands: map[string]map[int32]map[string]string{},
 	}
 	for name, topic := range d.Topics {
-		if topic.Origin != coordination.OriginDiscovered || d.Excluded[name] { // discovery finds the others again
+		if topic.Origin != coordination.OriginDiscovered || d.Excluded[name] { // other topics are not stored, because discovery finds them again
 			state.Topics[name] = storedTopic{Partitions: topic.Partitions, Origin: topic.Origin}
 		}
 	}
@@ -182,7 +185,7 @@ func encode(d *data) (map[string][]byte, error) {
 		command.Write(state.Commands[p.Topic][p.Partition])
 	}
 	record := storedRoute{Version: fileVersion}
-	if len(d.route.Topics) > 0 { // until a topic has started, a mistyped configuration can simply be corrected
+	if len(d.route.Topics) > 0 { // store the route only after a topic has started, so that a typo in the configuration can be corrected until then
 		record.Route = d.route
 	}
 	settingsText, settingsErr := json.Marshal(settings)

@@ -26,7 +26,7 @@ func open(t *testing.T, dir string) *local.Backend {
 	return b
 }
 
-// lead returns a term that lasts until the test ends.
+// lead elects a controller that stays the leader until the test ends, and returns its Cluster.
 func lead(t *testing.T, b *local.Backend) coordination.Cluster {
 	t.Helper()
 	elected := make(chan coordination.Cluster)
@@ -100,7 +100,8 @@ func TestDiscoveryAndAnUnusedRouteLeaveNoFiles(t *testing.T) {
 	require.Empty(t, files)
 }
 
-// A restore brings back a removed topic without lifting its exclusion, so discovery does not find the topic again.
+// Restoring a backup adds a removed topic again but leaves it excluded from discovery. Such a topic must be stored,
+// because discovery does not find it after a restart.
 func TestMirroredTopicThatIsExcludedFromDiscoverySurvivesARestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -167,14 +168,14 @@ func TestTenThousandPartitionsStartQuicklyAndTheLastWorkerLeavesTheDrainToTheDat
 		require.Error(t, b.Member("w1", "").Run(t.Context(), h), "a duplicate worker ID")
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
-		go func() { ended <- member.Run(ctx, h) }() // the test reads ended
+		go func() { ended <- member.Run(ctx, h) }() // the test waits for this goroutine
 		began := time.Now()
 		require.NoError(t, c.Create(ctx, discovered("orders", partitions)))
 		for changed := c.Changed(); c.State().Views["orders"][partitions-1]["w1"] != coordination.Online || h.transitions.Load() < partitions; changed = c.Changed() {
 			<-changed
 		}
 		require.Less(t, time.Since(began), 200*time.Millisecond)
-		<-time.After(time.Second) // in virtual time; lets the last report pass
+		<-time.After(time.Second) // advance the virtual clock, so that the last scheduled snapshot is published
 		cancel()
 		require.NoError(t, <-ended)
 		require.EqualValues(t, partitions, h.transitions.Load())

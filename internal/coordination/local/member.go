@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	maxTransitions = 1000        // concurrent ones on a worker; each is a goroutine
-	dropRetryDelay = time.Second // the controller does not reset the partitions of a dropped topic
+	maxTransitions = 1000        // maximum number of concurrent state transitions on a worker; each uses a goroutine
+	dropRetryDelay = time.Second // the worker retries a failed drop itself, because the controller does not reset dropped topics
 )
 
 // member implements coordination.Member and coordination.Commands.
@@ -32,7 +32,7 @@ type member struct {
 	// Guarded by Backend.mu.
 	states map[route.Partition]string // a partition without an entry is Offline
 	busy   map[route.Partition]bool   // a transition is running
-	resets map[route.Partition]bool   // the leader has asked for Failed→Offline
+	resets map[route.Partition]bool   // the leader has requested the transition from Failed to Offline
 }
 
 // Member returns the connection of a worker. address is the base URL of its API, or empty. The worker is live from this
@@ -68,7 +68,7 @@ func (m *member) Run(ctx context.Context, h coordination.Handler) error {
 		return fmt.Errorf("worker ID %q is already in use", m.id)
 	}
 	var work sync.WaitGroup
-	work.Go(func() { _ = h.ServeCommands(ctx, m) }) // Pending never fails, so this ends only with ctx
+	work.Go(func() { _ = h.ServeCommands(ctx, m) }) // Pending never fails, so ServeCommands returns only when ctx ends
 	for ctx.Err() == nil {
 		d, changed := m.snapshot()
 		h.Configure(d.Settings)
@@ -89,8 +89,9 @@ func (m *member) Run(ctx context.Context, h coordination.Handler) error {
 	return nil
 }
 
-// leave hands the partitions over to the other workers. The last worker skips that: the process is stopping, and the
-// data path then drains all partitions together, with one commit and the whole shutdown timeout.
+// leave hands the worker's partitions over to the other workers. The last worker skips the handover, because the
+// process is stopping. The data path then drains all partitions together, which needs only one commit and can use the
+// whole shutdown timeout.
 func (m *member) leave(ctx context.Context, h coordination.Handler) {
 	b := m.Backend
 	b.mu.Lock()
@@ -138,7 +139,8 @@ func (m *member) plan(d *data) (plan []transition) {
 	return plan
 }
 
-// nextLocked returns the partition's next state on the way to its assignment, or "" if there is nothing to do now.
+// nextLocked returns the next state that the partition must enter to reach its assigned state, or "" if there is
+// nothing to do now.
 func (m *member) nextLocked(p route.Partition, from string, assigned map[string]string) string {
 	want := assigned[m.id]
 	switch {
@@ -151,7 +153,7 @@ func (m *member) nextLocked(p route.Partition, from string, assigned map[string]
 	}
 	for id, other := range m.members {
 		if assigned[id] != coordination.Online && (other.busy[p] || other.states[p] == coordination.Online) {
-			return "" // the old owner stops first
+			return "" // wait until the old owner has stopped the partition
 		}
 	}
 	return coordination.Online

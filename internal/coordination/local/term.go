@@ -15,7 +15,7 @@ type term struct {
 	over    <-chan struct{}
 }
 
-// update is Backend.update for as long as the term lasts.
+// update is like Backend.update, but fails after this controller's leadership has ended.
 func (t *term) update(change func(d *data) error) error {
 	return t.backend.update(func(d *data) error {
 		select {

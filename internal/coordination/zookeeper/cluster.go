@@ -35,8 +35,8 @@ const (
 // keyOrigin is the simple field of an ideal state that holds coordination.Topic.Origin.
 const keyOrigin = "CAUSEWAY_ORIGIN"
 
-// cluster implements coordination.Cluster for one Helix term. It serves reads from memory. The data comes from
-// ZooKeeper watches, overlaid with this term's own writes until the watches report them.
+// cluster implements coordination.Cluster for one term of leadership in Helix. It serves reads from memory. The data
+// comes from ZooKeeper watches. The leader's own writes are applied on top of that data until the watches report them.
 type cluster struct {
 	term    *helix.Term
 	cluster helix.Cluster
@@ -47,7 +47,7 @@ type cluster struct {
 	state      *coordination.State
 	changed    chan struct{}
 	wrote      map[string]ownWrite // topics whose last write the watches may not have reported yet
-	tagged     map[string]ownTag   // the same for the drain tags of workers
+	tagged     map[string]ownTag   // changes to the workers' drain tags that the watches may not have reported yet
 	seen       map[string]seenTopic
 	balance    bool
 	excluded   map[string]bool
@@ -57,7 +57,8 @@ type cluster struct {
 	warned     map[string]bool          // problems with ideal states that have already been logged
 }
 
-// ownWrite is the record that this term last wrote, or that it read after a rejected write.
+// ownWrite is the ideal state that this leader last wrote for a topic, or the ideal state that it read after a rejected
+// write.
 type ownWrite struct {
 	topic  coordination.Topic
 	record *helix.Record // nil if the topic was deleted
@@ -65,8 +66,9 @@ type ownWrite struct {
 	at     time.Time
 }
 
-// ownTag is this term's latest change to a worker's drain tag. A tag has no version that shows whether the data from a
-// watch is newer, so the change is overlaid for the whole ownWriteHoldTime.
+// ownTag is this leader's latest change to the Helix tag that marks a worker as draining. A tag has no version that
+// shows whether the data from a ZooKeeper watch is newer, so the change overrides the watched data for the whole
+// ownWriteHoldTime.
 type ownTag struct {
 	draining bool
 	at       time.Time
@@ -103,7 +105,7 @@ func (c *cluster) follow(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.term.Changed():
-		case <-c.holdExpiry(): // an overlay has expired, which may reveal another writer's change without a new watch event
+		case <-c.holdExpiry(): // a tag change no longer overrides the watched data, which may contain another writer's change
 		case <-c.woken:
 			if err := errors.Join(c.readBalancing(ctx), c.readExcluded(ctx)); err != nil && ctx.Err() == nil {
 				c.log.Warn("failed to read the cluster settings from ZooKeeper", "error", err)
@@ -119,7 +121,8 @@ func (c *cluster) follow(ctx context.Context) {
 	}
 }
 
-// holdExpiry returns a channel that fires when the first tag overlay expires, or nil if there is no overlay.
+// holdExpiry returns a channel that fires when the oldest of this leader's tag changes stops overriding the data from
+// the ZooKeeper watches. It returns nil if there is no such change.
 func (c *cluster) holdExpiry() <-chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +171,7 @@ func (c *cluster) readBalancing(ctx context.Context) error {
 // watchForCreation sets a watch for the creation of a znode. ZooKeeper does not set a watch when a read finds no znode.
 func (c *cluster) watchForCreation(ctx context.Context, path string) error {
 	found, _, err := c.term.Session().Exists(ctx, path, c.wake)
-	if found { // it was created after the failed read
+	if found { // the znode was created after the failed read
 		c.wake(helix.Event{})
 	}
 	return err
@@ -191,7 +194,7 @@ func (c *cluster) readExcluded(ctx context.Context) error {
 	return nil
 }
 
-// readPins reads the pins. An unreadable record is logged and skipped.
+// readPins reads which partitions are pinned to which workers. An unreadable record is logged and skipped.
 func (c *cluster) readPins(ctx context.Context) error {
 	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyNode, pinsNode), 2, c.log)
 	if err := tree.Refresh(ctx); err != nil {
@@ -222,7 +225,7 @@ func (c *cluster) Changed() <-chan struct{} {
 	return c.changed
 }
 
-// refresh builds a new state from the watches.
+// refresh builds a new state snapshot from the data of the ZooKeeper watches.
 func (c *cluster) refresh() {
 	instances := c.term.Instances()
 	names := c.term.Resources()
@@ -261,8 +264,8 @@ func (c *cluster) refresh() {
 	c.publishLocked(s)
 }
 
-// publish applies change to the fields under mu, and publishes the current state with them. The maps excluded, pins and
-// settings are shared with earlier states, so change must replace them.
+// publish calls the function change with c.mu held, and then publishes a new state snapshot. The maps c.excluded,
+// c.pins and c.settings are shared with earlier snapshots, so change must replace these maps instead of modifying them.
 func (c *cluster) publish(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -270,7 +273,7 @@ func (c *cluster) publish(change func()) {
 	c.publishLocked(new(*c.state))
 }
 
-// publishLocked adds this term's own writes to a state and makes it the current one.
+// publishLocked adds this leader's own writes to a state snapshot, and makes that snapshot current.
 func (c *cluster) publishLocked(s *coordination.State) {
 	s.Balancing, s.Excluded, s.Pins, s.Settings = c.balance, c.excluded, c.pins, c.settings
 	if len(c.wrote) > 0 {
@@ -378,7 +381,8 @@ func (*cluster) viewLocked(r helix.Resource) coordination.Assignment {
 	return view
 }
 
-// recordWrites overlays successful writes on the state, so that the next change is based on them.
+// recordWrites adds successful writes to the state snapshot before the watches report them, so that the next change is
+// based on these writes.
 func (c *cluster) recordWrites(writes ...ownWrite) {
 	c.publish(func() {
 		for _, w := range writes {
@@ -388,7 +392,8 @@ func (c *cluster) recordWrites(writes ...ownWrite) {
 	})
 }
 
-// idealState builds the new record of a topic. It preserves the other fields of the previous record.
+// idealState builds the new Helix ideal state of a topic. It preserves the fields of the previous record that it does
+// not set.
 func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 	ideal := helix.NewIdealState(t.Name, int(t.Partitions), replicas)
 	c.mu.Lock()
@@ -546,7 +551,7 @@ func (c *cluster) Drain(ctx context.Context, worker string, on bool) error {
 		return translate(err)
 	}
 	c.publish(func() { c.tagged[worker] = ownTag{on, time.Now()} })
-	c.wake(helix.Event{}) // makes follow start the timer for the new overlay
+	c.wake(helix.Event{}) // wake the goroutine follow, so that it starts the expiry timer for this tag change
 	return nil
 }
 
@@ -612,9 +617,9 @@ func (c *cluster) Reset(ctx context.Context, worker, topic string, partitions ..
 	return translate(err)
 }
 
-// guarded runs op in a transaction that fails with control.ErrNotLeader if the term has ended. It retries if the
-// response is lost. The first attempt may have succeeded, so the caller must treat an error such as helix.ErrExists as
-// success.
+// guarded runs op in a ZooKeeper transaction that fails with control.ErrNotLeader if this controller is no longer the
+// leader. It retries if the response is lost. The first attempt may have succeeded, so the caller must treat an error
+// such as helix.ErrExists as success.
 func (c *cluster) guarded(ctx context.Context, op helix.Op) error {
 	guard := c.term.Guard()
 	for {
@@ -642,7 +647,7 @@ func translate(err error) error {
 	return err
 }
 
-// withEntry returns a copy of m that has the entry if present is true, and lacks it otherwise.
+// withEntry returns a copy of m in which the entry is set if the parameter present is true, and deleted otherwise.
 func withEntry[K comparable, V any](m map[K]V, key K, value V, present bool) map[K]V {
 	m = maps.Clone(m)
 	if m[key] = value; !present {

@@ -31,7 +31,8 @@ func (c *cluster) Command(ctx context.Context, p route.Partition, command contro
 	}, partitionKey(commandsNode, p)...))
 }
 
-// AwaitCommand implements coordination.Cluster. A worker of an older release does not store rejections.
+// AwaitCommand implements coordination.Cluster. A worker of an older release does not store why it rejected a command,
+// so its rejections are not reported.
 func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command control.Command) (string, error) {
 	session := c.term.Session()
 	for {
@@ -97,7 +98,7 @@ func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) 
 // SaveFrom implements coordination.Commands.
 func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, from control.Epoch) error {
 	at := c.path(commandsNode, command.Partition)
-	record, _, err := c.session.GetRecord(ctx, at, nil) // keeps the fields that a newer release has added
+	record, _, err := c.session.GetRecord(ctx, at, nil) // read the record first, to keep any fields that a newer release has added
 	if err != nil {
 		return translate(err)
 	}
@@ -115,7 +116,7 @@ func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, 
 
 // Complete implements coordination.Commands.
 func (c *commands) Complete(ctx context.Context, command coordination.Command, rejection string) error {
-	if rejection != "" { // before the removal, which is what AwaitCommand waits for
+	if rejection != "" { // store the rejection first, because AwaitCommand returns as soon as the command is removed
 		at := c.path(rejectionsNode, command.Partition)
 		err := c.session.Update(ctx, at, path.Base(at), func(r *helix.Record) error {
 			r.Simple[fieldRejected], r.Simple[fieldReason] = command.String(), rejection

@@ -24,7 +24,7 @@ import (
 // limit is the timeout of every wait in these tests.
 const limit = 30 * time.Second
 
-// idle is a worker whose transitions succeed immediately.
+// idle is a worker whose partition state transitions succeed immediately.
 type idle struct{}
 
 func (idle) Transition(context.Context, helix.Transition) error { return nil }
@@ -56,7 +56,7 @@ func newFixture(t *testing.T) *fixture {
 	return r
 }
 
-// start runs the controller until the test ends, and returns its term.
+// start runs the controller until the test ends, and returns its Term once it is the leader.
 func (r *fixture) start(t *testing.T) *controller.Term {
 	t.Helper()
 	cfg := helix.DefaultControllerConfig()
@@ -74,7 +74,7 @@ func (r *fixture) start(t *testing.T) *controller.Term {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- r.Run(ctx) }() // the test's cleanup waits for it
+	go func() { done <- r.Run(ctx) }() // the test's cleanup waits for this goroutine
 	t.Cleanup(func() {
 		cancel()
 		require.NoError(t, <-done)
@@ -95,7 +95,7 @@ func (r *fixture) join(t *testing.T, name string) {
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: idle{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.Run(ctx) }() // the test's cleanup waits for it
+	go func() { done <- p.Run(ctx) }() // the test's cleanup waits for this goroutine
 	t.Cleanup(func() {
 		cancel()
 		<-done
@@ -317,7 +317,7 @@ func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
 	for range 20 {
 		require.NoError(t, term.Drain(t.Context(), "w_1", true))
 		require.NoError(t, term.Drain(t.Context(), "w_1", false))
-		r.backend.cluster.Load().refresh() // applies the watch events so far
+		r.backend.cluster.Load().refresh() // applies the ZooKeeper watch events that have arrived so far
 		require.False(t, term.State().Workers["w_1"].Draining)
 	}
 	require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddTag(t.Context(), "w_1", drainTag))
@@ -353,7 +353,7 @@ func TestPinsOutliveATerm(t *testing.T) {
 	require.Len(t, term.State().Pins, 3)
 }
 
-// Regression test: the pins of a deleted topic applied to a new topic with the same name.
+// Regression test: after a topic was deleted and added again, its partitions were still pinned to their old workers.
 func TestPinsAreDeletedWithTheirTopic(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -412,7 +412,7 @@ func TestRecreatedSettingsAreWatched(t *testing.T) {
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/before", nil))
 	require.Eventually(t, func() bool { return term.State().Excluded["before"] }, limit, 20*time.Millisecond)
 	require.NoError(t, r.session.DeleteTree(ctx, settings))
-	for _, name := range []string{"one", "two"} { // they are read together with the settings
+	for _, name := range []string{"one", "two"} { // excluded topics are read together with the cluster settings
 		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/"+name, nil))
 		require.Eventually(t, func() bool { return term.State().Excluded[name] }, limit, 20*time.Millisecond)
 	}
@@ -420,7 +420,8 @@ func TestRecreatedSettingsAreWatched(t *testing.T) {
 	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
 }
 
-// Only the leader writes settings and commands. They are stored where the workers read them, and they survive the term.
+// Only the leader writes settings and commands. They are stored where the workers read them, and they survive a change
+// of leader.
 func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -497,7 +498,7 @@ func offsetSpec(t *testing.T, text string) control.OffsetSpec {
 	return p
 }
 
-// spy records the cluster of the latest term.
+// spy records the coordination.Cluster that the latest leader election provided.
 type spy struct {
 	*Coordinator
 

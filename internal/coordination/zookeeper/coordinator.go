@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
-// Znodes of the property store under "causeway", and the fields of their records.
+// The names of Causeway's znodes in the Helix property store, under "causeway", and the fields of their records.
 const (
 	propertyNode    = "causeway"
 	controllersNode = "controllers" // <id>, ephemeral: the address of the leader's API
@@ -38,7 +38,7 @@ type Coordinator struct {
 	log     hclog.Logger
 	reg     prometheus.Registerer
 
-	connecting chan struct{} // holds one token unless a goroutine is connecting
+	connecting chan struct{} // a lock that allows one goroutine at a time to connect; empty while the lock is held
 
 	mu         sync.Mutex
 	controller *helix.Controller // nil before Campaign
@@ -74,11 +74,11 @@ func (h *Coordinator) Close() {
 	}
 }
 
-// Bounds of the backoff between attempts.
+// The minimum and maximum backoff between retries.
 const (
 	retryBase      = 200 * time.Millisecond
 	retryLimit     = 5 * time.Second
-	setUpPollLimit = 3 * time.Second // for a worker that waits for the first controller
+	setUpPollLimit = 3 * time.Second // maximum backoff of a worker that waits for a controller to create the cluster
 	// setUpTimeout is the timeout of one attempt to connect and create the cluster.
 	setUpTimeout = 10 * time.Second
 )
@@ -135,8 +135,8 @@ func (h *Coordinator) setUp(ctx context.Context) error {
 	return err
 }
 
-// auxSession returns the auxiliary session, and opens a new session if the previous session has ended. Only one caller
-// at a time connects. The others wait for it or until their contexts end.
+// auxSession returns the auxiliary ZooKeeper session, and opens a new session if the previous session has ended. Only
+// one caller at a time connects. Other callers wait until the attempt finishes or their contexts end.
 func (h *Coordinator) auxSession(ctx context.Context) (*helix.Session, error) {
 	if s := h.liveSession(); s != nil {
 		return s, nil
@@ -194,8 +194,8 @@ func (h *Coordinator) lead(ctx context.Context, t *helix.Term, lead func(ctx con
 	return lead(ctx, c)
 }
 
-// publishAddress writes the address of this process's API to an ephemeral znode. It replaces the znode of an earlier
-// term or session.
+// publishAddress writes the address of this process's API to an ephemeral znode. It replaces any znode that is left
+// from an earlier term of leadership or an earlier ZooKeeper session.
 func publishAddress(ctx context.Context, s *helix.Session, at, address string) error {
 	record := helix.NewRecord(path.Base(at))
 	record.Simple[fieldAddress] = address

@@ -35,7 +35,7 @@ func TestNothingMovesInHelixMaintenanceMode(t *testing.T) {
 	}, limit, 100*time.Millisecond)
 }
 
-// owned counts the partitions of topic orders that a worker has.
+// owned counts the partitions of the topic "orders" that are assigned to a worker.
 func owned(term *controller.Term, worker string) (n int) {
 	for p := range int32(4) {
 		if term.State().Topics["orders"].Owner(p) == worker {

@@ -20,21 +20,22 @@ import (
 // Member implements coordination.Member as a Helix participant.
 type Member struct {
 	cfg         helix.ParticipantConfig
-	address     string // of the API; empty if there is none
+	address     string // base URL of the worker's API; empty if the worker serves no API
 	log         hclog.Logger
 	participant *helix.Participant
 	handler     coordination.Handler // set by Run
 
-	settings   map[string]control.Topic // as last passed to the handler; used by watchSettings only
+	settings   map[string]control.Topic // the settings that were last passed to the handler; only watchSettings uses this field
 	unreadable sync.Map                 // path → version of the records that were logged as unreadable
 
 	mu         sync.Mutex
 	warned     time.Time     // when notSetUp last logged a warning
 	reason     string        // why the worker has not joined
-	configured chan struct{} // closed once the handler has this session's settings
+	configured chan struct{} // closed once the handler has received the topic settings in this session
 }
 
-// NewMember does no I/O. The config must be valid. address is the base URL of the worker's API, or empty.
+// NewMember returns a worker's connection to the Helix cluster. It does no I/O. The config must be valid. address is
+// the base URL of the worker's API, or empty.
 func NewMember(cfg helix.ParticipantConfig, address string, log hclog.Logger, reg prometheus.Registerer) *Member {
 	m := &Member{cfg: cfg, address: address, log: log.Named("member"), configured: make(chan struct{})}
 	m.reason = fmt.Sprintf("joining cluster %s in zookeeper %s", cfg.Cluster, cfg.ZooKeeper)
@@ -84,7 +85,8 @@ func (m *Member) waiting(err error) {
 	}
 }
 
-// notSetUp records which znodes are missing. The participant calls it every few seconds; it logs once a minute.
+// notSetUp records which znodes of the cluster are missing. The Helix participant calls it every few seconds, but it
+// logs a warning only once a minute.
 func (m *Member) notSetUp(err error) {
 	reason := err.Error()
 	var missing *helix.MissingError
@@ -103,7 +105,7 @@ func (m *Member) notSetUp(err error) {
 	}
 }
 
-// joined runs for the duration of a session.
+// joined is called when the worker has joined the cluster, and runs until the ZooKeeper session ends.
 func (m *Member) joined(ctx context.Context, s *helix.Session) {
 	m.setReason(fmt.Sprintf("left cluster %s; will rejoin when zookeeper is reachable", m.cfg.Cluster))
 	defer m.setConfigured(false) // nothing watches the settings between two sessions
@@ -122,7 +124,7 @@ func (m *Member) joined(ctx context.Context, s *helix.Session) {
 	m.retry(ctx, "read topic settings", func() error { return m.watchSettings(ctx, s) })
 }
 
-// retry calls do until it succeeds or ctx ends.
+// retry calls the given function until the function succeeds or ctx ends.
 func (m *Member) retry(ctx context.Context, action string, do func() error) {
 	pause := backoff.New(retryBase, retryLimit)
 	for err := do(); err != nil && ctx.Err() == nil; err = do() {
@@ -179,7 +181,8 @@ func (m *Member) setConfigured(on bool) {
 	}
 }
 
-// awaitSettings waits for this session's settings. A partition that started earlier could copy a paused topic.
+// awaitSettings waits until the topic settings have been read in this session. If a partition started before that, the
+// worker could copy a paused topic.
 func (m *Member) awaitSettings(ctx context.Context) error {
 	m.mu.Lock()
 	configured := m.configured
@@ -218,7 +221,7 @@ func (t transitions) Transition(ctx context.Context, step helix.Transition) erro
 func (t transitions) Reset(ctx context.Context, partitions []helix.Partition) {
 	parts := make([]route.Partition, 0, len(partitions))
 	for _, one := range partitions {
-		if p, err := partitionOf(one); err == nil { // the others never reached the handler
+		if p, err := partitionOf(one); err == nil { // a partition with an invalid name was never passed to the handler
 			parts = append(parts, p)
 		}
 	}

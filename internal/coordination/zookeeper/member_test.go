@@ -47,7 +47,7 @@ func TestPartitionsDoNotStartWithSettingsOfAnEarlierSession(t *testing.T) {
 		stop()
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		done := make(chan struct{})
-		go func() { defer close(done); m.joined(ctx, r.session) }() // owned by the test, which waits for done
+		go func() { defer close(done); m.joined(ctx, r.session) }() // the test waits for this goroutine
 		err := m.awaitSettings(ctx)
 		cancel()
 		<-done

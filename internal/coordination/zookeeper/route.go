@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
-// The route record under propertyNode, and its map field that holds coordination.Route.Topics.
+// The name of the znode that holds the route record, and the name of the record's map field that holds
+// coordination.Route.Topics.
 const (
 	routeNode   = "route"
 	fieldTopics = "topics"

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// readSettings reads the topic settings. An unreadable record is logged and skipped, as the workers do.
+// readSettings reads the topic settings. Like the workers, it logs and skips an unreadable record.
 func (c *cluster) readSettings(ctx context.Context) error {
 	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyNode, topicsNode), 1, c.log)
 	if err := tree.Refresh(ctx); err != nil {
@@ -65,7 +65,7 @@ func (c *cluster) update(ctx context.Context, change func(*helix.Record) error, 
 	return c.term.Admin().UpdateProperty(ctx, change, at...)
 }
 
-// forget removes the commands, pins and route entry of a dropped topic.
+// forget removes a dropped topic's pending commands, its pinned partitions and its entry in the route record.
 func (c *cluster) forget(ctx context.Context, topic string) error {
 	err := c.update(ctx, func(r *helix.Record) error {
 		delete(r.Map[fieldTopics], topic)
