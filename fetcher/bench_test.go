@@ -18,7 +18,7 @@ type endless struct {
 	f          *Fetchers
 	p          route.Partition
 	end        route.Offset
-	left       int // batches
+	left       int // number of batches still to receive
 	position   route.Offset
 	generation uint32
 	bytes      int64
@@ -78,7 +78,7 @@ func BenchmarkFetch(b *testing.B) {
 				r.add("idle", p, newLane(0))
 			}
 			before := -1
-			allCold := func() bool { // cold lanes are no longer queried
+			allCold := func() bool { // the fetcher stops calling Want on idle partitions
 				sum := 0
 				for _, l := range r.lanes {
 					l.with(func() { sum += l.wants })

@@ -14,9 +14,9 @@ type errorAction int8
 const (
 	actionReroute      errorAction = iota + 1 // refresh the metadata and retry
 	actionCheckRange                          // list the log offsets, then report to the lane
-	actionRenewSession                        // open a new fetch session, then reroute
+	actionRenewSession                        // open a new fetch session, refresh the metadata and retry
 	actionRefetch                             // refetch over a new connection; report to the lane if it fails again
-	actionReport                              // only the lane's owner can handle the error
+	actionReport                              // report the error to the lane, because a retry cannot fix it
 )
 
 // classify maps a partition's error code to an action and an error class.
@@ -33,7 +33,8 @@ func classify(code int16) (r errorAction, class route.ErrorClass) {
 	case kerr.KafkaStorageError.Code:
 		return actionReroute, route.Moved // disk failure; another replica becomes the leader
 	case kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code:
-		return actionReroute, route.SourceChanged // usually a broker that just started; the router reports it if it persists
+		// The usual cause is a broker that has just started. The error is reported only if the topic stays missing.
+		return actionReroute, route.SourceChanged
 	case kerr.InconsistentTopicID.Code:
 		return actionRenewSession, route.SourceChanged // the topic was recreated, or the session has a stale topic ID
 	case kerr.OffsetOutOfRange.Code:

@@ -4,15 +4,19 @@ import "time"
 
 // Config controls how partitions are fetched. Hot partitions have recent data; cold partitions are idle.
 type Config struct {
-	Fetchers       int           // fetchers per source broker
-	ReadCommitted  bool          // use isolation level read_committed
-	Rack           string        // client rack for fetching from followers (KIP-392); empty means leader only
-	MaxBytes       int32         // maximum bytes per hot fetch
-	ColdBytes      int32         // maximum bytes per cold fetch, for all partitions together
-	HotWait        time.Duration // max wait of a hot fetch while a partition is excluded because its lane is full
-	HotIdleWait    time.Duration // max wait of other hot fetches; also bounds the delay of a move to the hot loop
-	ColdWait       time.Duration // max wait of a cold fetch
-	ColdAfter      time.Duration // a hot partition becomes cold after this time without data
+	Fetchers      int    // fetchers per source broker
+	ReadCommitted bool   // use isolation level read_committed
+	Rack          string // client rack for fetching from followers (KIP-392); empty means leader only
+	MaxBytes      int32  // maximum bytes per Fetch request for active partitions
+	ColdBytes     int32  // maximum bytes per Fetch request for all idle partitions together
+	// HotWait is the max wait of a Fetch request for active partitions while one of them is left out because its lane
+	// is full.
+	HotWait time.Duration
+	// HotIdleWait is the max wait of a Fetch request for active partitions when none is left out. It also limits how
+	// long a partition that becomes active waits for the next such request.
+	HotIdleWait    time.Duration
+	ColdWait       time.Duration // max wait of a Fetch request for idle partitions
+	ColdAfter      time.Duration // a partition counts as idle after this time without data
 	RequestTimeout time.Duration // response timeout, in addition to the max wait
 	MetadataEvery  time.Duration // interval of the periodic metadata refresh
 	MetadataMin    time.Duration // minimum time between metadata requests

@@ -12,8 +12,8 @@
 // A partition's leader and [Index] select its fetcher. Each fetcher has two connections, each with an incremental fetch
 // session (KIP-227). [Fetchers.Run] owns all goroutines and waits for them before it returns.
 //
-// Lock order: a member's call lock, then the lane's locks. The locks of Fetchers, the router and the loops are leaf
-// locks.
+// Lock order: member.call is acquired before the lane's locks. The locks of Fetchers, the router and the fetch loops
+// are leaf locks.
 //
 // This package must not import producer, mirror, handler or connector.
 package fetcher

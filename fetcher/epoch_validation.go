@@ -11,7 +11,7 @@ import (
 )
 
 // validation records the leader and leader epoch for which a lane's position was checked for log divergence. The check
-// stays valid until the leader, the epoch or the lane's generation changes.
+// stays valid until the leader or the leader epoch changes, or the lane is rewound or reset.
 type validation struct {
 	known         bool
 	generation    uint32
@@ -20,14 +20,14 @@ type validation struct {
 
 // epochCheck is a pending OffsetForLeaderEpoch check for one partition.
 type epochCheck struct {
-	m          *member // parked
+	m          *member // not fetched until the check has finished
 	at         route.Position
 	validation validation // stored in the member if the check passes
 }
 
-// deferForValidation parks the member and returns true if its position must be validated before the next fetch. Brokers
-// before 2.7 do not check the last fetched epoch in a Fetch request, so the fetcher has to send OffsetForLeaderEpoch
-// after each leader change (KIP-320).
+// deferForValidation stops fetching the partition and returns true if its position must first be checked for log
+// divergence. Brokers before 2.7 do not check the last fetched epoch in a Fetch request, so the fetcher has to send
+// OffsetForLeaderEpoch after each leader change (KIP-320).
 func (l *loop) deferForValidation(m *member, w fetchDemand, at *placement) bool {
 	need := validation{known: true, generation: w.generation, leader: at.leader, epoch: at.epoch}
 	if l.session.reportsDivergence || w.at.LeaderEpoch < 0 || m.isValidated(need) || !m.park(l) {
@@ -37,7 +37,7 @@ func (l *loop) deferForValidation(m *member, w fetchDemand, at *placement) bool 
 	return true
 }
 
-// startValidation runs the pending epoch checks in the background, with one request per leader.
+// startValidation sends the pending OffsetForLeaderEpoch checks in the background, with one request per leader.
 func (l *loop) startValidation(ctx context.Context) {
 	if len(l.epochChecks) == 0 {
 		return
@@ -53,9 +53,9 @@ func (l *loop) startValidation(ctx context.Context) {
 	}
 }
 
-// validate looks up where each partition's last fetched epoch ends in the leader's log. If it ends before the position,
-// the log has diverged and the lane gets an error. All other partitions return to the router, which resumes fetching or
-// retries a failed check.
+// validate looks up where each partition's last fetched epoch ends in the leader's log. If the epoch ends before the
+// position, the log has diverged and the lane gets an error. For all other partitions, the router resumes fetching, or
+// retries the check if it failed.
 func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochCheck) {
 	ctx, cancel := context.WithTimeout(ctx, f.cfg.RequestTimeout)
 	defer cancel()
@@ -88,8 +88,8 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 	}
 }
 
-// cannotValidate reports whether the brokers will never serve the check. Brokers before 2.0 do not support it, and
-// brokers before 2.3 require an ACL that only brokers normally have.
+// cannotValidate reports whether err means that OffsetForLeaderEpoch will never succeed. Brokers before 2.0 do not
+// support the required version, and brokers before 2.3 require an ACL that only brokers normally have.
 func cannotValidate(err error) bool {
 	return errors.Is(err, wire.ErrUnsupported) || errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
 }

@@ -37,9 +37,9 @@ type fakeLane struct {
 	errs         []*route.PartitionError
 	extent       route.LogOffsets
 	violations   []string
-	closed       bool         // any further call is a violation
+	closed       bool         // if set, any call violates the Lane contract
 	inAppend     func()       // called at the start of Append, without the lock
-	keep         []*slab.Slab // slabs retained while keeping is true
+	keep         []*slab.Slab // Fetch response buffers that are retained while keeping is true
 	keeping      bool
 	reader       batch.Reader
 	skipDecoding bool // do not decode the batches
@@ -159,7 +159,7 @@ func (l *fakeLane) lastError() (f *route.PartitionError) {
 	return f
 }
 
-// rig runs Fetchers against a cluster.
+// rig is a test fixture that runs Fetchers against a cluster.
 type rig struct {
 	t      testing.TB
 	addrs  []string
@@ -208,7 +208,7 @@ func newRigAt(t testing.TB, addrs []string, cfg Config, budgetBytes int64) *rig 
 	r.f = New(cfg, Deps{Client: client, Pool: pool, Log: hclog.NewNullLogger(), Route: "@a@b@1"})
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stop, r.done = cancel, make(chan struct{})
-	go func() { // the cleanup below waits for it
+	go func() { // the test cleanup waits for this goroutine
 		defer close(r.done)
 		_ = r.f.Run(ctx)
 	}()

@@ -86,7 +86,7 @@ func TestTransientErrorsAreRetried(t *testing.T) {
 		{kerr.InconsistentTopicID, false, 2},
 		{kerr.OffsetOutOfRange, false, 2}, // ListOffsets shows that the offset is in range
 		{kerr.UnknownServerError, false, 2},
-		{kerr.CorruptMessage, false, 1}, // a single occurrence is retried
+		{kerr.CorruptMessage, false, 1}, // one CORRUPT_MESSAGE error is retried
 		{kerr.FetchSessionIDNotFound, true, 1},
 		{kerr.InvalidFetchSessionEpoch, true, 3},
 		{kerr.FetchSessionTopicIDError, true, 1},
@@ -155,8 +155,8 @@ func TestAuthorizationErrorParksUntilWake(t *testing.T) {
 	l.requireValues(t, values(0, 3))
 }
 
-// Regression test: a partition that was parked while it had a scheduled lookup caused ten metadata requests per second
-// until Wake.
+// Regression test: if fetching of a partition was suspended after an error while a metadata lookup was scheduled for
+// it, the fetcher sent ten Metadata requests per second until Wake was called.
 func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
@@ -210,8 +210,8 @@ func TestDeletedTopicIsReportedAfterGracePeriod(t *testing.T) {
 	r.add("a", 0, newLane(0)).requireValues(t, values(100, 10))
 }
 
-// Regression test: a loop keeps its partitions while its broker is down, and that was treated as evidence that the
-// topic still exists.
+// Regression test: a partition stays assigned to its fetch loop while the broker is down. The fetcher wrongly treated
+// that assignment as evidence that the topic still exists.
 func TestTopicDeletedWhileLeaderIsDownIsReported(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))

@@ -46,8 +46,8 @@ func New(cfg Config, d Deps) *Fetchers {
 }
 
 // Run fetches until ctx ends, and always returns nil: it retries an unreachable cluster indefinitely. When Run returns,
-// all goroutines have exited and all memory is back in the budget, except for slabs that lanes retain. Call it only
-// once.
+// all goroutines have exited and all memory has been returned to the memory budget, except for the response buffers
+// that lanes still use. Call Run only once.
 func (f *Fetchers) Run(ctx context.Context) error {
 	defer f.metrics.close()
 	f.router.run(ctx)
@@ -62,8 +62,9 @@ func (f *Fetchers) Add(p route.Partition, id route.TopicID, l Lane) {
 	f.add(&member{p: p, lane: l, routing: routing{id: id}})
 }
 
-// AddWithoutID is Add for a partition whose topic ID is not known. A recreated topic is detected by identity instead, and
-// is reported to the lane as route.CodeTopicRecreated.
+// AddWithoutID is like Add, for a partition whose topic ID is not known. The identity argument detects a recreated
+// topic by comparing batches that were read earlier. A recreated topic is reported to the lane as
+// route.CodeTopicRecreated.
 func (f *Fetchers) AddWithoutID(p route.Partition, identity *LogIdentity, l Lane) {
 	f.add(&member{p: p, lane: l, identity: identity})
 }

@@ -30,7 +30,8 @@ func (e *UnreachableError) Error() string {
 // Unwrap returns the cause.
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
-// health tracks the connection failures of each loop. The nil key is the router, which can use any broker.
+// health tracks the connection failures of each fetch loop. The nil key holds the failure of Metadata requests, which
+// can go to any broker.
 type health struct {
 	mu   sync.Mutex
 	down map[*loop]UnreachableError
@@ -56,7 +57,7 @@ func (h *health) fail(l *loop, err error) bool {
 	return !known
 }
 
-// up clears the loop's failure. It returns true if there was one.
+// up clears the connection failure of a fetch loop. It returns true if a failure was recorded.
 func (h *health) up(l *loop) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -65,7 +66,7 @@ func (h *health) up(l *loop) bool {
 	return was
 }
 
-// isDown reports whether a loop cannot reach its broker.
+// isDown reports whether a fetch loop cannot reach its broker.
 func (h *health) isDown(l *loop) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -73,7 +74,7 @@ func (h *health) isDown(l *loop) bool {
 	return is
 }
 
-// worst returns the router's failure if there is one, and otherwise the oldest failure of a loop.
+// worst returns the failure of Metadata requests if there is one, and otherwise the oldest failure of a fetch loop.
 func (h *health) worst() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

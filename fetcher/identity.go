@@ -14,28 +14,31 @@ import (
 // LogIdentity detects a recreated source topic on brokers without topic IDs. Such a broker serves a fetch offset of the
 // old topic from the new topic without an error, and all records before that offset would be skipped.
 //
-// LogIdentity remembers two batches of the log. Whenever the topic may have been recreated, the fetcher reads them again
-// before it passes more records to the lane. Such a fetch is called a probe.
+// LogIdentity stores the end offset, CRC and timestamp (a "mark") of the first and the last batch that were fetched.
+// Whenever the topic may have been recreated, the fetcher reads these two batches again before it passes more records
+// to the lane. Such a fetch is called a probe.
 //
 //	          interruption            last batch is not confirmed
 //	verified ─────────────► probeLast ───────────────────────────► probeFirst ──► recreated: the first batch differs
 //	   ▲                        │ last batch is the same               │      ──► diverged: only the last batch differs
 //	   └────────────────────────┴──────────────────────────────────────┘ no evidence of a change
 //
-// The last batch shows that the log has changed. The first batch distinguishes a new topic from an unclean leader
-// election, which replaces only the end of the log. A batch that retention or compaction has removed is no evidence.
+// A different last batch shows that the log has changed. The first batch distinguishes a new topic from an unclean
+// leader election, which replaces only the end of the log. If retention or compaction has removed a batch, that does
+// not count as a change.
 //
 // LogIdentity does no I/O. It is safe for concurrent use, and its lock is a leaf.
 type LogIdentity struct {
 	mu    sync.Mutex
 	marks route.LogMarks
 	state identityState
-	// last is the most recent probe result for the last batch.
+	// last is the most recent result of fetching the last batch again and comparing it.
 	last evidence
-	// justProbed is true from the end of a probe until the next records are read or the lane pauses. Only errors start a
-	// probe during that time. Otherwise a slow link could alternate between probes and never deliver a record.
+	// justProbed is true from the end of a check for a recreated topic until the next records are read or fetching
+	// pauses. During that time, only an error starts another check. Otherwise, on a slow network, the checks could
+	// repeat forever and no record would be delivered.
 	justProbed bool
-	// requested is when the partition was last included in a hot fetch.
+	// requested is when the partition was last included in a Fetch request for active partitions.
 	requested time.Time
 }
 
@@ -48,7 +51,7 @@ const (
 	diverged
 )
 
-// evidence is what a probe found at the offset of a marked batch.
+// evidence is the result of fetching a previously read batch again and comparing it with its stored CRC and end offset.
 type evidence int8
 
 const (
@@ -59,17 +62,20 @@ const (
 	aboveLogEnd
 )
 
-// NewLogIdentity starts from the marks of a checkpoint. Without marks, the first probe learns them from the log.
+// NewLogIdentity returns a LogIdentity that uses the batch fingerprints (marks) stored in a checkpoint. If the
+// checkpoint has none, they are taken from the source log before the first records are delivered.
 func NewLogIdentity(marks route.LogMarks) *LogIdentity { return &LogIdentity{marks: marks} }
 
-// Marks returns the marks to store in the checkpoint. They do not change while a difference is unresolved.
+// Marks returns the fingerprints of the first and the last fetched batch, to store in the checkpoint. They do not
+// change while the fetcher is still determining why a batch in the log differs.
 func (id *LogIdentity) Marks() route.LogMarks {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	return id.marks
 }
 
-// interrupt requires a probe before the next records. It does nothing for a topic with an ID, where id is nil.
+// interrupt makes the fetcher check for a recreated topic before it delivers more records. It does nothing if id is
+// nil, which is the case for a topic that has a topic ID.
 func (id *LogIdentity) interrupt() {
 	if id == nil {
 		return
@@ -79,7 +85,7 @@ func (id *LogIdentity) interrupt() {
 	id.state = probeLast
 }
 
-// paused notes that the partition is excluded from hot fetches, because it is idle or its lane is full.
+// paused records that the partition is not being actively fetched, because it is idle or its lane is full.
 func (id *LogIdentity) paused() {
 	if id == nil {
 		return
@@ -89,7 +95,8 @@ func (id *LogIdentity) paused() {
 	id.justProbed = false
 }
 
-// hotFetch notes that the partition is included in a hot fetch. A gap since the previous one is an interruption.
+// hotFetch records that the partition is included in a Fetch request for active partitions. If more than maxGap has
+// passed since the previous such request, the fetcher checks for a recreated topic.
 func (id *LogIdentity) hotFetch(now time.Time, maxGap time.Duration) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -99,7 +106,8 @@ func (id *LogIdentity) hotFetch(now time.Time, maxGap time.Duration) {
 	id.requested = now
 }
 
-// probe is a fetch that reads a marked batch again. The zero value is a fetch at the lane's position.
+// probe is a fetch that reads a previously read batch again, to detect a recreated topic. The zero value means a normal
+// fetch at the lane's position.
 type probe struct {
 	active   bool
 	state    identityState // probeLast or probeFirst
@@ -108,7 +116,8 @@ type probe struct {
 	position route.Offset // the lane's position
 }
 
-// nextProbe returns the probe that must replace a fetch at position, if one is required.
+// nextProbe returns the fetch of a previously read batch that must be sent instead of the normal fetch at position. It
+// returns the zero value if no check for a recreated topic is needed.
 func (id *LogIdentity) nextProbe(position route.Offset) probe {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -119,14 +128,15 @@ func (id *LogIdentity) nextProbe(position route.Offset) probe {
 	case id.state != probeLast:
 		return probe{}
 	case id.marks.IsZero() && position <= 0:
-		id.state = verified // nothing was read yet, so nothing can be skipped
+		id.state = verified // no record was read yet, so a recreated topic cannot cause skipped records
 		return probe{}
 	}
 	p.offset = cmp.Or(p.mark.Next, position) - 1
 	return p
 }
 
-// inspect compares the batch that a probe returned with the probe's mark. Without a mark, the batch becomes the mark.
+// inspect compares a refetched batch with the fingerprint in p. If p has no fingerprint, inspect stores the fingerprint
+// of this batch.
 func (id *LogIdentity) inspect(p probe, b batch.Batch) evidence {
 	if p.mark.IsZero() {
 		id.read(route.LogMarks{First: markOf(b), Last: markOf(b)})
@@ -135,22 +145,22 @@ func (id *LogIdentity) inspect(p probe, b batch.Batch) evidence {
 	return compare(p.mark, b)
 }
 
-// probeResult is what the fetcher must do after a probe.
+// probeResult is the conclusion after a batch was fetched again to check for a recreated topic.
 type probeResult int8
 
 const (
 	probeAgain probeResult = iota + 1
 	logUnchanged
-	logTruncated // fetch at the lane's position; the broker or admit then reports the truncation
+	logTruncated // fetch at the lane's position; the broker or LogIdentity.admit then reports the truncation
 	logRecreated
 )
 
-// probed advances the state machine with the result of a probe.
+// probed advances the state machine with the result of comparing a refetched batch.
 func (id *LogIdentity) probed(p probe, found evidence) probeResult {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	if id.state != p.state {
-		return probeAgain // another probe or an interruption came first
+		return probeAgain // the state has changed since this fetch was sent, so its result is outdated
 	}
 	if id.state == probeLast {
 		if id.last = found; found != sameBatch && !id.marks.IsZero() {
@@ -175,8 +185,8 @@ func (id *LogIdentity) probed(p probe, found evidence) probeResult {
 	return logUnchanged
 }
 
-// beyondLogEnd handles a fetch at the lane's position that was beyond the log end offset. It reports whether a probe
-// must decide between a recreated and a truncated log first.
+// beyondLogEnd is called when the lane's position is beyond the log end offset. It reports whether the first batch must
+// be fetched again, to distinguish a recreated topic from a truncated log.
 func (id *LogIdentity) beyondLogEnd() (probe bool) {
 	if id == nil {
 		return false
@@ -194,9 +204,9 @@ func (id *LogIdentity) beyondLogEnd() (probe bool) {
 var errLastBatchDiffers = errors.New("the source log has a different batch at the last fetched offset")
 
 // admit decides whether the response to a fetch at the lane's position may be passed to the lane. An error means that
-// the log has diverged. If ok is false, the records must be fetched again after a probe.
+// the log has diverged. If ok is false, the fetcher must check for a recreated topic and then fetch the records again.
 //
-// Records returned by a long poll need a probe, because a topic can be deleted, recreated and filled during one poll
+// Records returned by a long poll need that check, because a topic can be deleted, recreated and filled during one poll
 // without an error.
 func (id *LogIdentity) admit(recordsAfterLongPoll bool) (ok bool, err error) {
 	id.mu.Lock()
@@ -211,7 +221,7 @@ func (id *LogIdentity) admit(recordsAfterLongPoll bool) (ok bool, err error) {
 	return id.state == verified, nil
 }
 
-// read records the first and the last batch of a response that is passed to the lane.
+// read stores the fingerprints of the first and the last batch of a response that is passed to the lane.
 func (id *LogIdentity) read(response route.LogMarks) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -225,10 +235,12 @@ func markOf(b batch.Batch) route.BatchMark {
 	return route.BatchMark{Next: b.NextOffset(), CRC: b.CRC(), Timestamp: b.MaxTimestamp()}
 }
 
-// compare compares a mark with the first batch that ends at or after the marked offset.
+// compare compares the stored fingerprint of a batch with b, the first batch in the log that ends at or after the same
+// offset.
 //
-// The log cleaner removes batches and removes records from batches. It never adds a record or moves one to another
-// batch, and it keeps the offset range of a format 2 batch. Only a difference that it cannot cause is evidence.
+// The log cleaner removes batches and removes records from batches. It never adds a record or moves a record to another
+// batch, and it keeps the offset range of a format 2 batch. The log counts as changed only if compaction cannot explain
+// the difference.
 func compare(mark route.BatchMark, b batch.Batch) evidence {
 	sameEnd := b.NextOffset() == mark.Next
 	switch {

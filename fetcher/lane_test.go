@@ -95,7 +95,7 @@ func TestCorruptMessageIsRefetchedInNewSession(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
 	cfg := fast()
-	var opened, incremental atomic.Int32 // cold sessions opened, and incremental fetches in them
+	var opened, incremental atomic.Int32 // fetch sessions for idle partitions, and the incremental fetches in them
 	watchFetches(kc, func(req *kmsg.FetchRequest) {
 		switch {
 		case time.Duration(req.MaxWaitMillis)*time.Millisecond != cfg.ColdWait:
@@ -160,7 +160,7 @@ func TestIdlePartitionsDoNotDelayHotPartition(t *testing.T) {
 	l.inAppend = func() {
 		toggles.Add(1)
 		l.with(func() { l.capacity = 0 })
-		go func() { // exits immediately
+		go func() {
 			l.with(func() { l.capacity = 200 })
 			r.wake("a", 0)
 		}()
@@ -217,7 +217,7 @@ func TestNoLaneCallsAfterRemove(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	cl := r.client()
-	go func() { // ends with ctx
+	go func() { // this goroutine exits when ctx ends
 		for i := 0; ctx.Err() == nil; i++ {
 			cl.Produce(ctx, &kgo.Record{Topic: "a", Partition: int32(i % 8), Value: []byte("x")}, nil)
 			if i%100 == 0 {
@@ -290,7 +290,8 @@ func TestMemoryBudgetIsRespected(t *testing.T) {
 		l.keeping = true
 		r.add("a", p, l)
 	}
-	// The lanes retain their slabs until the budget is exhausted, and then release them one at a time.
+	// The lanes keep their Fetch response buffers until the memory budget is exhausted, and then release the buffers
+	// one at a time.
 	eventually(t, func() bool {
 		all := 0
 		for _, l := range r.lanes {
@@ -377,7 +378,7 @@ func TestCorruptBatchIsRefetchedOnceThenReported(t *testing.T) {
 			cl := r.client()
 			r.produce("a", 0, 0, 3)
 			raw := rawBatches(t, cl)
-			raw[len(raw)-3] ^= 1 // in the third batch
+			raw[len(raw)-3] ^= 1 // corrupts the third batch
 			left := row.times
 			kc.ControlKey(int16(kmsg.Fetch), func(kr kmsg.Request) (kmsg.Response, error, bool) {
 				req, ok := kr.(*kmsg.FetchRequest)

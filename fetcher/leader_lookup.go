@@ -18,7 +18,7 @@ type lookupKind int8
 const (
 	found      lookupKind = iota + 1
 	leaderless            // an election is in progress, or the broker's metadata is stale
-	gone                  // missing or recreated; reported only if it persists
+	gone                  // the topic is missing or was recreated; reported only if that persists
 	forbidden
 )
 
@@ -30,7 +30,7 @@ type lookupResult struct {
 	err  error
 }
 
-// lookup finds the member's partition in the cached metadata.
+// lookup finds the partition in the cached metadata.
 func (r *router) lookup(m *member) lookupResult {
 	t, ok := r.topics[m.p.Topic]
 	switch {
@@ -53,9 +53,9 @@ func (r *router) lookup(m *member) lookupResult {
 	return lookupResult{kind: found, at: t.Partitions[i], id: t.ID}
 }
 
-// applyMetadata routes one member according to the cached metadata.
+// applyMetadata assigns one partition to a broker according to the cached metadata.
 func (r *router) applyMetadata(ctx context.Context, m *member, now time.Time) {
-	if m.isParked() { // a parked member waits for Wake or a retry; further lookups would be useless
+	if m.isParked() { // fetching is suspended until Wake or a retry, so a metadata lookup is not needed
 		r.stopWaiting(m)
 		return
 	}
@@ -79,7 +79,7 @@ func (r *router) applyMetadata(ctx context.Context, m *member, now time.Time) {
 	}
 }
 
-// assign moves a member to its leader or to the preferred read replica.
+// assign moves a partition to the fetcher for its leader or for its preferred read replica.
 func (r *router) assign(ctx context.Context, m *member, v lookupResult, now time.Time) {
 	m.routing.goneSince, m.routing.goneTimes = time.Time{}, 0
 	if !v.id.IsZero() {
@@ -112,13 +112,13 @@ func (r *router) assign(ctx context.Context, m *member, v lookupResult, now time
 	}
 }
 
-// stopWaiting cancels the member's scheduled lookup.
+// stopWaiting cancels the scheduled metadata lookup of a partition.
 func (r *router) stopWaiting(m *member) {
 	m.routing.waiting = false
 	delete(r.waiting, m)
 }
 
-// retryLookup schedules another lookup with backoff.
+// retryLookup schedules another metadata lookup with backoff.
 func (r *router) retryLookup(m *member, err error, now time.Time) {
 	if m.routing.waiting && m.routing.due.After(now) {
 		return
@@ -127,19 +127,20 @@ func (r *router) retryLookup(m *member, err error, now time.Time) {
 	r.wait(m, now.Add(r.delay(m)))
 }
 
-// handleMissing reports a deleted or recreated topic after at least two lookups have shown it over a minimum time.
+// handleMissing reports a deleted or recreated topic, but only after at least two Metadata responses have shown that
+// state and a minimum time has passed.
 //
-// A broker that has just started reports every topic as unknown, so a missing topic must persist for GoneAfter. A
-// different topic ID is stronger evidence: at worst it is an old ID from a lagging broker. It must persist only for
-// RecreatedAfter, and the lane's owner checks the ID again before it acts.
+// A broker that has just started reports every topic as unknown, so a topic must be missing for GoneAfter. A different
+// topic ID is stronger evidence: at worst it is an old ID from a lagging broker. The different ID must persist only for
+// RecreatedAfter, and the caller checks the ID again before it handles the error.
 func (r *router) handleMissing(m *member, err error, now time.Time) {
 	if owner := m.owner.Load(); owner != nil {
 		if !errors.Is(err, kerr.InconsistentTopicID) && !r.f.health.isDown(owner) {
 			r.stopWaiting(m)
 			return // fetching still works, so the partition exists
 		}
-		// Stop fetching. A fetch by name would continue in the recreated topic, and a loop that cannot reach its broker
-		// is no evidence that the partition exists.
+		// Stop fetching the partition. If the topic was recreated, a fetch by name would continue in the new topic. If
+		// the broker is unreachable, the absence of fetch errors does not show that the partition exists.
 		m.revoke()
 	}
 	minDuration, idChanged := r.f.cfg.GoneAfter, errors.Is(err, kerr.InconsistentTopicID)

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	initialHotBytes = 1 << 20 // size of the first hot fetch; later fetches adapt to the responses
+	initialHotBytes = 1 << 20 // max bytes of the first fetch of active partitions; later fetches adapt to the responses
 	minHotBytes     = 512 << 10
 )
 
-// loop fetches the hot or the cold partitions of a pair over its own connection. Only the mailbox may be accessed from
-// other goroutines.
+// loop fetches either the active (hot) or the idle (cold) partitions of one fetcher, over its own connection. Other
+// goroutines may access only its message queue, box.
 type loop struct {
 	pair *pair
 	f    *Fetchers
@@ -32,20 +32,20 @@ type loop struct {
 	mustReconnect bool // a batch was corrupt, so reconnect before the next fetch
 
 	slots    map[route.Partition]*slot
-	active   int     // number of slots that are not paused
-	dirty    []*slot // cold slots whose lanes must be queried
-	changed  []*slot // candidates for the next incremental request
-	gone     []*slot // slots to remove from the session
+	active   int     // number of partitions that are not paused
+	dirty    []*slot // idle partitions whose position must be read again from the lane
+	changed  []*slot // partitions that may have to be listed in the next incremental Fetch request
+	gone     []*slot // partitions to remove from the fetch session
 	session  session
-	hotLimit int64 // size limit of the next hot fetch, in bytes
+	hotLimit int64 // size limit of the next fetch of active partitions, in bytes
 
-	lastData time.Time // time of the last response with data for any slot
+	lastData time.Time // time of the last response with data for any partition
 
 	aborted     wire.Aborted
 	batches     []batch.Batch  // reused for each partition of a response
 	marks       route.LogMarks // the first and the last batch of one partition's response
 	ranges      []outOfRange   // OFFSET_OUT_OF_RANGE partitions of the current response
-	epochChecks []epochCheck   // epoch checks collected by queryLanes
+	epochChecks []epochCheck   // pending OffsetForLeaderEpoch checks, collected by queryLanes
 }
 
 func newLoop(p *pair, hot bool) *loop {
@@ -81,7 +81,7 @@ func (l *loop) run(ctx context.Context) {
 	}
 }
 
-// shutdown closes the connection. The broker evicts the session later.
+// shutdown closes the connection. The broker evicts the fetch session later.
 func (l *loop) shutdown() {
 	if l.conn != nil {
 		l.conn.Close()
@@ -89,7 +89,7 @@ func (l *loop) shutdown() {
 	l.f.health.up(l)
 }
 
-// waitForMessage blocks until the mailbox is signaled or ctx ends.
+// waitForMessage blocks until another goroutine sends the loop a message or ctx ends.
 func (l *loop) waitForMessage(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -121,9 +121,9 @@ func (l *loop) connect(ctx context.Context) bool {
 	return true
 }
 
-// disconnect closes the connection and abandons the session. The next session lists all partitions again, so the slots
-// of removed members are deleted here. Otherwise a stopped broker with no remaining partitions would be redialed and
-// reported as unreachable until the router's next periodic refresh.
+// disconnect closes the connection and abandons the fetch session. The next session lists all partitions again, so the
+// state of removed partitions is deleted here. Otherwise the loop would keep reconnecting to a stopped broker that has
+// no partitions left, and would report it as unreachable until the next periodic metadata refresh.
 func (l *loop) disconnect() {
 	if l.conn != nil {
 		l.conn.Close()
@@ -168,7 +168,8 @@ func (l *loop) succeeded() {
 	}
 }
 
-// processMailbox handles members that were offered, removed or woken.
+// processMailbox handles the queued messages about partitions that were offered to this loop, removed from it, or
+// passed to Wake.
 func (l *loop) processMailbox() {
 	for _, message := range l.box.take() {
 		s := l.slots[message.m.p]
@@ -183,7 +184,8 @@ func (l *loop) processMailbox() {
 				l.adopt(message.m)
 			}
 		case msgWoke:
-			// Wake-ups for cold members also go to the hot loop, because the cold loop may be in a long poll.
+			// The loop for active partitions also handles Wake for idle partitions, because their own loop may be
+			// blocked in a long poll.
 			if !mine && message.m.steal(l) {
 				l.adopt(message.m)
 			}
@@ -191,7 +193,7 @@ func (l *loop) processMailbox() {
 	}
 }
 
-// adopt sets up the slot for a member that l has just taken.
+// adopt sets up the fetch state of a partition that has just moved to this loop.
 func (l *loop) adopt(m *member) {
 	s := l.slots[m.p]
 	if s == nil {
@@ -208,7 +210,8 @@ func (l *loop) adopt(m *member) {
 	l.markDirty(s)
 }
 
-// drop detaches the member from its slot. The slot stays until the partition has been removed from the session.
+// drop stops fetching a partition in this loop. The loop keeps the partition's state until the partition has been
+// removed from the fetch session.
 func (l *loop) drop(s *slot) {
 	s.m = nil
 	l.setPaused(s, true)
@@ -217,7 +220,8 @@ func (l *loop) drop(s *slot) {
 	}
 }
 
-// markDirty schedules a cold slot's lane to be queried before the next fetch. Hot lanes are always queried.
+// markDirty makes the loop read an idle partition's position from its lane before the next fetch. The positions of
+// active partitions are read before every fetch anyway.
 func (l *loop) markDirty(s *slot) {
 	if !l.hot && !s.dirty {
 		s.dirty = true
@@ -225,7 +229,8 @@ func (l *loop) markDirty(s *slot) {
 	}
 }
 
-// setPaused excludes a slot from fetches or includes it again, and updates the count of active slots.
+// setPaused excludes a partition from Fetch requests or includes it again, and updates the count of included
+// partitions.
 func (l *loop) setPaused(s *slot, paused bool) {
 	if s.paused == paused {
 		return
@@ -241,8 +246,9 @@ func (l *loop) setPaused(s *slot, paused bool) {
 	}
 }
 
-// queryLanes calls Want on the lanes. The hot loop queries all of them, because their free capacity changes constantly.
-// The cold loop may have 10,000 lanes, so it queries only the dirty ones.
+// queryLanes calls Want on the lanes to get their positions and free capacity. The loop for active partitions calls
+// every lane, because their free capacity changes constantly. The loop for idle partitions may have 10,000 lanes, so it
+// calls only the lanes that may have changed.
 func (l *loop) queryLanes(now time.Time) {
 	if l.hot {
 		for _, s := range l.slots {
@@ -287,8 +293,9 @@ func (l *loop) queryLane(s *slot) {
 	l.changed = append(l.changed, s)
 }
 
-// cool offers an idle hot partition to the cold loop. A lagging partition is not idle: other partitions are filling the
-// responses. It stays hot unless the whole loop has received no data for ten times ColdAfter.
+// cool offers a partition that has had no data for ColdAfter to the loop for idle partitions. A lagging partition is
+// not idle: it gets no data only because other partitions fill the responses. A lagging partition is moved only if the
+// whole loop has received no data for ten times ColdAfter.
 func (l *loop) cool(s *slot, now time.Time) {
 	idle := now.Sub(s.lastData)
 	if s.m == nil || s.cooling || idle < l.f.cfg.ColdAfter {
@@ -321,7 +328,7 @@ func (l *loop) fetch(ctx context.Context) {
 			wait = l.f.cfg.HotWait
 		}
 	}
-	maxBytes = min(maxBytes, budget.Max()/4) // a waiting fetch must not hold the whole budget
+	maxBytes = min(maxBytes, budget.Max()/4) // one pending fetch must not reserve the whole memory budget
 	if budget.Reserve(ctx, maxBytes) != nil {
 		return // ctx has ended
 	}
@@ -346,8 +353,9 @@ func (l *loop) fetch(ctx context.Context) {
 	l.handleResponse(ctx, resp, s)
 }
 
-// hotBytes returns the size limit of a hot fetch: the lanes' free capacity, capped at about twice the size of the last
-// response. Memory reserved for a waiting fetch is unavailable to other fetchers.
+// hotBytes returns the size limit of a Fetch request for active partitions: the lanes' free capacity, capped at about
+// twice the size of the last response. The cap exists because memory that is reserved for a pending fetch is
+// unavailable to other fetchers.
 func (l *loop) hotBytes() int64 {
 	var sum int64
 	for _, s := range l.slots {
@@ -358,7 +366,7 @@ func (l *loop) hotBytes() int64 {
 	return min(sum, l.hotLimit, int64(l.f.cfg.MaxBytes))
 }
 
-// resize adapts the hot fetch size to the size of the last response.
+// resize adapts the size limit of fetches of active partitions to the size of the last response.
 func (l *loop) resize(s *slab.Slab) {
 	if s == nil || !l.hot {
 		return

@@ -13,9 +13,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: a session reports a high watermark only when it changes (KIP-227). Partitions that left a loop and
-// returned before its next request were treated as idle and were fetched one at a time. The test drives the loop
-// directly because this sequence of events is rare.
+// Regression test: a fetch session reports a high watermark only when it changes (KIP-227). Partitions that left a
+// fetch loop and returned before its next request were treated as idle and were fetched one at a time. The test calls
+// the loop's methods directly because this sequence of events is rare.
 func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), fast(), 1<<20)
@@ -54,9 +54,9 @@ func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	require.Same(t, p.hot, next(p.cold), "the partition becomes hot")
 }
 
-// Regression test: a session reports a high watermark only when it changes (KIP-227). If the session had reported it
-// before an error, or while the partition was not in the loop, an idle partition stayed halted or starting until its
-// next record.
+// Regression test: a fetch session reports a high watermark only when it changes (KIP-227). If the high watermark was
+// reported before an error, or while the partition was not being fetched, the lane never received it. An idle partition
+// then stayed in the halted or starting state until its next record arrived.
 func TestLaneWithoutLogOffsetsOpensNewSession(t *testing.T) {
 	t.Parallel()
 	idle := kmsg.NewFetchResponseTopicPartition()

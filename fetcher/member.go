@@ -10,28 +10,31 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// member is a partition between Add and Remove. At most one loop owns it, and only that loop fetches it. A member
-// without an owner is either being routed or parked.
+// member is a partition that has been added to the fetchers and not yet removed. At most one fetch loop owns it, and
+// only that loop fetches it. A member without an owner is either waiting to be assigned to a broker, or suspended
+// (parked), usually after an error.
 //
-// Ownership moves without a gap in fetching. offer names the next loop, and the current owner keeps fetching until that
-// loop calls take, just before its next request.
+// A member moves between loops without a gap in fetching. The offer method names the next loop, and the current owner
+// keeps fetching until the next loop calls take, just before it sends a request.
 type member struct {
 	p    route.Partition
 	lane Lane
 
 	identity *LogIdentity // nil if the topic ID is known
 
-	owner       atomic.Pointer[loop]      // changed only under call
-	placement   atomic.Pointer[placement] // assigned by the router; changed only under call
-	failures    atomic.Int32              // number of consecutive retriable errors
-	hasResponse atomic.Bool               // the lane has had a response since Add or its last error; changed only under call
+	owner     atomic.Pointer[loop]      // changed only with the call mutex held
+	placement atomic.Pointer[placement] // assigned by the router; changed only with the call mutex held
+	failures  atomic.Int32              // number of consecutive retriable errors
+	// hasResponse is true if the lane has received a response since Add or since its last error. It is changed only
+	// with the call mutex held.
+	hasResponse atomic.Bool
 	retryStatus atomic.Pointer[RetryStatus]
 
 	call         sync.Mutex // held during calls to the lane, so that Remove can wait for them
 	removed      bool
 	parked       bool           // not fetched until Wake or a retry by the router
-	next         *loop          // the loop that the member is offered to
-	withoutEpoch route.Position // this position is fetched without its epoch, which the leader does not know
+	next         *loop          // the fetch loop that the partition is about to move to
+	withoutEpoch route.Position // a position to fetch without its leader epoch, because the leader does not know that epoch
 	validation   validation
 
 	routing routing // accessed only by the router
@@ -51,8 +54,8 @@ type RetryStatus struct {
 	Since time.Time // time of the first of the consecutive errors
 }
 
-// offer lets another loop take the member. It returns false if from no longer owns the member, or if the router has
-// assigned the member to another pair.
+// offer allows another fetch loop to take over the partition. It returns false if the calling loop no longer owns the
+// partition, or if the router has assigned the partition to another fetcher.
 func (m *member) offer(from, to *loop) bool {
 	m.call.Lock()
 	if m.removed || m.owner.Load() != from || m.placement.Load().pair != from.pair || m.next == to {
@@ -65,7 +68,7 @@ func (m *member) offer(from, to *loop) bool {
 	return true
 }
 
-// cancelOffer withdraws an offer.
+// cancelOffer cancels a pending move of the partition to another fetch loop.
 func (m *member) cancelOffer(from, to *loop) {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -74,7 +77,7 @@ func (m *member) cancelOffer(from, to *loop) {
 	}
 }
 
-// take makes l the owner if the member was offered to it.
+// take makes fetch loop l the owner of the partition, if the partition was offered to l.
 func (m *member) take(l *loop) bool {
 	m.call.Lock()
 	if m.removed || m.next != l {
@@ -90,8 +93,8 @@ func (m *member) take(l *loop) bool {
 	return true
 }
 
-// steal moves a woken member from the cold loop to l, the hot loop of the same pair. If the member has moved elsewhere,
-// steal forwards the wake-up and returns false.
+// steal moves a partition, after Wake, from the loop for idle partitions to l, the same fetcher's loop for active
+// partitions. If the partition has moved to another fetcher, steal forwards the wake-up there and returns false.
 func (m *member) steal(l *loop) bool {
 	m.call.Lock()
 	owner := m.owner.Load()
@@ -112,7 +115,8 @@ func (m *member) steal(l *loop) bool {
 	return mine
 }
 
-// release leaves the member without an owner. It returns false if l is not the owner.
+// release removes the partition from fetch loop l and leaves it without an owner. It returns false if l is not the
+// owner.
 func (m *member) release(l *loop) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -128,7 +132,7 @@ func (m *member) releaseLocked(l *loop) bool {
 	return true
 }
 
-// revoke takes the member away from its current owner, if any.
+// revoke removes the partition from the fetch loop that currently owns it, if any.
 func (m *member) revoke() {
 	m.call.Lock()
 	old := m.owner.Swap(nil)
@@ -139,7 +143,7 @@ func (m *member) revoke() {
 	}
 }
 
-// remove ends the member's life. After it returns, the lane is never called again.
+// remove stops fetching the partition permanently. After it returns, the lane is never called again.
 func (m *member) remove() {
 	m.call.Lock()
 	m.removed = true
@@ -158,7 +162,7 @@ type fetchDemand struct {
 	maxBytes   int32
 }
 
-// want calls Lane.Want. ok is false if l does not own the member.
+// want calls Lane.Want. ok is false if fetch loop l does not own the partition.
 func (m *member) want(l *loop) (w fetchDemand, ok bool) {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -182,7 +186,7 @@ type delivery struct {
 	marks      route.LogMarks
 }
 
-// append passes fetched data to the lane. It returns false if l no longer owns the member.
+// append passes fetched data to the lane. It returns false if fetch loop l no longer owns the partition.
 func (m *member) append(l *loop, p delivery) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -200,7 +204,7 @@ func (m *member) append(l *loop, p delivery) bool {
 	return true
 }
 
-// extent passes changed log offsets to the lane if l still owns the member.
+// extent passes changed log offsets to the lane if fetch loop l still owns the partition.
 func (m *member) extent(l *loop, x route.LogOffsets) {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -221,13 +225,14 @@ func (m *member) omitEpoch(at route.Position) {
 type outcome int8
 
 const (
-	notOwner outcome = iota + 1 // the member has another owner or was removed
+	notOwner outcome = iota + 1 // the partition belongs to another fetch loop or was removed
 	outdated                    // the lane was rewound, so the error concerns an old position
 	reported
 )
 
-// fail parks the member and reports the error to the lane, if l owns the member. l is nil if the member was parked
-// while the error was being checked. The member is parked first because the lane may call Wake immediately.
+// fail suspends fetching of the partition and reports the error to the lane, if fetch loop l owns the partition. l is
+// nil if fetching was already suspended while the error was being checked. Fetching is suspended first because the lane
+// may call Wake immediately.
 func (m *member) fail(l *loop, generation uint32, f *route.PartitionError) outcome {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -242,7 +247,8 @@ func (m *member) fail(l *loop, generation uint32, f *route.PartitionError) outco
 	return reported
 }
 
-// failUnowned is the router's variant of fail, for errors that do not depend on the position.
+// failUnowned is like fail, for a partition that no fetch loop owns. The router uses it for errors that do not depend
+// on the position.
 func (m *member) failUnowned(f *route.PartitionError) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -264,7 +270,8 @@ func (m *member) failLocked(generation uint32, f *route.PartitionError) {
 	m.lane.Fail(generation, f)
 }
 
-// park removes the member from l until Wake or a retry by the router.
+// park removes the partition from fetch loop l. The partition is not fetched until Wake is called or the router retries
+// it.
 func (m *member) park(l *loop) bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -281,7 +288,8 @@ func (m *member) isParked() bool {
 	return m.parked
 }
 
-// move assigns the member to a pair. A previous owner keeps fetching until the new pair takes the member.
+// move assigns the partition to a fetcher. The previous fetcher keeps fetching the partition until the new fetcher
+// takes it over.
 func (m *member) move(to *placement) bool {
 	m.call.Lock()
 	if m.removed || m.parked {
@@ -306,7 +314,7 @@ func (m *member) move(to *placement) bool {
 	return true
 }
 
-// unpark clears the parked state and reports whether the member was parked.
+// unpark allows the partition to be fetched again, and reports whether fetching was suspended.
 func (m *member) unpark() bool {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -315,7 +323,7 @@ func (m *member) unpark() bool {
 	return was
 }
 
-// recordFailure records a retriable error that returns the member to the router.
+// recordFailure records a retriable error after which the partition's metadata is looked up again.
 func (m *member) recordFailure(code string) {
 	m.identity.interrupt()
 	m.failures.Add(1)

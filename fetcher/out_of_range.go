@@ -16,12 +16,13 @@ const (
 )
 
 // epochTries is the number of OFFSET_OUT_OF_RANGE errors for a valid offset after which the fetcher stops sending the
-// last fetched epoch. A leader returns that error if it knows only lower epochs, for example after a restore.
+// last fetched epoch. A leader returns that error if all leader epochs in its log are lower than the last fetched
+// epoch, for example after a restore from a backup.
 const epochTries = 3
 
 // outOfRange is a partition for which the leader returned OFFSET_OUT_OF_RANGE.
 type outOfRange struct {
-	m          *member // parked
+	m          *member // not fetched until the log offsets have been checked
 	broker     int32
 	at         route.Position
 	generation uint32

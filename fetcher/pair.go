@@ -8,13 +8,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// pair is one fetcher. Its hot and cold loop fetch the partitions that share a broker and an Index.
+// pair is one fetcher. It fetches the partitions that have the same broker and the same Index, with one loop for active
+// (hot) partitions and one for idle (cold) partitions.
 type pair struct {
 	f         *Fetchers
 	broker    int32
 	hot, cold *loop
 	cancel    context.CancelFunc
-	members   int // number of assigned members; accessed only by the router
+	members   int // number of assigned partitions; accessed only by the router
 }
 
 func newPair(f *Fetchers, broker int32) *pair {
@@ -23,14 +24,14 @@ func newPair(f *Fetchers, broker int32) *pair {
 	return p
 }
 
-// start runs both loops until ctx ends or p.cancel is called. Fetchers.Run waits for them.
+// start runs both fetch loops until ctx ends or p.cancel is called. Fetchers.Run waits for them.
 func (p *pair) start(ctx context.Context) {
 	ctx, p.cancel = context.WithCancel(ctx)
 	p.f.wg.Go(func() { p.hot.run(ctx) })
 	p.f.wg.Go(func() { p.cold.run(ctx) })
 }
 
-// mailbox is a loop's queue of messages from other goroutines.
+// mailbox is a fetch loop's queue of messages from other goroutines.
 type mailbox struct {
 	signal chan struct{}
 
@@ -42,9 +43,9 @@ type mailbox struct {
 type messageKind int8
 
 const (
-	msgOffer messageKind = iota + 1 // the loop may take the member
-	msgLeft                         // the loop no longer owns the member
-	msgWoke                         // Wake was called, so the member should be hot
+	msgOffer messageKind = iota + 1 // the fetch loop may take over the partition
+	msgLeft                         // the fetch loop no longer owns the partition
+	msgWoke                         // Wake was called, so the partition should be treated as active
 )
 
 type message struct {
@@ -73,21 +74,23 @@ func (l *loop) offered(m *member) { l.box.put(msgOffer, m) }
 func (l *loop) left(m *member)    { l.box.put(msgLeft, m) }
 func (l *loop) woke(m *member)    { l.pair.hot.box.put(msgWoke, m) }
 
-// slot is a loop's state for one partition. It outlives the member until the partition has been removed from the
-// broker's fetch session.
+// slot is a fetch loop's state for one partition. After the partition has left the loop, the slot is kept until the
+// partition has also been removed from the broker's fetch session.
 type slot struct {
 	p       route.Partition
-	m       *member // nil after the member has left the loop
-	dirty   bool    // the lane must be queried before the next fetch
+	m       *member // nil after the partition has left the fetch loop
+	dirty   bool    // Lane.Want must be called before the next fetch
 	paused  bool    // the lane cannot accept data
-	cooling bool    // offered to the cold loop
+	cooling bool    // the partition is about to move to the loop for idle partitions
 
 	generation uint32
 	probe      probe
-	want       entry // the entry for the next request
-	listed     bool  // the session contains the partition, with the values in sent
+	want       entry // the partition's values for the next Fetch request
+	listed     bool  // the fetch session contains the partition, with the values in the sent field
 	sent       entry
-	limit      route.Offset // end of the fetchable records; outlives the member because the session does not repeat it
+	// limit is the offset up to which records can be fetched. It is kept after the partition has left the loop, because
+	// a fetch session does not repeat unchanged offsets.
+	limit route.Offset
 
 	extent    route.LogOffsets
 	lastData  time.Time

@@ -11,8 +11,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// This file connects LogIdentity to the fetch loops. A probe is an ordinary entry of a fetch request at an earlier
-// offset, so it needs no request of its own.
+// This file connects LogIdentity to the fetch loops. To detect a recreated topic, a loop fetches a previously read
+// batch again. That fetch (a probe) is an ordinary partition entry with an earlier offset, so it needs no separate
+// request.
 
 var errRecreated = errors.New("the source topic was probably recreated: it no longer contains the fetched batches (the broker has no topic IDs)")
 
@@ -20,7 +21,8 @@ func recreatedError() *route.PartitionError {
 	return &route.PartitionError{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, LogOffsets: noLogOffsets}
 }
 
-// planProbe replaces the position in w if the next fetch of the slot must be a probe.
+// planProbe replaces the position in w with the offset of a previously read batch, if the partition must be checked for
+// a recreated topic.
 func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 	s.probe = probe{}
 	id := s.m.identity
@@ -28,7 +30,7 @@ func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 		return
 	}
 	switch {
-	case !at.id.IsZero(): // the broker was upgraded after the checkpoint was written; its ID detects later changes
+	case !at.id.IsZero(): // the broker was upgraded and now reports a topic ID, which detects a later recreation
 	case l.hot:
 		id.hotFetch(time.Now(), l.f.cfg.ColdWait)
 	default:
@@ -39,14 +41,15 @@ func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 	}
 }
 
-// verify checks a partition's response against its LogIdentity, and reports whether it may be passed to the lane.
+// verify checks that a partition's response does not come from a recreated topic, and reports whether the response may
+// be passed to the lane.
 func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
 	m := s.m
 	if m.identity == nil {
 		return true
 	}
 	if m.owner.Load() != l {
-		l.drop(s) // the new owner fetches the same offset, and only the owner may change the identity
+		l.drop(s) // another fetch loop now owns the partition and its LogIdentity, and fetches the same offset
 		return false
 	}
 	if s.probe.active {
@@ -63,7 +66,8 @@ func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 	return ok
 }
 
-// probed handles the response to a probe. It returns true if the response continues at the lane's position.
+// probed handles the response to a fetch of a previously read batch. It returns true if the rest of the response can be
+// used as a normal response at the lane's position.
 func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
 	m, offset := s.m, s.sent.at.Offset
 	s.limit = l.limit(x)
@@ -77,8 +81,8 @@ func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 		found = m.identity.inspect(s.probe, b)
 		l.lastData = now
 	case x.End > offset:
-		// Other partitions have filled the response, or compaction has removed everything from the offset on. The probe
-		// stays in the fetch until it returns a batch.
+		// Other partitions have filled the response, or compaction has removed all records from the offset on. The loop
+		// keeps fetching this offset until the broker returns a batch.
 		if x.End >= s.probe.position {
 			m.extent(l, x)
 		}
@@ -95,7 +99,7 @@ func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 		m.extent(l, x)
 		return found == sameBatch && b.NextOffset() == s.probe.position
 	case b == nil || result == logTruncated:
-		l.session.renew() // the next fetch needs a response, and a session omits a partition without new records
+		l.session.renew() // the next fetch must return this partition, but an existing session omits it if nothing has changed
 	}
 	return false
 }
@@ -120,8 +124,8 @@ func batchAt(records []byte, offset route.Offset) (batch.Batch, error) {
 	}
 }
 
-// resolve handles an offset outside the log, whose offsets are x. It returns the error for the lane, or nil if the
-// partition should be fetched again.
+// resolve handles a fetch offset that is outside the range of the log. x has the log's start and end offsets. resolve
+// returns the error for the lane, or nil if the partition should be fetched again.
 func (r outOfRange) resolve(x route.LogOffsets, cause *route.PartitionError) *route.PartitionError {
 	id, beyondEnd := r.m.identity, r.at.Offset > x.End
 	if !r.probe.active {

@@ -105,7 +105,7 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 	end, err := l.filter(from, rp)
 	if end.Offset > from {
 		if !s.m.append(l, delivery{s.generation, sl, l.batches, end, x, l.marks}) {
-			l.drop(s) // another loop owns the member now and fetches these records again
+			l.drop(s) // another fetch loop owns the partition now and fetches these records again
 			return
 		}
 		l.lastData = now
@@ -117,7 +117,7 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 	}
 }
 
-// warm records that a partition has data, and moves it to the hot loop or keeps it there.
+// warm records that a partition has data, and moves it to the loop for active partitions or keeps it there.
 func (l *loop) warm(s *slot, now time.Time) {
 	s.lastData = now
 	l.markDirty(s)
@@ -129,9 +129,9 @@ func (l *loop) warm(s *slot, now time.Time) {
 	}
 }
 
-// warmWaiting moves lagging cold partitions to the hot loop. Their records did not fit into the small cold response, so
-// cold fetches would return them one partition at a time. An incremental response may omit these partitions, so all
-// slots are checked.
+// warmWaiting moves lagging partitions from the loop for idle partitions to the loop for active partitions. The
+// responses for idle partitions are small, so they would return the backlog one partition at a time. An incremental
+// response may omit the lagging partitions, so all partitions are checked.
 func (l *loop) warmWaiting(now time.Time) {
 	for _, s := range l.slots {
 		if s.lagging() {
@@ -183,8 +183,9 @@ func (l *loop) diverged(s *slot, e *DivergedError, x route.LogOffsets) {
 	case s.m.placement.Load().leader != l.pair.broker:
 		l.reroute(s, codeDiverged) // a follower may lag, so only the leader's response counts (KIP-392)
 	case e.End >= s.sent.at.Offset:
-		// No fetched record was lost. The broker only lacks the epoch, which happens when a replica was built from a
-		// compacted log that no longer had records of that epoch. Fetch again without the epoch.
+		// No fetched record was lost. The broker only has no entry for the leader epoch, which happens when a replica
+		// was built from a compacted log that no longer had records of that epoch. Fetch again without the last fetched
+		// epoch.
 		s.m.omitEpoch(s.sent.at)
 		l.markDirty(s)
 	default:

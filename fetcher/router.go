@@ -19,11 +19,11 @@ const retryBase = 100 * time.Millisecond
 type routerMessageKind int8
 
 const (
-	routeAdded      routerMessageKind = iota + 1 // a member was added
-	routeRemoved                                 // a member was removed
-	routeWoken                                   // Wake was called while the member had no owner
+	routeAdded      routerMessageKind = iota + 1 // a partition was added
+	routeRemoved                                 // a partition was removed
+	routeWoken                                   // Wake was called while no fetch loop owned the partition
 	routeStale                                   // a fetch returned a retriable error; refresh the metadata
-	routeRetry                                   // like routeStale, but the member is parked
+	routeRetry                                   // like routeStale, but fetching is suspended and must be resumed
 	routeReplica                                 // the leader named a preferred read replica
 	routeBrokerLost                              // a broker is unreachable; refresh the metadata of its partitions
 )
@@ -35,11 +35,11 @@ type routerMessage struct {
 	broker int32
 }
 
-// routing is the part of a member that only the router accesses.
+// routing is the per-partition state that only the router accesses.
 type routing struct {
 	pair         *pair
 	id           route.TopicID // expected topic ID, from Add or the first metadata; a change means the topic was recreated
-	waiting      bool          // a metadata lookup is scheduled for due
+	waiting      bool          // a metadata lookup is scheduled for the time in the due field
 	due          time.Time
 	goneSince    time.Time // when metadata first showed the topic as missing or recreated
 	goneTimes    int
@@ -143,7 +143,7 @@ func (r *router) processMessages(ctx context.Context) {
 			r.drop(a.m)
 		case routeWoken:
 			if a.m.unpark() {
-				a.m.routing.reset() // the lane's owner requested a new attempt
+				a.m.routing.reset() // Wake was called, so retry with a clean state
 				a.m.failures.Store(0)
 				r.wait(a.m, now)
 			}
@@ -193,7 +193,7 @@ func (r *router) drop(m *member) {
 	}
 }
 
-// wait schedules a metadata lookup for the member at or after due.
+// wait schedules a metadata lookup for the partition at or after the time due.
 func (r *router) wait(m *member, due time.Time) {
 	if _, ok := r.members[m]; !ok {
 		return
@@ -202,15 +202,15 @@ func (r *router) wait(m *member, due time.Time) {
 	r.waiting[m] = struct{}{}
 }
 
-// retry schedules a lookup after a failed fetch. It also drops the preferred read replica until the leader names one
-// again.
+// retry schedules a metadata lookup after a failed fetch. It also stops using the preferred read replica until the
+// leader names a replica again.
 func (r *router) retry(m *member, now time.Time) {
 	m.routing.replica = -1
 	r.wait(m, now.Add(r.delay(m)))
 }
 
-// delay returns the backoff for the member's consecutive failures. The first retry is immediate, because the usual
-// cause is a leader change.
+// delay returns the backoff for the partition's number of consecutive failures. The first retry is immediate, because
+// the usual cause is a leader change.
 func (r *router) delay(m *member) time.Duration {
 	n := m.failures.Load()
 	if n < 2 {
@@ -223,8 +223,8 @@ func (r *router) delay(m *member) time.Duration {
 	return d/2 + rand.N(d/2+1)
 }
 
-// brokerLost schedules a lookup for all partitions assigned to a broker. Partitions that use the broker as a read
-// replica return to their leader immediately.
+// brokerLost schedules a metadata lookup for all partitions assigned to a broker. Partitions that use the broker as a
+// read replica return to their leader immediately.
 func (r *router) brokerLost(ctx context.Context, broker int32, now time.Time) {
 	for m := range r.members {
 		if m.routing.pair == nil || m.routing.pair.broker != broker {
@@ -238,7 +238,7 @@ func (r *router) brokerLost(ctx context.Context, broker int32, now time.Time) {
 	}
 }
 
-// work runs the lookups that are due and returns the time of the next one.
+// work runs the metadata lookups that are due and returns the time of the next lookup.
 func (r *router) work(ctx context.Context) time.Time {
 	now := time.Now()
 	if !now.Before(r.nextTick) {
@@ -264,7 +264,7 @@ func (r *router) work(ctx context.Context) time.Time {
 	return r.nextLookup
 }
 
-// tick schedules a refresh of all topics and stops fetchers that have no partitions.
+// tick schedules a metadata refresh of all topics and stops fetchers that have no partitions.
 func (r *router) tick(now time.Time) {
 	r.nextTick = now.Add(r.f.cfg.MetadataEvery)
 	for topic := range r.byTopic {
@@ -278,7 +278,7 @@ func (r *router) tick(now time.Time) {
 	}
 }
 
-// refresh requests metadata for the pending topics and applies it to their members. It returns false if the request
+// refresh requests metadata for the pending topics and applies it to their partitions. It returns false if the request
 // failed.
 func (r *router) refresh(ctx context.Context) bool {
 	topics := make([]string, 0, len(r.pending))

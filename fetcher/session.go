@@ -19,11 +19,11 @@ const minEpochVersion = 12
 // only the changes.
 type session struct {
 	id                int32
-	epoch             int32 // for the next request; 0 closes session id and opens a new one with a full request
+	epoch             int32 // epoch of the next request; 0 closes the current session and opens a new one
 	supported         bool  // the broker supports fetch sessions
 	reportsDivergence bool  // the broker reports log divergence in Fetch responses
 
-	req    *kmsg.FetchRequest // reused
+	req    *kmsg.FetchRequest // reused for every request
 	topics map[topicKey]int   // index into req.Topics for the request being built
 	names  map[route.TopicID]string
 }
@@ -79,7 +79,8 @@ func (s *session) topic(p route.Partition, id route.TopicID) *kmsg.FetchRequestT
 	return t
 }
 
-// request builds the next request from the slots that changed, or from all of them if it opens a session.
+// request builds the next Fetch request. It lists the partitions that changed, or all partitions if the request opens a
+// fetch session.
 func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 	s := &l.session
 	if s.req == nil {
@@ -110,8 +111,8 @@ func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 	return req
 }
 
-// listAll adds all active slots in random map order. A broker fills a sessionless response in request order, so a fixed
-// order would starve the last partitions.
+// listAll adds all partitions that are not paused to the request, in random order. A broker fills a sessionless
+// response in request order, so a fixed order would starve the last partitions.
 func (l *loop) listAll() {
 	clear(l.session.names)
 	for _, s := range l.slots {
@@ -128,7 +129,7 @@ func (l *loop) listAll() {
 func (l *loop) listChanged() {
 	for _, s := range l.gone {
 		if !s.paused || !s.listed {
-			continue // active again, or a duplicate in l.gone
+			continue // the partition was resumed, or appears twice in l.gone
 		}
 		l.forget(s)
 		if s.m == nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// Handler decides the target and the record processing of each topic of one route. It is safe for concurrent use.
+// Handler determines the target topic, the filter and the transform for each topic of one route. It is safe for
+// concurrent use.
 type Handler struct{ rules atomic.Pointer[rules] }
 
 // rules are a compiled Config. They are immutable.
@@ -74,8 +75,9 @@ func New(cfg Config, source, target string) (*Handler, error) {
 // with, so the caller must first check their topics with ChangedKey.
 func (h *Handler) Replace(next *Handler) { h.rules.Store(next.rules.Load()) }
 
-// ChangedKey returns the config key (relative to route.topics) through which next changes the target or the records of
-// a topic. It returns "" if next treats the topic as h does, or if h cannot map the topic.
+// ChangedKey compares how h and next handle a topic. If the target topic, the filter or the transform differs, it
+// returns the responsible config key, relative to route.topics. It returns "" if there is no difference, or if h cannot
+// map the topic.
 func (h *Handler) ChangedKey(next *Handler, topic string) string {
 	before, after := h.rules.Load(), next.rules.Load()
 	target, err := before.mapping.target(topic)
@@ -92,8 +94,8 @@ func (h *Handler) ChangedKey(next *Handler, topic string) string {
 	return ""
 }
 
-// Topic returns the target and the record processing of a source topic. It returns a *MappingError if the target name
-// is invalid.
+// Topic returns the target topic, the filter and the transform of a source topic. It returns a *MappingError if the
+// target name is invalid.
 func (h *Handler) Topic(topic string) (Topic, error) {
 	r := h.rules.Load()
 	target, err := r.mapping.target(topic)
@@ -110,8 +112,9 @@ func (h *Handler) TargetName(topic string) string {
 	return target
 }
 
-// Sources returns the source topics that map to a target topic, whether or not they exist or are selected: those with
-// an explicit mapping, and the one that the rename pattern maps to it, if any.
+// Sources returns the source topic names that map to a target topic, whether or not those topics exist or are mirrored.
+// mapped has the names with an explicit mapping. renamed has the name that the rename pattern maps to the target topic,
+// if there is one.
 func (h *Handler) Sources(target string) (mapped, renamed []string) {
 	m := h.rules.Load().mapping
 	if source, ok := m.reverseRename(target); ok && m.table[source] == "" {
@@ -126,8 +129,8 @@ func (h *Handler) Limits() map[string]Limits { return h.rules.Load().limits }
 // fingerprintVersion must be incremented when a release changes the meaning of an existing configuration.
 const fingerprintVersion = "1:"
 
-// fingerprint hashes the fields that compile reads. The hash is stable because encoding/json sorts map keys. Defaults
-// are filled in first, so that writing a default explicitly does not change the hash.
+// fingerprint hashes the filter and transform settings of a topic. The hash is stable because encoding/json sorts map
+// keys. Defaults are filled in first, so that writing a default explicitly does not change the hash.
 func fingerprint(cfg TopicConfig) (string, error) {
 	if f := cfg.Filter; f != nil && f.Tombstones == "" {
 		explicit := *f

@@ -67,7 +67,7 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 	}
 	m.prefix, _, _ = strings.Cut(m.rename, "{topic}")
 	var errs []error
-	if reason := invalidNameReason(m.renamed("x")); reason != "" && validateRename(pattern) == nil { // a cluster name is the cause
+	if reason := invalidNameReason(m.renamed("x")); reason != "" && validateRename(pattern) == nil { // the pattern is valid, so a cluster name is invalid
 		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", m.rename, reason)
 		errs = append(errs, &ConfigError{Key: "rename", Value: pattern, Reason: reason})
 	}
@@ -153,8 +153,8 @@ func (m *mapping) reverseRename(target string) (string, bool) {
 	return topic, m.renamed(topic) == target && invalidNameReason(topic) == ""
 }
 
-// MappingFileTopics returns the source topics of the mapping file, sorted. It returns none if the file cannot be read,
-// which ValidateNames reports.
+// MappingFileTopics returns the source topics of the mapping file, sorted. It returns an empty list if the file cannot
+// be read; ValidateNames reports that error.
 func (c Config) MappingFileTopics() []string {
 	if c.MappingFile == "" {
 		return nil

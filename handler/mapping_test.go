@@ -210,7 +210,8 @@ func TestSharedTopics(t *testing.T) {
 	}
 }
 
-// For any configuration, two topics with the same target topic are both reported as shared.
+// For any configuration, if two source topics have the same target topic, Alignment.Target must report the target as
+// shared for both.
 func TestSharedModel(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "p.a", "p.b", "p.p.a"}

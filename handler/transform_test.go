@@ -110,8 +110,8 @@ func TestFingerprint(t *testing.T) {
 			Transform: &TransformConfig{AddHeaders: map[string]string{"a": "1", "b": "2", "c": "3", "d": "4"}},
 		}
 	}
-	// The fingerprint is stored in checkpoints. If this value changes, an upgrade bumps the epoch of every filtered
-	// partition.
+	// The fingerprint is stored in checkpoints. If this value changes, an upgrade bumps the producer epoch of every
+	// filtered partition.
 	require.Equal(t, golden, topicOf(t, base()).Fingerprint)
 	same := base()
 	same.Filter.Tombstones = KeepTombstones

@@ -28,8 +28,7 @@ type received struct {
 	number       uint64
 }
 
-// target is a cluster of scripted brokers. The test chooses the leaders and the responses, and the brokers record the
-// batches.
+// target is a fake target cluster. The test chooses the leaders and the responses, and the brokers record the batches.
 type target struct {
 	t     testing.TB
 	done  chan struct{}

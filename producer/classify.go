@@ -9,10 +9,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// classify converts the error of a Produce request or a query to a partition error. It returns nil for success.
+// classify converts the error of a Produce request or of a producer state query to a partition error. It returns nil
+// for success.
 func classify(err error) *route.PartitionError {
 	if err == nil || errors.Is(err, kerr.DuplicateSequenceNumber) {
-		return nil // old brokers return this where newer ones acknowledge a duplicate batch
+		return nil // for a duplicate batch, old brokers return this error and newer brokers return success
 	}
 	f := &route.PartitionError{Err: err, LogOffsets: route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}}
 	var k *kerr.Error

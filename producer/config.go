@@ -10,13 +10,15 @@ type Config struct {
 	// bandwidth-delay product, with at most 500 ms of queueing.
 	InFlightBytes int64
 	// RequestTimeout is the timeout in Produce requests, which limits the broker's wait for replication. It also limits
-	// each dial and query.
+	// each connection attempt and each producer state query.
 	RequestTimeout time.Duration
 	// Linger is how long a busy connection waits for more lanes to have a batch before it sends a request.
 	Linger time.Duration
-	// Late is the minimum wait after which a response that blocks other partitions counts as slow.
+	// Late is how long a Produce response must at least be outstanding, while it blocks other partitions, before its
+	// partitions move to dedicated connections.
 	Late time.Duration
-	// UnresponsiveAfter is how long a broker may not respond, or reject connections, before Reachable reports it.
+	// UnresponsiveAfter is how long a broker must fail to respond, or reject connections, before Reachable reports an
+	// error.
 	UnresponsiveAfter time.Duration
 }
 

@@ -10,7 +10,8 @@
 //
 // The producer never resends a batch and never chooses offsets or sequences. The lanes do that.
 //
-// [Producer.Run] owns all goroutines: the control loop, one sender per connection, and one for each round of queries.
+// [Producer.Run] owns all goroutines: the control loop, one sender per connection, and one goroutine for each group
+// of producer state queries that start together.
 //
 // This package must not import fetcher, mirror, handler or connector.
 package producer

@@ -18,14 +18,15 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// fakeLane sends numbered batches. After an error, it runs a query and resumes after the last acknowledged batch.
+// fakeLane sends numbered batches. After an error, it queries the producer state and resumes after the last
+// acknowledged batch.
 type fakeLane struct {
 	slot *Slot
 	size int
 
 	mu          sync.Mutex
 	needsQuery  bool
-	querying    bool // a query is in progress
+	querying    bool // a producer state query is in progress
 	ready       int
 	sent        int
 	acked       int
@@ -33,7 +34,7 @@ type fakeLane struct {
 	errs        []*route.PartitionError
 	results     int
 	maxInFlight int // highest number of batches in flight
-	all         int // responses with acks=all
+	all         int // number of responses to requests with acks=all
 	sentAll     int
 	acksOne     bool // the lane needs only acks=1
 	violation   string
@@ -150,7 +151,7 @@ func (l *fakeLane) done() (done bool) {
 	return done
 }
 
-// rig is a producer that runs against a target.
+// rig is a test fixture that runs a producer against a fake target cluster.
 type rig struct {
 	t    testing.TB
 	k    *target
@@ -175,7 +176,7 @@ func newRig(t testing.TB, brokers int, change func(*Config)) *rig {
 	r := &rig{t: t, k: k, reg: reg, p: New(cfg, Deps{Client: client, Log: hclog.NewNullLogger(), Registerer: reg, Route: "@a@b@1"})}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- r.p.Run(ctx) }() // stop waits for it
+	go func() { ended <- r.p.Run(ctx) }() // the stop method waits for this goroutine
 	r.stop = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(t, <-ended)

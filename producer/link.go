@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// busyRequests is the number of in-flight requests that keep a nearby broker busy. With fewer, the link does not
-// linger.
+// busyRequests is the number of in-flight requests that keep a nearby broker busy. With fewer requests in flight, the
+// next request is sent without lingering.
 const busyRequests = 4
 
 // link is a connection to one target broker, with its send queue. It connects when there is something to send.
@@ -20,13 +20,13 @@ type link struct {
 	kick   chan struct{} // wakes the sender
 	reads  chan struct{} // semaphore for concurrent log scans
 	limit  sizeLimit
-	later  []*Slot // queued slots that are already in the current request; used only by the sender
+	later  []*Slot // lanes whose next batch must wait for the next request; used only by the sender
 
-	mu          sync.Mutex // guards the fields below; only the connection's getters are called under it
-	queue       []*Slot    // slots that may have a batch, in FIFO order
+	mu          sync.Mutex // guards the fields below; the only Conn methods called with it held are getters
+	queue       []*Slot    // lanes that may have a batch to send, in FIFO order
 	requests    []*request // in flight, oldest first
-	bytes       int64      // total size of requests
-	activeSlots int        // number of slots with batches in flight
+	bytes       int64      // total size of the in-flight requests
+	activeSlots int        // number of lanes with batches in flight
 	window      window
 	sizes       connectionSizes
 	conn        *wire.Conn // nil while disconnected
@@ -42,7 +42,7 @@ func newLink(p *Producer, broker int32) *link {
 	}
 }
 
-// push appends a slot to the queue. The slot's queued flag must be set.
+// push appends a lane to the send queue. The caller must have set s.queued.
 func (l *link) push(s *Slot) {
 	l.mu.Lock()
 	l.queue = append(l.queue, s)
@@ -91,7 +91,7 @@ func (l *link) run(ctx context.Context) {
 	l.failQueued(context.Cause(ctx))
 }
 
-// setConn replaces the connection and returns the request sizes of the previous one.
+// setConn replaces the connection and returns the largest request sizes that were seen on the previous connection.
 func (l *link) setConn(c *wire.Conn) (previous connectionSizes) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,9 +99,9 @@ func (l *link) setConn(c *wire.Conn) (previous connectionSizes) {
 	return previous
 }
 
-// waitForWork returns true when there is a batch to send, and false when ctx ends. Lanes that need a query go to the
-// control loop before the link dials. After a disconnect that applies to all of them, and dialing a stopped broker can
-// take a long time to fail.
+// waitForWork returns true when there is a batch to send, and false when ctx ends. Before the link connects, lanes that
+// need a producer state query are passed to the control loop. After a disconnect, every lane needs such a query, and
+// should not have to wait for a slow connection attempt to a stopped broker.
 func (l *link) waitForWork(ctx context.Context) bool {
 	for {
 		for s := l.pop(); s != nil && ctx.Err() == nil; s = l.pop() {
@@ -126,7 +126,8 @@ func (l *link) waitForWork(ctx context.Context) bool {
 	}
 }
 
-// failQueued fails the next batch of every queued lane with err. Each lane then queries the current leader.
+// failQueued fails the next batch of every queued lane with err. Each lane then queries the producer state on the
+// current leader.
 func (l *link) failQueued(err error) {
 	f := classify(err)
 	for s := l.pop(); s != nil; s = l.pop() {
@@ -142,7 +143,7 @@ func (l *link) failQueued(err error) {
 	}
 }
 
-// toControl passes the slot to the control loop, which runs the lane's query.
+// toControl passes the lane to the control loop, which runs its producer state query.
 func (s *Slot) toControl() {
 	if !s.detached.Load() && !s.queued.Swap(true) {
 		s.producer.enqueueQuery(s)
@@ -165,9 +166,10 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 	}
 }
 
-// waitToSend returns true when the link should build a request, and false when the connection or ctx has ended. It
-// needs a queued lane and free capacity. On a busy connection it also waits up to Linger until as many lanes are queued
-// as are in flight, because one batch per request costs almost four times the CPU.
+// waitToSend returns true when the next request should be built, and false when the connection or ctx has ended. It
+// waits until a lane is queued and the in-flight limit allows another request. On a busy connection, it also waits up
+// to Linger until the number of queued lanes reaches the number of lanes with batches in flight. Sending one batch per
+// request would cost almost four times the CPU.
 func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Timer) bool {
 	lingering := false
 	for {
@@ -248,14 +250,15 @@ func (l *link) build(conn *wire.Conn) *request {
 			s.build = number
 			r.add(s, b, all)
 		} else {
-			s.Wake() // the lane's state changed, and it may need a query
+			s.Wake() // the lane's state has changed, and it may need a producer state query
 		}
 	}
 	l.seal(r, again)
 	return r
 }
 
-// seal records the request as in flight and requeues its lanes. The lane that did not fit, again, goes first.
+// seal records the request as in flight and puts its lanes back into the send queue. The argument again is the lane
+// whose batch did not fit into the request; it goes to the front of the queue.
 func (l *link) seal(r *request, again *Slot) {
 	if len(r.items) > 0 {
 		r.seal(l.p.cfg)
@@ -285,9 +288,9 @@ func (l *link) seal(r *request, again *Slot) {
 	}
 }
 
-// redirect reports whether a slot from this link's queue is no longer served here. It drops a detached slot and
-// forwards other slots to their current link. A slot on a dedicated link returns to the shared link when it has no
-// batch in flight and its last response was fast.
+// redirect reports whether a lane from this connection's send queue no longer uses this connection. It discards a
+// detached lane and forwards other lanes to their current connection. A lane on a dedicated connection returns to the
+// shared connection when it has no batch in flight and its last response was fast.
 func (l *link) redirect(s *Slot) bool {
 	if s.detached.Load() {
 		return true
@@ -306,10 +309,10 @@ func (l *link) redirect(s *Slot) bool {
 }
 
 // complete removes a request from the in-flight state. It must run before the lanes get their results, because a lane
-// that has all its results may move to another link immediately.
+// that has all its results may move to another connection immediately.
 //
-// It also clears the slots' fast flag until the lanes have their results. Otherwise a slot could leave its dedicated
-// link early, and a response on the shared link could overtake this one.
+// It also clears Slot.fast until the lanes have their results. Otherwise a lane could leave its dedicated connection
+// early, and a later response on the shared connection could reach the lane before this response.
 func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) {
 	l.mu.Lock()
 	for i, q := range l.requests {
@@ -338,9 +341,9 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) 
 	l.signal()
 }
 
-// findSlow marks the partitions of an overdue request that blocks other partitions. It returns their slots, the time
-// waited and the connection, which the caller must close. The slow partitions then continue on dedicated links, and the
-// others on a new connection.
+// findSlow marks the partitions of an overdue request as slow if that request blocks other partitions. It returns the
+// slow partitions, how long the request has waited, and the connection, which the caller must close. The slow
+// partitions then continue on dedicated connections, and the other partitions on a new shared connection.
 //
 // findSlow does not close the connection itself, because that can take seconds and lanes acquire l.mu while they hold
 // their own locks.
@@ -365,7 +368,7 @@ func (l *link) findSlow() (slots []*Slot, waited time.Duration, conn *wire.Conn)
 	return slots, waited, l.conn
 }
 
-// inFlightRequests returns the number of requests in flight, and whether the link is connected.
+// inFlightRequests returns the number of requests in flight, and whether the connection is open.
 func (l *link) inFlightRequests() (n int, connected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -40,7 +40,7 @@ func newInFlight(p *Producer, route string) *inFlight {
 // Describe implements prometheus.Collector.
 func (f *inFlight) Describe(ch chan<- *prometheus.Desc) { ch <- f.desc }
 
-// Collect implements prometheus.Collector. It sums the links of each broker.
+// Collect implements prometheus.Collector. It sums the in-flight requests over all connections to each broker.
 func (f *inFlight) Collect(ch chan<- prometheus.Metric) {
 	for broker, n := range f.p.inFlightRequests() {
 		ch <- prometheus.MustNewConstMetric(f.desc, prometheus.GaugeValue, float64(n), strconv.Itoa(int(broker)))

@@ -33,13 +33,13 @@ type Producer struct {
 	log       hclog.Logger
 	metrics   *metrics
 	kick      chan struct{}
-	links     sync.WaitGroup // senders and query rounds
-	scanLimit time.Duration  // time limit for scanning one log in one round
+	links     sync.WaitGroup // the goroutines that send requests and run producer state queries
+	scanLimit time.Duration  // time limit for one query's scan of a target log
 	builds    atomic.Uint64  // source of unique request numbers
 
 	mu             sync.Mutex // guards the fields below; acquire before link.mu
 	slotCount      map[route.Partition]*atomic.Int32
-	newLinks       []*link // new links that the control loop must start
+	newLinks       []*link // new connections whose sender goroutine the control loop must start
 	byBroker       map[int32]*link
 	dedicated      map[int32][]*link
 	querySlots     []*Slot
@@ -57,11 +57,12 @@ type dialFailures struct {
 	err         error
 }
 
-// dialFailureTTL is how long failures count after the last attempt. It is longer than the lanes' retry backoff.
-// Failures must expire because a broker that leads no partition is never dialed again.
+// dialFailureTTL is how long connection failures are still reported after the last attempt. It is longer than the
+// lanes' retry backoff. Failures must expire because a broker that leads no partition is never dialed again.
 const dialFailureTTL = 15 * time.Second
 
-// maxDedicated is the maximum number of dedicated links per broker. Further slow partitions share them.
+// maxDedicated is the maximum number of dedicated connections for slow partitions, per broker. Additional slow
+// partitions share these connections.
 const maxDedicated = 16
 
 // New returns a Producer that is idle until Run is called.
@@ -77,8 +78,8 @@ func New(cfg Config, deps Deps) *Producer {
 	return p
 }
 
-// Slot registers a lane that writes to the target partition. Several slots may have the same target. Call Attach to
-// start sending.
+// Slot registers a lane that writes to the target partition. Several lanes may have the same target partition. Call
+// Attach to start sending.
 func (p *Producer) Slot(target route.Partition) *Slot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,13 +92,14 @@ func (p *Producer) Slot(target route.Partition) *Slot {
 	return &Slot{producer: p, target: target, slotCount: n}
 }
 
-// Attach sets the slot's lane and starts serving it.
+// Attach sets the lane and starts sending its batches.
 func (s *Slot) Attach(l Lane) {
 	s.lane = l
 	s.Wake()
 }
 
-// Detach stops serving the slot. The lane must be closed. If it has batches in flight, it still receives their results.
+// Detach stops sending the lane's batches. The lane must already be closed. If the lane has batches in flight, it still
+// receives their results.
 func (s *Slot) Detach() {
 	if s.detached.Swap(true) {
 		return
@@ -144,8 +146,8 @@ func (p *Producer) checkBrokers(links []*link) {
 	p.unresponsive, p.unresponsiveAt = unresponsive, since
 }
 
-// dial connects to a broker and records failures for Reachable. Queries alone would not reveal an expired certificate
-// or a changed password, because they keep using an existing connection.
+// dial connects to a broker and records failures for Reachable. Metadata and producer state queries would not reveal an
+// expired certificate or a changed password, because they keep using an existing connection.
 func (p *Producer) dial(ctx context.Context, broker int32) (*wire.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
 	defer cancel()
@@ -170,15 +172,15 @@ func (p *Producer) recordMetadataResult(err error) {
 	p.down = err
 }
 
-// Run serves all slots until ctx ends. It then fails the in-flight batches, waits for its goroutines and returns nil.
-// Call it only once.
+// Run sends the batches of all lanes until ctx ends. It then fails the in-flight batches, waits for its goroutines and
+// returns nil. Call it only once.
 func (p *Producer) Run(ctx context.Context) error {
 	p.control(ctx)
 	p.links.Wait()
 	return nil
 }
 
-// link returns the broker's shared link, and creates it if necessary.
+// link returns the broker's shared connection, and creates it if necessary.
 func (p *Producer) link(broker int32) *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -190,7 +192,7 @@ func (p *Producer) link(broker int32) *link {
 	return l
 }
 
-// dedicatedLink returns one of the broker's links for slow partitions.
+// dedicatedLink returns one of the broker's dedicated connections for partitions with slow responses.
 func (p *Producer) dedicatedLink(broker int32, target route.Partition) *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -217,7 +219,8 @@ func (p *Producer) signal() {
 	}
 }
 
-// enqueueQuery passes a slot to the control loop. The slot's queued flag must be set.
+// enqueueQuery passes a lane to the control loop, which runs its producer state query. The caller must have set
+// s.queued.
 func (p *Producer) enqueueQuery(s *Slot) {
 	p.mu.Lock()
 	p.querySlots = append(p.querySlots, s)
@@ -276,7 +279,7 @@ func (p *Producer) inFlightRequests() map[int32]int {
 // watchEvery is the interval of the check for slow responses.
 const watchEvery = 100 * time.Millisecond
 
-// control starts new links, runs the lanes' queries and checks for slow responses.
+// control starts the senders of new connections, runs the lanes' producer state queries and checks for slow responses.
 func (p *Producer) control(ctx context.Context) {
 	watch := time.NewTicker(watchEvery)
 	defer watch.Stop()
@@ -310,8 +313,8 @@ func (p *Producer) control(ctx context.Context) {
 	}
 }
 
-// startDueQueries starts a round for the queries that are due. It returns the remaining slots and their earliest due
-// time.
+// startDueQueries starts the producer state queries that are due. It returns the lanes whose queries are not due yet,
+// and the earliest time at which one of them is due.
 func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later []*Slot, next time.Time) {
 	var now []query
 	later = waiting[:0]
@@ -331,7 +334,7 @@ func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later 
 		default:
 			s.queued.Store(false)
 			if s.lane.Next() != 0 {
-				s.Wake() // a Wake between NextQuery and clearing the flag was ignored
+				s.Wake() // any Wake call between NextQuery and the clearing of s.queued had no effect
 			}
 		}
 	}

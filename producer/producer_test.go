@@ -42,7 +42,7 @@ func TestOrderIsKeptAndRequestsAreShared(t *testing.T) {
 	for i := range int32(40) {
 		lanes = append(lanes, r.lane(i, i%2))
 	}
-	for range 50 { // small steps, so that lanes are woken while requests are built
+	for range 50 { // add a few batches at a time, so that Wake is called while requests are built
 		for _, l := range lanes {
 			l.add(4)
 		}
@@ -67,8 +67,9 @@ func TestOrderIsKeptAndRequestsAreShared(t *testing.T) {
 }
 
 // Regression test: a source topic grew beyond its target's partition count, so two source partitions mapped to one
-// target partition. The first lane had started alone and did not check for the second. The broker stored one of the two
-// batches in a request, and both lanes accepted its response.
+// target partition. The check for a shared target partition ran only when a lane started, so the first lane missed the
+// second. The broker stored only one of the two batches in a request, and both lanes treated the response as their
+// acknowledgement.
 func TestLanesWithSameTargetNeverShareARequest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
@@ -302,7 +303,7 @@ func TestSlowPartitionMovesToDedicatedLinkAndBack(t *testing.T) {
 	close(release)
 	r.finish(slow)
 	conns := map[int32]int32{} // the connection of each partition's latest batch
-	// The partition returns once its responses are fast.
+	// The partition returns to the shared connection once its responses are fast.
 	for range 20 {
 		slow.add(1)
 		quick.add(1)
@@ -317,8 +318,8 @@ func TestSlowPartitionMovesToDedicatedLinkAndBack(t *testing.T) {
 	require.Equal(t, conns[1], conns[0], "the partition did not return to the shared connection")
 }
 
-// Regression test: the slot was free to move before the lane had received its last response. The next batch could then
-// use the shared connection, and its response could reach the lane first.
+// Regression test: a partition could leave its dedicated connection before the lane had received its last response. The
+// next batch could then use the shared connection, and its response could reach the lane first.
 func TestPartitionLeavesDedicatedLinkOnlyAfterItsResponses(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
@@ -357,7 +358,7 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 			return func(route.Partition) error { return nil }
 		}
 	})
-	for _, l := range lanes { // one request each; the throttle delays the second, which blocks the third
+	for _, l := range lanes { // one request per lane; throttling delays the second request, which blocks the third
 		l.add(1)
 	}
 	eventually(t, func() bool {
@@ -375,8 +376,8 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 	}
 }
 
-// Regression test: closing a TLS connection whose peer does not read takes seconds. It was closed under the link's
-// lock, which blocked every lane that called Wake.
+// Regression test: closing a TLS connection whose peer does not read takes seconds. The connection was closed with
+// link.mu held, which blocked every lane that called Wake.
 func TestSlowConnectionIsNotClosedUnderLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, func(c *Config) { c.Late = 20 * time.Millisecond })
@@ -417,7 +418,8 @@ func TestDetachedLaneIsNotServed(t *testing.T) {
 	l.with(func() { require.Equal(t, 5, l.sent) })
 }
 
-// Regression test: the metric showed only one of a broker's connections, and it kept brokers that had left the cluster.
+// Regression test: the in-flight requests metric counted only one of a broker's connections, and it still listed
+// brokers that had left the cluster.
 func TestInFlightMetricSumsOpenConnections(t *testing.T) {
 	t.Parallel()
 	p := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})

@@ -81,7 +81,7 @@ func leaderOf(m *wire.Metadata, target route.Partition) (at wire.PartitionMetada
 	return at, kerr.UnknownTopicOrPartition
 }
 
-// complete passes the result to the lane. The lane then wakes its slot.
+// complete passes the result of the query to the lane. The lane then calls Slot.Wake.
 func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 	q.slot.queued.Store(false)
 	q.slot.lane.HandleQueryResult(h, f)
@@ -90,7 +90,8 @@ func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 	}
 }
 
-// queryLeader runs the queries for the partitions of one leader, and binds their slots to that broker's link.
+// queryLeader queries the producer state of the partitions that one broker leads, and assigns their lanes to a
+// connection to that broker.
 func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	shared := p.link(leader)
 	parts, leaders := make([]route.Partition, 0, len(qs)), map[route.Partition]int32{}
@@ -128,7 +129,7 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	}
 }
 
-// bind chooses the link for a slot. The slot must have no batch in flight.
+// bind chooses the connection for a lane. The lane must have no batch in flight.
 func (p *Producer) bind(s *Slot, shared *link) {
 	to := shared
 	if s.dedicated.Load() {

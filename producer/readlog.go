@@ -17,36 +17,36 @@ import (
 
 const (
 	readLogBytes  = 1 << 20
-	maxReads      = 4               // concurrent log scans per broker; their memory is outside the budget
-	scanTimeLimit = 5 * time.Second // time limit for one log in one round; a later round continues the scan
+	maxReads      = 4               // concurrent log scans per broker; they do not count toward the memory budget
+	scanTimeLimit = 5 * time.Second // time limit for one scan of a log; the next query continues the scan
 )
 
-// logQuery is a query that needs a log scan, with its partial result.
+// logQuery is a producer state query that needs a scan of the target log, with its partial result.
 type logQuery struct {
 	query
 	result offsets.QueryResult
 }
 
-// scanState holds the progress and the findings of a scan for one producer ID. Records below the high watermark do not
-// change while the leader stays the same, so the next round continues where the last one stopped.
+// scanState holds the progress and the findings of a scan of the target log for one producer ID. Records below the high
+// watermark do not change while the leader stays the same, so the next query continues where the last scan stopped.
 type scanState struct {
 	key      scanKey
 	from, at route.Offset
 
 	known       bool // a batch with the producer ID was found; the next fields describe the last such batch
 	epoch       int16
-	first, last int32 // its first and last sequence
+	first, last int32 // the first and the last sequence number of that batch
 	after       route.Offset
 	timestamp   int64
 	mark        offsets.RecordMark
 
-	stored         offsets.Run // the records of epoch, starting at the query's sequence
-	timestampsVary bool        // among the scanned batches of epoch
+	stored         offsets.Run // the records with this producer epoch, starting at the sequence number in the query
+	timestampsVary bool        // the scanned records with this producer epoch have different timestamps
 
 	replaced bool // the record at the query's From offset was written by another producer or an older epoch
 }
 
-// scanKey identifies a scan. A scan restarts if its key changes.
+// scanKey identifies a scan of the target log. The scan restarts if its key changes.
 type scanKey struct {
 	offsets.Query
 	topic         route.TopicID
@@ -55,8 +55,8 @@ type scanKey struct {
 
 func (q query) scanKey() scanKey { return scanKey{q.Query, q.topic, q.leader, q.epoch} }
 
-// fill adds the findings to a query result. The broker's producer state takes precedence, because the scan ends at the
-// high watermark.
+// fill adds the findings of the log scan to a query result. The producer state that the broker reported takes
+// precedence, because the scan does not see records above the high watermark.
 func (f *scanState) fill(h *offsets.QueryResult) {
 	h.Read, h.ReadFrom, h.FromLogOnly, h.Replaced = true, f.from, !h.Known, f.replaced
 	if !f.known {
@@ -95,7 +95,7 @@ func (p *Producer) readLogs(ctx context.Context, from *link, logs []logQuery, st
 	wg.Wait()
 }
 
-// classifyScanError is classify for the error of a log scan.
+// classifyScanError is like classify, for the error of a log scan.
 func classifyScanError(err error) *route.PartitionError {
 	var incomplete *incompleteScanError
 	if !errors.As(err, &incomplete) {
@@ -130,7 +130,7 @@ func (p *Producer) readLog(ctx context.Context, q *logQuery, start route.Offset)
 		*f = scanState{key: q.scanKey(), from: max(q.From, start)}
 		f.at = f.from
 	}
-	f.at = max(f.at, start) // skip records that were deleted since the last round
+	f.at = max(f.at, start) // skip records that were deleted since the last scan
 	q.result.Start = start
 	if f.at < q.result.End {
 		if err := p.continueScan(ctx, q, f); err != nil {
@@ -203,8 +203,8 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 	}
 }
 
-// note records a batch with the lane's producer ID as the last one so far. The mark stays zero if compaction has
-// removed the batch's last record or the batch cannot be decoded.
+// note records a batch with the lane's producer ID as the last such batch found so far. The digest and timestamp of its
+// last record (scanState.mark) stay zero if compaction has removed that record or the batch cannot be decoded.
 func (r *logReader) note(ours batch.Batch) {
 	f := r.state
 	if !f.known || f.epoch != ours.ProducerEpoch() {

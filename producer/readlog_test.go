@@ -73,7 +73,8 @@ func TestLogScanFindsLastOwnRecord(t *testing.T) {
 	}
 }
 
-// dueQueries creates lanes with due queries, each with a target log of the given number of batches.
+// dueQueries creates lanes whose producer state queries are due. Each lane has a target log with the given number of
+// batches.
 func (r *rig) dueQueries(queryKind offsets.QueryKind, parts []int32, batches int) (lanes []*fakeLane, queries []query) {
 	for _, n := range parts {
 		part := route.Partition{Topic: "t", Partition: n}
@@ -118,7 +119,7 @@ func TestSlowLogScanDoesNotDelayOtherQueries(t *testing.T) {
 	logs, also := r.dueQueries(offsets.QueryLog, []int32{1, 2}, 3)
 	others, more := r.dueQueries(offsets.QueryState, []int32{3, 4}, 0)
 	done := make(chan struct{})
-	go func() { // the test waits for done
+	go func() { // the test waits until the done channel is closed
 		defer close(done)
 		r.p.runQueries(t.Context(), append(append(queries, also...), more...))
 	}()
@@ -138,7 +139,7 @@ func TestSlowLogScanDoesNotDelayOtherQueries(t *testing.T) {
 func TestLongLogIsReadInSeveralRounds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
-	r.p.scanLimit = 0 // one fetch per round
+	r.p.scanLimit = 0 // each query sends only one Fetch request
 	lanes, queries := r.dueQueries(offsets.QueryLog, []int32{0, 1}, 5)
 	for _, l := range lanes {
 		l.with(func() { l.querying = false })
@@ -159,7 +160,7 @@ func TestLongLogIsReadInSeveralRounds(t *testing.T) {
 		require.Equal(t, []int64{0, 1, 2, 3, 4}, r.k.readsOf(l), "no offset is fetched twice")
 	}
 
-	// A different query restarts the scan.
+	// A query with different parameters restarts the log scan.
 	r.p.scanLimit = time.Minute
 	queries[0].From, queries[1].ProducerID = 2, 8
 	r.p.runQueries(t.Context(), queries)

@@ -19,7 +19,7 @@ type item struct {
 	all   bool // the lane requires acks=all
 }
 
-// request is a Produce request from build until its response. Requests are reused.
+// request holds a Produce request from when it is built until its response arrives. Request objects are reused.
 type request struct {
 	link     *link
 	items    []item
@@ -29,7 +29,7 @@ type request struct {
 	alone    bool // no other request was in flight when it was sent
 	sent     time.Time
 	wire     wire.Produce
-	done     func(*kmsg.ProduceResponse, error) // r.complete, bound once to avoid an allocation
+	done     func(*kmsg.ProduceResponse, error) // the method value r.complete, created once to avoid an allocation per request
 }
 
 func (r *request) add(s *Slot, b batch.Batch, all bool) {
@@ -89,7 +89,7 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 		switch {
 		case partitionErr != nil:
 		case a.entries < len(r.items) && r.batchCount(it.slot.target) > 1:
-			partitionErr = missingEntry() // the entry could belong to either batch
+			partitionErr = missingEntry() // two batches have this partition, and the response entry could belong to either
 		default:
 			base, partitionErr = a.take(r.link.p.client, it.slot.target)
 		}
@@ -117,7 +117,7 @@ func (r *request) batchCount(target route.Partition) (n int) {
 	return n
 }
 
-// response wraps a Produce response so that each entry is used only once.
+// response wraps a Produce response so that each partition entry is used for only one batch.
 type response struct {
 	resp    *kmsg.ProduceResponse
 	entries int
@@ -130,7 +130,7 @@ func (a *response) count() {
 	}
 }
 
-// taken replaces the partition number of an entry that has been used.
+// taken overwrites the partition number of a response entry that has been used, so that it cannot match another batch.
 const taken = -1
 
 // take returns the base offset and the error of a partition, and marks its entry as used.

@@ -14,27 +14,30 @@ import (
 )
 
 const (
-	// smallestLimit is the smallest request size limit that probing can find, in bytes.
+	// smallestLimit is the smallest request size limit that the test requests can find, in bytes.
 	smallestLimit = 4 << 10
-	// probeAfter is the number of consecutive suspicious disconnects after which the limit is probed.
+	// probeAfter is the number of consecutive disconnects, each possibly caused by a large request, after which the
+	// producer sends test requests to find the broker's request size limit.
 	probeAfter = 2
-	// confirmations is the number of connections on which a probed limit must be reproduced.
+	// confirmations is the number of connections on which the test requests must show the same size limit before that
+	// limit is used.
 	confirmations = 2
 )
 
-// sizeLimit finds the size of the largest request that one broker accepts. Only the link's goroutine uses it.
+// sizeLimit finds the size of the largest request that one broker accepts. Only the sender goroutine uses it.
 //
-// A broker closes the connection when a request exceeds socket.request.max.bytes. To the client that looks the same as
-// a network failure or a broker restart, so a disconnect alone never sets a limit. The limit comes from the broker's
-// config, or from probing if the config is not readable or a proxy has a lower limit. Probing sends requests that have
-// no effect, and accepts a limit only if the broker reproducibly responds to N bytes and disconnects at N+1 bytes.
+// A broker closes the connection when a request exceeds socket.request.max.bytes. To the client that looks the same
+// as a network failure or a broker restart, so a disconnect alone never sets a limit. The limit is read from the
+// broker's config. If the config is not readable or a proxy has a lower limit, the limit is found by probing: sending
+// test requests of different sizes that have no effect. Probing accepts a limit of N bytes only if the broker
+// reproducibly responds to N bytes and disconnects at N+1 bytes.
 type sizeLimit struct {
 	dial func(context.Context) (*wire.Conn, error)
 	log  hclog.Logger
 
 	configured int  // the broker's socket.request.max.bytes; 0 if unknown
-	skipConfig bool // the last connection failed while reading the config, which must not prevent producing
-	probed     int  // 0 if probing has found no limit
+	skipConfig bool // the last connection failed during DescribeConfigs, so the next one skips it and can produce
+	probed     int  // the limit found with test requests; 0 if none was found
 	suspicious int  // consecutive disconnects that may have been caused by a request's size
 	suspect    int  // size of the largest request that was lost in the last of those disconnects
 }
@@ -99,11 +102,11 @@ func closedByPeer(err error) bool {
 	return closed
 }
 
-// sizeProbe sends padded requests on separate connections.
+// sizeProbe finds a broker's request size limit by sending padded test requests on separate connections.
 type sizeProbe struct {
 	dial func(context.Context) (*wire.Conn, error)
 	conn *wire.Conn // nil until needed, and after a disconnect
-	err  error      // a failure unrelated to size; it makes the whole probe inconclusive
+	err  error      // a failure unrelated to the request size; it makes the whole search inconclusive
 }
 
 // accepts reports whether the broker responds to a request of the given size.
@@ -125,7 +128,8 @@ func (p *sizeProbe) accepts(ctx context.Context, size int) bool {
 	return false
 }
 
-// findLimit returns the size of the largest accepted request if it is below suspect, and 0 otherwise or if the result is inconclusive.
+// findLimit searches for the size of the largest request that the broker accepts. It returns 0 if the broker accepts a
+// request of suspect bytes, or if the result is inconclusive.
 func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
 	if p.accepts(ctx, suspect) || !p.accepts(ctx, smallestLimit) {
 		return 0
@@ -138,8 +142,8 @@ func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
 			rejected = size
 		}
 	}
-	// A network failure during the search gives a wrong result, which does not pass this check. Two accepted requests
-	// on one connection rule out a link that fails after a certain time or number of bytes.
+	// A network failure during the search gives a wrong limit, so verify the limit again. Two accepted requests on one
+	// connection rule out a network that drops connections after a certain time or number of bytes.
 	for range confirmations {
 		for _, size := range []int{accepted, accepted, rejected} {
 			if p.accepts(ctx, size) != (size == accepted) || p.err != nil {
@@ -165,7 +169,7 @@ type RequestTooLargeError struct {
 	BatchBytes int
 	Limit      int  // size of the largest request that the broker accepts
 	Overhead   int  // bytes that a request needs in addition to the batch
-	Probed     bool // Limit was found by probing, not read from the broker's config
+	Probed     bool // Limit was found with test requests, not read from the broker's config
 }
 
 // Error names the broker, both sizes and the config to change.
@@ -182,8 +186,9 @@ func (e *RequestTooLargeError) Error() string {
 // MaxBatchBytes is the size of the largest batch that fits. The lane splits its batches to that size.
 func (e *RequestTooLargeError) MaxBatchBytes() int { return e.Limit - e.Overhead }
 
-// rejectTooLarge fails the slot's next batch if it still exceeds the broker's limit. A lane expects its results in
-// order, so while earlier batches are in flight the slot is only marked, and is woken by the last of their responses.
+// rejectTooLarge fails the lane's next batch if it still exceeds the broker's request size limit. A lane expects its
+// results in order. While earlier batches are in flight, rejectTooLarge therefore only sets a flag, and the lane is
+// queued again after the last of their responses.
 func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 	s.waitsForResponses.Store(true)
 	if s.inFlight.Load() > 0 {

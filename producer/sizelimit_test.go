@@ -39,7 +39,7 @@ func TestRequestsShrinkAfterDisconnectsCausedByTheirSize(t *testing.T) {
 	for _, l := range lanes {
 		require.Nil(t, l.tooLarge())
 	}
-	// A lane gets one error for each batch in flight, so only the broker can count the disconnects.
+	// A lane gets one error for each batch in flight, so the test counts the disconnects on the broker instead.
 	require.Positive(t, r.k.oversized.Load())
 	require.LessOrEqual(t, int(r.k.oversized.Load()), probeAfter)
 }
@@ -62,7 +62,7 @@ func TestBatchAboveTheRequestLimitFailsAloneUntilTheLimitIsRaised(t *testing.T) 
 	require.Len(t, small.errs, before)
 
 	r.k.maxRequest.Store(100_000)
-	r.k.drop(0) // a broker restart
+	r.k.drop(0) // simulates a broker restart
 	r.finish(large)
 }
 

@@ -12,7 +12,7 @@ import (
 // Lane is the producer's view of one mirrored partition. Its methods must not block.
 type Lane interface {
 	// Next returns the size in bytes of the batch that Take would return. It returns 0 if no batch is ready, and a
-	// negative value if the lane needs a query first.
+	// negative value if the target's producer state must be queried first.
 	Next() int
 	// Take returns the next batch, or nil if none is ready any more. all means that the batch requires acks=all. The
 	// batch must stay valid until HandleResponse, which is called exactly once for it.
@@ -22,36 +22,37 @@ type Lane interface {
 	// HandleResponse delivers the result of the oldest batch in flight: its base offset (-1 if unknown) or its error.
 	// all is true if the batch was sent with acks=all.
 	HandleResponse(all bool, base route.Offset, f *route.PartitionError)
-	// NextQuery returns the query to send now or, if none is due yet, the time at which to call again.
+	// NextQuery returns the producer state query to send now. If no query is due yet, it returns the time at which to
+	// call it again.
 	NextQuery() (q offsets.Query, due time.Time)
-	// HandleQueryResult is called once for each query, with its result or its error.
+	// HandleQueryResult is called once for each producer state query, with its result or its error.
 	HandleQueryResult(h offsets.QueryResult, f *route.PartitionError)
 }
 
-// Slot is a lane's registration in the producer.
+// Slot is the state that the producer keeps for one lane.
 type Slot struct {
 	producer  *Producer
 	target    route.Partition
-	slotCount *atomic.Int32 // number of slots with this target partition, including this one
+	slotCount *atomic.Int32 // number of lanes with this target partition, including this one
 	lane      Lane
 
-	queued   atomic.Bool // the slot is in its link's or the control loop's queue
+	queued   atomic.Bool // the lane is waiting in a send queue or for a producer state query
 	detached atomic.Bool
 	link     atomic.Pointer[link]
 
-	dedicated atomic.Bool // uses a dedicated link because its responses were slow
-	fast      atomic.Bool // on a dedicated link: the last response was fast, and the lane has received it
+	dedicated atomic.Bool // the lane uses a dedicated connection because its responses were slow
+	fast      atomic.Bool // the last response on the dedicated connection was fast, and the lane has received it
 
 	inFlight          atomic.Int32 // batches taken from the lane whose result the lane has not received yet
-	waitsForResponses atomic.Bool  // must be woken when inFlight reaches 0
+	waitsForResponses atomic.Bool  // Wake must be called when inFlight reaches 0
 
-	linkBatches int       // batches in flight on the link; guarded by link.mu
-	read        scanState // owned by the running query
-	build       uint64    // number of the last request with a batch of this slot; owned by the sender
+	linkBatches int       // batches in flight on the connection; guarded by link.mu
+	read        scanState // progress of the target log scan; accessed only by the running query
+	build       uint64    // number of the last request with a batch of this lane; accessed only by the sender
 }
 
-// Wake signals that the lane may have a batch or a query. It does not block and does not call the lane, so the caller
-// may hold the lane's lock.
+// Wake signals that the lane may have a batch to send or may need a producer state query. It does not block and does
+// not call the lane, so the caller may hold the lane's lock.
 func (s *Slot) Wake() {
 	if s.lane == nil || s.detached.Load() || s.queued.Swap(true) {
 		return

@@ -52,8 +52,8 @@ func (w *window) observe(now time.Time, bytes int64, trip time.Duration, alone b
 	}
 }
 
-// stale reports whether the minimum round-trip time has expired. The link then sends one request alone to measure it
-// again.
+// stale reports whether the measured minimum round-trip time has expired. The sender then sends one request with no
+// others in flight, to measure it again.
 func (w *window) stale(now time.Time) bool { return w.minTrip > 0 && now.Sub(w.minTripAt) > minTripTTL }
 
 // limit returns the in-flight limit in bytes. It is twice the bandwidth-delay product, so that throughput can grow. It

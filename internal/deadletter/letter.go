@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// The headers that a dead letter has after the record's own headers. Numbers are in decimal.
+// The headers that are appended to a record's own headers when it becomes a dead letter. Numbers are in decimal.
 const (
 	headerCluster   = "causeway.source.cluster"
 	headerTopic     = "causeway.source.topic"

@@ -15,14 +15,15 @@ type Letter struct {
 	Offset    route.Offset    // its offset in that partition
 	WrittenAt time.Time       // when the dead letter was written
 	Time      time.Time       // the original timestamp of the record
-	From      Origin          // Cluster is not set
+	From      Origin          // From.Cluster is left empty
 	Bytes     int             // the size of the key and the value
 }
 
-// maxLetters limits the length of a list, which is held in memory.
+// maxLetters limits the number of dead letters that List returns, because the result is held in memory.
 const maxLetters = 100_000
 
-// maxListText bounds the bytes that a list copies from record headers. Any producer of the dead-letter topic can set them.
+// maxListText limits the bytes that List copies from record headers. Any producer of the dead-letter topic can write
+// arbitrarily large headers.
 const maxListText = 24 << 20
 
 // List returns the dead letters of a source topic that have not been replayed, in offset order for each partition. It

@@ -89,7 +89,7 @@ func (b *Queue) Replay(ctx context.Context, source, topic string) (Result, error
 		return Result{}, err
 	}
 	if !slices.ContainsFunc(w.ranges, func(s partitionRange) bool { return s.from < s.to }) {
-		return Result{}, nil // avoid announcing a producer ID, which is permanent
+		return Result{}, nil // nothing to replay; avoid registering a producer ID, which would be stored permanently
 	}
 	if w.id, w.epoch, err = b.client.InitProducerID(ctx); err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
@@ -150,7 +150,8 @@ func orUnknown(err error) error {
 	return err
 }
 
-// loadProgress reads the replay progress. It ignores the progress of an earlier topic with the same name.
+// loadProgress reads the replay progress. It ignores progress that was stored before the dead-letter topic was
+// recreated.
 func (b *Queue) loadProgress(ctx context.Context, topic string, id route.TopicID) (progress, error) {
 	fresh := progress{Version: progressVersion, ID: id, Next: map[string]map[int32]route.Offset{}}
 	all, err := b.store.GroupMetadata(ctx, b.group)
@@ -192,7 +193,7 @@ type pass struct {
 }
 
 // partitionRange is the part of a dead-letter partition to read. It ends at the log end offset that the partition had
-// when the pass started.
+// when Replay or List was called.
 type partitionRange struct {
 	partition route.Partition
 	log       logscan.Log
@@ -233,12 +234,12 @@ func (w *pass) processPartition(ctx context.Context, s partitionRange) error {
 	return errors.Join(err, save())
 }
 
-// saveTimeout limits saving the progress, which continues after the caller's context is canceled.
+// saveTimeout is the timeout for saving the replay progress. The save continues after the caller's context is canceled.
 const saveTimeout = 10 * time.Second
 
-// reserve checks that the progress can be saved before anything is replayed, by saving it padded to its final size. If
-// an ACL were missing or the progress exceeded the brokers' offset.metadata.max.bytes, every call would replay the same
-// records again.
+// reserve checks that the replay progress can be saved before any record is replayed. It saves the current progress,
+// padded to the size that it will have after the replay. Without this check, a missing ACL or a progress text above the
+// brokers' offset.metadata.max.bytes would make every call replay the same records again.
 func (w *pass) reserve(ctx context.Context, topic string) error {
 	padding := 0
 	for _, s := range w.ranges {
@@ -254,7 +255,7 @@ func (w *pass) reserve(ctx context.Context, topic string) error {
 	return w.save(ctx, topic, padding)
 }
 
-// save stores the progress, followed by padding spaces.
+// save stores the replay progress, followed by the given number of spaces.
 func (w *pass) save(ctx context.Context, topic string, padding int) error {
 	text, err := json.Marshal(w.stored)
 	if err != nil {
@@ -290,7 +291,7 @@ func (w *pass) processBatch(ctx context.Context, p route.Partition, b batch.Batc
 }
 
 // split returns the next records of a batch, starting at an offset, each in its own batch. The caller writes them to
-// the target after decoding has finished, because a decoder must not block.
+// the target after decoding has finished, because a decoding callback must not block.
 func split(b batch.Batch, from route.Offset) ([]batch.Piece, error) {
 	if b.Dense() && b.Records() == 1 {
 		return []batch.Piece{{Batch: b, First: b.BaseOffset(), Next: b.NextOffset()}}, nil

@@ -58,8 +58,8 @@ type fixture struct {
 	kc            *kfake.Cluster
 	limit         atomic.Int64 // the maximum batch size in bytes
 	busy          atomic.Int64 // how many requests fail with NOT_ENOUGH_REPLICAS
-	announced     []int64      // the producer IDs that the queue has announced
-	announceErr   error        // returned by announce
+	announced     []int64      // the producer IDs that the queue has passed to its announce callback
+	announceErr   error        // the error that the announce callback returns
 }
 
 func (o *fixture) onAnnounce(_ context.Context, source string, id int64) error {
@@ -261,8 +261,8 @@ func TestCanceledReplayCausesNoDuplicates(t *testing.T) {
 	require.EqualValues(t, 2, o.kc.PartitionInfo(targetTopic, 1).HighWatermark)
 }
 
-// With `loops: drop`, each producer ID is claimed permanently. One empty replay per minute would create 1,440 groups a
-// day.
+// With `loops: drop`, each producer ID is stored permanently in its own consumer group. If a replay without dead
+// letters allocated an ID, one replay per minute would create 1,440 groups a day.
 func TestEmptyReplayAllocatesNoProducerID(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// claim records that a route copies a source topic with a producer ID. Committed offsets have no compare-and-set, so
-// the workers of a cluster can overwrite each other's markers. Each producer ID is therefore also stored as a separate
-// marker in its own consumer group.
+// claim records that a route copies a source topic with a producer ID. Loop markers are stored as committed offsets,
+// which have no compare-and-set, so the workers of a cluster can overwrite each other's loop markers. Each producer ID
+// is therefore also stored as a separate loop marker in its own consumer group.
 //
-// The content of a claim depends only on its group and target topic, and a claim is never deleted. A delayed write
-// therefore cannot remove a producer ID.
+// The content of a claim depends only on its consumer group and target topic, and a claim is never deleted. A delayed
+// write therefore cannot remove a producer ID.
 type claim struct {
 	route  string
 	from   ClusterTopic
@@ -34,8 +34,8 @@ func (c claim) group() string {
 	return name
 }
 
-// text returns the claim as a marker without timestamps. Every worker therefore writes the same text, and loop
-// detection ignores it as stale.
+// text encodes the producer ID record as a loop marker without timestamps. Every worker therefore writes the same text,
+// and loop detection ignores it as expired.
 func (c claim) text() string {
 	return encode(Marker{Version: version, Hops: []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}}})
 }
@@ -47,9 +47,10 @@ func (c claim) store(ctx context.Context, target MarkerStore) error {
 	return nil
 }
 
-// Claim is the equivalent of Announce for a process that writes a source topic's records but is not a worker, such as
-// the controller when it replays dead letters. It takes the source cluster and the target topic from the route's
-// markers, and returns ErrUnannounced if no marker lists the topic.
+// Claim stores a producer ID on the target, so that the reverse route can recognize its batches. It replaces Announce
+// in a process that writes a source topic's records but is not a worker, such as the controller when it replays dead
+// letters. Claim takes the source cluster and the target topic from the route's loop markers, and returns
+// ErrUnannounced if no loop marker lists the topic.
 func Claim(ctx context.Context, target MarkerStore, route, topic string, id int64) error {
 	texts, err := target.GroupMetadata(ctx, Group(route))
 	if err != nil {
@@ -57,7 +58,7 @@ func Claim(ctx context.Context, target MarkerStore, route, topic string, id int6
 	}
 	found := false
 	for to, text := range texts {
-		m, _ := Parse(text) // an invalid marker has no hops
+		m, _ := Parse(text) // an invalid loop marker is treated as empty
 		for _, h := range m.Hops {
 			if h.Topic != topic {
 				continue
@@ -74,8 +75,8 @@ func Claim(ctx context.Context, target MarkerStore, route, topic string, id int6
 	return nil
 }
 
-// isUnrequestedClaim reports whether a group holds the claims of a producer ID that no filter is looking up. There can
-// be one such group per partition, which is too many to read every time.
+// isUnrequestedClaim reports whether a consumer group only records a producer ID that no filter is currently looking
+// up. Such groups are not read, because there can be one for each partition.
 func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool {
 	_, suffix, _ := strings.Cut(group, claimSeparator)
 	number, _, _ := strings.Cut(suffix, "@")
@@ -91,12 +92,12 @@ func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool 
 	return true
 }
 
-// usesClaims reports whether producer IDs need claims: the reverse route needs the IDs, and other workers can overwrite
-// this route's markers.
+// usesClaims reports whether each producer ID must also be stored in its own consumer group. That is necessary if the
+// reverse route needs the IDs and other workers can overwrite this route's loop markers.
 func (w *Watch) usesClaims() bool { return w.cfg.Drop && !w.cfg.Standalone }
 
-// maybeClaim stores a claim for each producer ID. It also rewrites existing claims, because deleting and recreating the
-// target topic deletes them.
+// maybeClaim stores each producer ID in its own consumer group on the target, if the route needs that. It also rewrites
+// IDs that were already stored, because recreating the target topic deletes its committed offsets.
 func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers ids) error {
 	if !w.usesClaims() {
 		return nil
@@ -110,9 +111,9 @@ func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers 
 	return nil
 }
 
-// maybeRenewClaims rewrites the route's claims before the brokers expire them. It renews the claims of all workers,
-// because the worker that created a claim may no longer exist. It does not hold ioMu during requests, because starting
-// partitions wait for that lock.
+// maybeRenewClaims rewrites the committed offsets that record the route's producer IDs, before the brokers expire them.
+// It renews the IDs of all workers, because the worker that stored an ID may no longer exist. It does not hold ioMu
+// during requests, because partitions that are starting wait for that lock.
 func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	w.ioMu.Lock()
 	due := w.usesClaims() && len(w.topics) > 0 && time.Since(w.claimsRenewedAt) >= renewAfter
@@ -132,7 +133,7 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 		if failed == nil {
 			failed = w.target.SaveGroupMetadata(ctx, group, markers)
 		}
-		if failed != nil { // continue, so that the other claims do not expire
+		if failed != nil { // continue, so that the other stored producer IDs do not expire
 			unrenewedGroups, err = append(unrenewedGroups, group), cmp.Or(err, failed)
 		}
 	}

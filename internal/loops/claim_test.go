@@ -38,7 +38,8 @@ func (l *hookedStore) GroupMetadata(ctx context.Context, group string) (map[stri
 	return l.fakeCluster.GroupMetadata(ctx, group)
 }
 
-// worker starts one of several workers of the route from A to B, with Drop. It copies a topic to target topic t.
+// worker starts one of several workers of the route from A to B, with `loops: drop`. The worker copies a topic to
+// target topic t.
 func (w clusters) worker(t *testing.T, topic string) (*mirror, *hookedStore) {
 	t.Helper()
 	m := w.dropper("A", "B", topic)
@@ -49,19 +50,19 @@ func (w clusters) worker(t *testing.T, topic string) (*mirror, *hookedStore) {
 	return m, target
 }
 
-// reverse starts a new route that copies topic t from B to A, with Drop.
+// reverse starts a new route that copies topic t from B to A, with `loops: drop`.
 func (w clusters) reverse(t *testing.T) (*mirror, *hookedStore) {
 	t.Helper()
 	m := w.dropper("B", "A", "t")
 	source := &hookedStore{fakeCluster: w["B"]}
 	m.Watch = NewWatch(m.cfg, source, w["A"], hclog.NewNullLogger(), m.events)
 	require.Empty(t, m.start(t.Context()))
-	go m.RunLookups(t.Context()) // synctest waits for it
+	go m.RunLookups(t.Context()) // synctest waits for this goroutine
 	return m, source
 }
 
-// One worker is paused between reading and writing the marker while another announces an ID. Neither runs a review
-// afterwards that could repair the marker.
+// One worker is paused between reading and writing the loop marker, while another worker stores a producer ID. Neither
+// worker calls Review afterwards, which could repair the loop marker.
 func TestRacingWorkersLoseNoID(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -125,12 +126,13 @@ func TestIDThatCannotBeClaimedIsAnError(t *testing.T) {
 		}
 		return nil
 	}
-	for range 2 { // the second time, the ID is already in the marker
+	for range 2 { // in the second iteration, the producer ID is already in the loop marker
 		require.ErrorIs(t, m.Announce(t.Context(), "t", 1), kerr.GroupAuthorizationFailed)
 	}
 }
 
-// Brokers expire offsets that are not rewritten, and batches outlive the worker that sent them.
+// The producer IDs of a stopped worker must be renewed. Its batches stay in the log, but brokers expire committed
+// offsets that are not rewritten.
 func TestClaimsOfStoppedWorkerAreRenewed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -188,8 +190,8 @@ func TestReverseRouteRecognizesReplayProducerID(t *testing.T) {
 type leaderless struct {
 	*fakeCluster
 
-	away   string // the suffix of their names
-	listed bool   // Groups still lists them
+	away   string // the name suffix of the groups that have no coordinator
+	listed bool   // if set, the Groups method still lists the groups that have no coordinator
 }
 
 func (l *leaderless) Groups(ctx context.Context, prefix string) ([]string, error) {
@@ -248,7 +250,8 @@ func TestSourceTimeoutIsNotReportedAsTargetError(t *testing.T) {
 	})
 }
 
-// Regression test: a route's new producer ID was classified as an application's, and its records were copied back.
+// Regression test: a route's new producer ID was mistaken for the ID of an application, and the route's records were
+// copied back to their source.
 func TestUnlistedMarkerIsNotTreatedAsDeleted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

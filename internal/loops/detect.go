@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// Candidate is a topic that a route intends to copy.
+// Candidate is a topic that a route is about to copy and that must be checked for a replication loop.
 type Candidate struct {
-	Hop    // Upstream has the paths by which the source topic was copied
+	Hop    // Hop.Upstream lists the routes that copy into the source topic
 	Target ClusterTopic
 }
 
 // LoopError means that copying a topic would create a replication loop.
 type LoopError struct {
 	Route  string       // the route that rejects the topic
-	Drop   bool         // that route has `loops: drop`
+	Drop   bool         // the rejecting route has `loops: drop`
 	Target ClusterTopic // the target of the rejected topic
 	Loop   []Hop        // the other routes of the loop, nearest first
 }
@@ -37,7 +37,7 @@ func (e *LoopError) Error() string {
 	return fmt.Sprintf("%s would copy it back to that cluster as topic %s, which would be copied again; exclude that topic", e.describePath(origin, routes), e.Target.Topic)
 }
 
-// describePath returns the beginning that all messages share.
+// describePath returns the common beginning of all LoopError messages.
 func (e *LoopError) describePath(origin Hop, routes []string) string {
 	return fmt.Sprintf("replication loop: the topic is copied from topic %s of cluster %s by %s, and this route, %s,",
 		origin.Topic, origin.Cluster, strings.Join(routes, " and "), e.Route)
@@ -45,11 +45,13 @@ func (e *LoopError) describePath(origin Hop, routes []string) string {
 
 // Detect returns an error if the candidate must not be copied, and nil otherwise.
 //
-// A loop is a path that leads back to its first topic, or to another topic of that cluster which the same routes would
-// copy again. Two routes in opposite directions are not a loop if both drop the batches that the other has copied.
+// A loop is a chain of routes that leads back to its first topic, or to another topic of the same cluster that these
+// routes would copy again. Two routes in opposite directions are not a loop if both drop the batches that the other
+// has copied.
 //
-// Only the newest route of a loop rejects the topic. Routes that cannot read their source's markers are not counted,
-// because they do not see the loop and would continue to copy. Every route that runs Detect reaches the same decision.
+// Only the route of a loop that started last rejects the topic. Routes that cannot read the loop markers on their
+// source are not counted, because they do not see the loop and would continue to copy. Every route that runs Detect
+// reaches the same decision.
 func Detect(c Candidate) *LoopError {
 	return c.walk(c.Upstream, nil)
 }
@@ -73,8 +75,8 @@ func (c *Candidate) walk(hops, path []Hop) *LoopError {
 	return nil
 }
 
-// dropped reports whether the next route downstream drops all batches that hop h has copied, because that route copies
-// back to the source of h. The next route is the last hop of path, or the candidate if path is empty.
+// dropped reports whether the next route downstream drops all batches that the route of h has copied, because it would
+// copy them back to their source. The next route is the last element of path, or the candidate if path is empty.
 func (c *Candidate) dropped(h Hop, path []Hop) bool {
 	next, to := &c.Hop, c.Target
 	if n := len(path); n == 1 {
@@ -85,7 +87,8 @@ func (c *Candidate) dropped(h Hop, path []Hop) bool {
 	return h.Drop && next.Drop && h.From() == to
 }
 
-// closesLoop reports whether a path and the candidate form a loop. The path lists the nearest hop first.
+// closesLoop reports whether a chain of upstream routes and the candidate form a loop. path lists the nearest route
+// first.
 func (c *Candidate) closesLoop(path []Hop) bool {
 	origin := path[len(path)-1]
 	if origin.Cluster != c.Target.Cluster {
@@ -94,7 +97,8 @@ func (c *Candidate) closesLoop(path []Hop) bool {
 	if origin.Topic == c.Target.Topic {
 		return true
 	}
-	// The topic returns under another name. If every route also selects that name, copies are copied again without end.
+	// The records return to their original cluster in a topic with another name. If every route also mirrors that name,
+	// the records are copied again without end.
 	topic, known := c.Target.Topic, true
 	for i := len(path) - 1; i >= 0 && known; i-- {
 		if !path[i].Selection.Matches(topic) {
@@ -105,7 +109,7 @@ func (c *Candidate) closesLoop(path []Hop) bool {
 	return !known || c.Selection.Matches(topic)
 }
 
-// isNewest reports whether the candidate started after every route on the path that can detect the loop.
+// isNewest reports whether the candidate's route started later than every route on the path that can detect the loop.
 func (c *Candidate) isNewest(path []Hop) bool {
 	for i := range path {
 		h := &path[i]

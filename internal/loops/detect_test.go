@@ -6,13 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// hop returns a hop of route @from@to@1, which started at time since.
+// hop returns a loop marker entry for route @from@to@1. since is the time at which the route started.
 func hop(from, to, topic string, since int64, before ...Hop) Hop {
 	currentSelection := &Selection{Include: []string{topic}, Rename: "{topic}"}
 	return Hop{Route: "@" + from + "@" + to + "@1", Cluster: from, Topic: topic, Since: since, Selection: currentSelection, Upstream: before}
 }
 
-// withSelection sets the include pattern and the rename pattern of a hop.
+// withSelection sets the include pattern and the rename pattern of a loop marker entry.
 func withSelection(h Hop, pattern, rename string) Hop {
 	h.Selection = &Selection{Include: []string{pattern}, Rename: rename}
 	return h
@@ -110,7 +110,7 @@ func TestDetect(t *testing.T) {
 func TestOneRouteOfEachLoopIsRejected(t *testing.T) {
 	t.Parallel()
 	for n := 2; n <= 6; n++ {
-		for first := range n { // the routes start in order, beginning with this one
+		for first := range n { // the routes start in order, beginning with the route at index first
 			name := func(i int) string { return string(rune('A' + (i+n)%n)) }
 			since := func(i int) int64 { return int64((i + 2*n - first) % n) }
 			rejected := 0

@@ -14,20 +14,21 @@ import (
 // Filter identifies the batches of one source topic that another route has copied from this route's target topic. It
 // needs only the producer ID in the batch header.
 //
-// A route stores a producer ID in its marker or in a claim, and waits for the acknowledgement, before it sends anything
-// with that ID. A lookup that starts after a batch was fetched therefore always finds the ID, and its result is final.
-// Routes do not need to notify each other of new IDs.
+// A route stores a producer ID on its target cluster, and waits for the acknowledgement, before it produces with that
+// ID. A lookup that starts after a batch was fetched therefore always finds the ID of such a route, and its result is
+// final. Routes do not need to notify each other of new IDs.
 type Filter struct {
 	wake chan<- struct{} // wakes Watch.RunLookups
 
 	mu        sync.Mutex // guards the fields below
 	mirrored  map[int64]bool
-	ordinary  map[int64]bool // IDs that were looked up and belong to ordinary producers
+	ordinary  map[int64]bool // producer IDs that were looked up and belong to applications, not to routes
 	pending   map[int64]bool
 	callbacks []func() // called when no lookup is pending any more
 }
 
-// maxOrdinaryIDs limits the cached IDs of ordinary producers. An evicted ID is looked up again.
+// maxOrdinaryIDs limits the number of cached producer IDs that belong to applications. An evicted ID is looked up
+// again.
 const maxOrdinaryIDs = 100_000
 
 func newFilter(wake chan<- struct{}) *Filter {
@@ -45,8 +46,8 @@ func (s *Filter) Copies(id int64) (copies, known bool) {
 	return s.mirrored[id], s.mirrored[id] || s.ordinary[id]
 }
 
-// Ask requests a lookup of producer IDs. It does not block. done is called from another goroutine when the IDs are
-// known.
+// Ask requests a lookup of producer IDs in the loop markers. It does not block. The callback done is called from
+// another goroutine when the lookup has finished.
 func (s *Filter) Ask(ids []int64, done func()) {
 	s.mu.Lock()
 	for _, id := range ids {
@@ -67,12 +68,12 @@ func (s *Filter) pendingIDs() map[int64]bool {
 	return maps.Clone(s.pending)
 }
 
-// update records the producer IDs of the other routes. requested has the IDs that were pending before the markers were
-// read. Those that are not among the routes' IDs belong to ordinary producers.
+// update records the producer IDs of the other routes. requested has the IDs that were waiting for a lookup before the
+// loop markers were read. Any of those IDs that no route uses belongs to an application.
 func (s *Filter) update(copies ids, requested map[int64]bool) {
 	s.mu.Lock()
 	for _, id := range copies {
-		s.mirrored[id] = true // never removed: the batches can outlive the marker
+		s.mirrored[id] = true // never removed, because the batches can stay in the log after the loop marker expires
 	}
 	if len(s.ordinary)+len(requested) > maxOrdinaryIDs {
 		clear(s.ordinary)
@@ -104,7 +105,7 @@ func (i ids) with(more ...int64) ids {
 	return slices.Compact(all)
 }
 
-// Filter returns the filter of an admitted source topic, or nil if the route does not drop batches.
+// Filter returns the filter for a source topic that Admit has accepted, or nil if the route does not use `loops: drop`.
 func (w *Watch) Filter(topic string) *Filter {
 	if !w.cfg.Drop {
 		return nil
@@ -129,14 +130,15 @@ func (w *Watch) pendingLookups() map[string]map[int64]bool {
 	return requested
 }
 
-// updateFilters passes to each filter the producer IDs of the routes that copy from its topic's target. requested has
-// the IDs that were pending before the markers were read. A route without Drop is included too; either that route or
-// this one rejects the topic.
+// updateFilters passes to each filter the producer IDs of the routes that copy in the opposite direction, from the
+// target topic to the source topic. requested has the IDs that were waiting for a lookup before the loop markers were
+// read. The IDs of a route without `loops: drop` are included too; in that case, one of the two routes rejects the
+// topic.
 func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
 	for topic, s := range w.filters {
 		c := w.topics[topic]
 		if c == nil {
-			continue // no longer mirrored; the IDs are looked up again if it is added back
+			continue // the topic is no longer mirrored; the IDs are looked up again if it is added back
 		}
 		for _, h := range w.upstream[topic] {
 			if h.From() == (ClusterTopic{w.ends.Target, c.target}) {
@@ -169,17 +171,17 @@ func (w *Watch) lookUp(ctx context.Context) bool {
 	return w.readSourceMarkers(ctx) == nil
 }
 
-// ErrUnannounced means that the producer IDs of a topic cannot be stored in a marker. The reverse route could then not
-// recognize the batches that this route copies.
+// ErrUnannounced means that the producer IDs of a topic cannot be stored in a loop marker. The reverse route would then
+// be unable to recognize the batches that this route copies.
 var ErrUnannounced = errors.New("loops: drop: cannot store the producer IDs in a loop marker")
 
-// Announce adds producer IDs with which a source topic is about to be written. Nothing may be sent with an ID before
-// Announce has returned nil. With Drop, the IDs are then stored in the topic's marker, and also in claims if other
-// workers can overwrite the marker.
+// Announce registers producer IDs with which a source topic is about to be written to the target. The caller must not
+// produce with an ID before Announce has returned nil. With `loops: drop`, the IDs are stored in the topic's loop
+// marker by then. If other workers can overwrite that marker, each ID is also stored in its own consumer group.
 //
 // A *LoopError or ErrUnannounced is permanent. Other errors are retriable.
 func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) error {
-	if !w.cfg.Drop { // the next review writes them; waiting for ioMu here would delay the partitions
+	if !w.cfg.Drop { // the next Review writes the IDs; waiting for ioMu here would delay the partitions
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.announced[topic] = w.announced[topic].with(producers...)
@@ -223,15 +225,15 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the marker's size limit", ErrUnannounced, topic, len(wanted))
 }
 
-// shrinkMarker returns a smaller marker for a target topic whose full marker is too large. It omits the dropped
-// producer IDs. If the result would still lose one of this route's own producer IDs, it returns the stored marker
-// unchanged, because the reverse route would otherwise copy this route's batches back.
+// shrinkMarker returns a smaller loop marker for a target topic whose full marker is too large. It omits the producer
+// IDs whose batches this route drops. If the result would still lack one of this route's own producer IDs, it returns
+// the stored marker unchanged, because the reverse route would otherwise copy this route's batches back.
 func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated bool) {
 	for i := range hops {
 		hops[i].DroppedIDs = nil
 	}
 	text, truncated = Format(hops, MaxBytes)
-	m, _ := Parse(text) // an empty text has no hops
+	m, _ := Parse(text) // an empty text gives an empty loop marker
 	for _, h := range w.stored[target].Hops {
 		if c := w.topics[h.Topic]; c == nil || c.target != target || !w.isOwnHop(h, h.Topic) {
 			continue
@@ -245,8 +247,9 @@ func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated 
 	return text, truncated
 }
 
-// refreshMarkers reads the markers that a topic with Drop needs before it starts. It reads the source's markers if the
-// last read failed. It always reads the route's own markers, because recreating a target topic deletes its marker.
+// refreshMarkers reads the loop markers that are needed before a topic starts with `loops: drop`. It reads the loop
+// markers on the source if the last read failed. It always reads the route's own loop markers, because recreating a
+// target topic deletes its marker.
 func (w *Watch) refreshMarkers(ctx context.Context) error {
 	if w.failures[msgSourceRead] != nil {
 		if err := w.readSourceMarkers(ctx); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// dropper returns a route with Drop that copies topics without renaming them.
+// dropper returns a route with `loops: drop` that copies topics without renaming them.
 func (w clusters) dropper(from, to string, topics ...string) *mirror {
 	m := w.mirror(from, to, topics...)
 	m.cfg.Drop = true
@@ -33,7 +33,8 @@ func (m *mirror) isMirrored(t *testing.T, topic string, id int64) bool {
 	return copies
 }
 
-// A new producer ID of the reverse route is recognized at its first lookup, and is remembered after the marker expires.
+// A new producer ID of the reverse route is recognized at its first lookup, and is remembered after the loop marker
+// expires.
 func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -41,7 +42,7 @@ func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 		forward, back := w.dropper("A", "B", "t"), w.dropper("B", "A", "t")
 		for _, m := range []*mirror{forward, back} {
 			require.Empty(t, m.start(t.Context()))
-			go m.RunLookups(t.Context()) // synctest waits for it
+			go m.RunLookups(t.Context()) // synctest waits for this goroutine
 			time.Sleep(time.Second)
 		}
 		require.NoError(t, forward.Announce(t.Context(), "t", 4711))
@@ -61,7 +62,7 @@ func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 		w["B"].markers[Group("@A@B@1")] = nil // the broker expires the offsets after a week
 		back = w.dropper("B", "A", "t")
 		require.Empty(t, back.start(t.Context()))
-		go back.RunLookups(t.Context()) // synctest waits for it
+		go back.RunLookups(t.Context()) // synctest waits for this goroutine
 		require.True(t, back.isMirrored(t, "t", 4711))
 	})
 }
@@ -73,7 +74,7 @@ func TestLookupWaitsUntilMarkersAreReadable(t *testing.T) {
 		forward, back := w.dropper("A", "B", "t"), w.dropper("B", "A", "t")
 		require.Empty(t, forward.start(t.Context()))
 		require.Empty(t, back.start(t.Context()))
-		go back.RunLookups(t.Context()) // synctest waits for it
+		go back.RunLookups(t.Context()) // synctest waits for this goroutine
 		w["B"].fail(kerr.CoordinatorNotAvailable)
 		done := make(chan struct{})
 		s := back.Filter("t")
@@ -90,7 +91,7 @@ func TestLookupWaitsUntilMarkersAreReadable(t *testing.T) {
 	})
 }
 
-// Nothing may be sent with a producer ID that is not in a marker.
+// A route must not produce with a producer ID that is not stored in a loop marker.
 func TestAnnounceFailsIfMarkerCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -119,7 +120,7 @@ func TestAnnounceFailsIfMarkerCannotBeWritten(t *testing.T) {
 	})
 }
 
-// If one route of a pair turns off Drop, that route rejects the topic.
+// If one of two routes in opposite directions turns off `loops: drop`, that route rejects the topic.
 func TestRouteThatStopsDroppingIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -12,20 +12,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// GroupPrefix is the prefix of the consumer groups that hold markers.
+// GroupPrefix is the prefix of the consumer groups that hold loop markers.
 const GroupPrefix = "__causeway."
 
-// Group returns the name of the consumer group that holds the markers of a route.
+// Group returns the name of the consumer group that holds the loop markers of a route.
 func Group(route string) string { return GroupPrefix + route }
 
-// MaxBytes is the maximum size of a marker. It is the default of the broker config offset.metadata.max.bytes.
+// MaxBytes is the maximum size of a loop marker. It is the default of the broker config offset.metadata.max.bytes.
 const MaxBytes = 4096
 
-// maxDepth is the longest chain of hops that a marker records. It also ends the search in a loop whose topic names grow
-// with each copy.
+// maxDepth is the length of the longest chain of routes that a loop marker records. It also limits loop detection in a
+// loop whose topic names get longer with each copy.
 const maxDepth = 16
 
-// version is the version of the marker format.
+// version is the version of the loop marker format.
 const version = 1
 
 // ClusterTopic identifies a topic on a cluster.
@@ -36,8 +36,8 @@ type ClusterTopic struct {
 
 // Selection describes which source topics a route selects by name, and how it renames them.
 type Selection struct {
-	Include []string `json:"include"`           // RE2, whole name
-	Exclude []string `json:"exclude,omitempty"` // RE2, whole name
+	Include []string `json:"include"`           // RE2 expressions that must match the whole topic name
+	Exclude []string `json:"exclude,omitempty"` // RE2 expressions that must match the whole topic name
 	Rename  string   `json:"rename,omitempty"`  // a pattern with {topic}; empty if unknown
 }
 
@@ -68,42 +68,44 @@ func (s *Selection) renamed(topic string) (string, bool) {
 	return strings.ReplaceAll(s.Rename, "{topic}", topic), true
 }
 
-// Hop records that one route copies one topic.
+// Hop is an entry in a loop marker. It records that one route copies one topic.
 type Hop struct {
 	Route   string `json:"route"`
 	Cluster string `json:"cluster"` // the ID of the source cluster
 	Topic   string `json:"topic"`   // the source topic
-	Since   int64  `json:"since"`   // when the route started to copy it, in Unix milliseconds
-	// Renewed is when the route last confirmed the hop, in Unix milliseconds. It is 0 in upstream hops.
+	Since   int64  `json:"since"`   // when the route started to copy the topic, in Unix milliseconds
+	// Renewed is when the route last renewed this entry, in Unix milliseconds. It is 0 in the nested entries of
+	// upstream routes.
 	Renewed int64 `json:"renewed,omitempty"`
-	// Producers are the known producer IDs with which the route writes or has written the topic. With Drop, the list is
-	// complete.
+	// Producers are the known producer IDs with which the route writes or has written the topic. With `loops: drop`,
+	// the list is complete.
 	Producers []int64 `json:"producers,omitempty"`
 	// Drop is set if the route omits the batches that another route has copied from this route's target.
 	Drop bool `json:"drop,omitempty"`
 	// DroppedIDs are the producer IDs whose batches the route omits. They are stored here because the other route's
-	// marker can expire before its batches do.
+	// loop marker can expire while its batches are still in the log.
 	DroppedIDs []int64 `json:"leaves,omitempty"`
-	// CannotReadSource is set if the route cannot read the markers of its source, and therefore cannot detect a loop.
+	// CannotReadSource is set if the route cannot read the loop markers on its source, and therefore cannot detect a
+	// loop.
 	CannotReadSource bool       `json:"blind,omitempty"`
 	Selection        *Selection `json:"takes,omitempty"`  // nil if unknown
-	Upstream         []Hop      `json:"before,omitempty"` // the hops that copy into the source topic
+	Upstream         []Hop      `json:"before,omitempty"` // the routes that copy into the source topic
 }
 
-// From returns the source of the hop.
+// From returns the cluster and the topic that the route copies from.
 func (h *Hop) From() ClusterTopic { return ClusterTopic{h.Cluster, h.Topic} }
 
-// Marker lists the paths by which records are copied into one target topic.
+// Marker is a loop marker. It lists the chains of routes by which records are copied into one target topic.
 type Marker struct {
 	Version   int   `json:"v"`
 	Hops      []Hop `json:"hops"`          // one for each source topic; the order has no meaning
-	Truncated bool  `json:"cut,omitempty"` // upstream hops were omitted to fit the size limit
+	Truncated bool  `json:"cut,omitempty"` // upstream routes were omitted to fit the size limit
 }
 
-// ErrMarker means that a text is not a marker, or has an unsupported version.
+// ErrMarker means that a text is not a loop marker, or has an unsupported version.
 var ErrMarker = errors.New("invalid or unsupported loop marker")
 
-// Parse decodes a marker. It ignores unknown fields, so that later releases can add fields. Errors wrap ErrMarker.
+// Parse decodes a loop marker. It ignores unknown fields, so that later releases can add fields. Errors wrap ErrMarker.
 func Parse(text string) (Marker, error) {
 	var m Marker
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
@@ -121,11 +123,13 @@ func Parse(text string) (Marker, error) {
 	return m, nil
 }
 
-// Format encodes hops as a marker of at most maxBytes. The text is empty if there are no hops or if nothing fits.
+// Format encodes entries as a loop marker of at most maxBytes. The text is empty if there are no entries or if none
+// fits.
 //
-// If the marker is too long, Format first removes the selections of upstream hops, and then all selections. That is
-// safe: an unknown selection matches every topic, so no loop is missed. It then removes hops, the most distant first,
-// and returns truncated as true.
+// If the marker is too long, Format first removes the topic patterns (Selection) of upstream routes, and then those of
+// all routes. That is safe: a route without patterns is assumed to mirror every topic, so no loop is missed. If the
+// marker is still too long, Format removes the entries of the most distant routes first, and returns true for
+// truncated.
 func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 	if len(hops) == 0 {
 		return "", false
@@ -157,14 +161,14 @@ func encode(m Marker) string {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)  // routes and patterns contain characters that would be escaped
-	if e.Encode(m) != nil { // not possible for a Marker
+	if e.Encode(m) != nil { // encoding a Marker cannot fail
 		return ""
 	}
 	return strings.TrimSuffix(out.String(), "\n")
 }
 
-// mapHops returns a copy of a tree of hops with change applied to each. It omits the hops for which change returns
-// false.
+// mapHops returns a copy of a tree of loop marker entries, with the function change applied to each entry. It omits the
+// entries for which change returns false.
 func mapHops(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) []Hop {
 	var out []Hop
 	for _, h := range hops {
@@ -178,8 +182,8 @@ func mapHops(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) [
 	return out
 }
 
-// withoutCycles returns a copy of a tree of hops in which no hop is its own ancestor. In a loop that is already
-// running, the markers would otherwise grow with every review.
+// withoutCycles returns a copy of a tree of loop marker entries in which no entry is nested inside itself. If a
+// replication loop is already running, the loop markers would otherwise grow each time they are updated.
 func withoutCycles(hops, ancestors []Hop, depth int) []Hop {
 	if depth == maxDepth {
 		return nil

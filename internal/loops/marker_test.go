@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// full returns a hop with most fields set.
+// full returns a loop marker entry with most fields set.
 func full(before ...Hop) Hop {
 	return Hop{
 		Route: "@sjc1@dca1@1", Cluster: "MkU3OEVBNTcwNTJENDM2Qk", Topic: "orders", Since: 1764525600000, Renewed: 1764525700000, Producers: []int64{4711},
@@ -16,7 +16,7 @@ func full(before ...Hop) Hop {
 	}
 }
 
-// chain returns a chain of n hops of different routes, with topic names of the maximum length.
+// chain returns n nested loop marker entries of different routes, with topic names of the maximum length.
 func chain(n int) []Hop {
 	if n == 0 {
 		return nil
@@ -51,8 +51,8 @@ func formatOf(t *testing.T, hops ...Hop) string {
 	return text
 }
 
-// By default, a broker rejects offset metadata of more than 4096 bytes. Format first removes the fields whose absence
-// makes loop detection stricter.
+// By default, a broker rejects offset metadata of more than 4096 bytes. Format first removes the fields that can be
+// omitted without missing a loop.
 func TestMarkerFitsInOffsetMetadata(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 5, 8, 12, maxDepth, 100} {
@@ -71,7 +71,7 @@ func TestMarkerFitsInOffsetMetadata(t *testing.T) {
 	require.Nil(t, m.Hops[0].Selection)
 	require.True(t, m.Hops[0].Selection.Matches("anything"))
 
-	many := make([]Hop, 100) // 100 topics merged into one: even their names do not fit
+	many := make([]Hop, 100) // 100 topics merged into one target topic: their names alone exceed the size limit
 	for i := range many {
 		many[i] = chain(1)[0]
 		many[i].Cluster = fmt.Sprint("c", i)

@@ -18,14 +18,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// MarkerStore stores markers on a cluster as committed offset metadata. *cluster.Admin implements it.
+// MarkerStore stores loop markers on a cluster as committed offset metadata. *cluster.Admin implements it.
 type MarkerStore interface {
 	// Groups lists the consumer groups whose names start with prefix.
 	Groups(ctx context.Context, prefix string) ([]string, error)
-	// GroupMetadata reads a group's markers, by topic.
+	// GroupMetadata reads the loop markers of a consumer group, by topic.
 	GroupMetadata(ctx context.Context, group string) (map[string]string, error)
-	// SaveGroupMetadata stores markers by topic, and returns when the broker has acknowledged them. An empty text deletes
-	// the marker of its topic.
+	// SaveGroupMetadata stores loop markers by topic, and returns when the broker has acknowledged them. An empty text
+	// deletes the loop marker of its topic.
 	SaveGroupMetadata(ctx context.Context, group string, markers map[string]string) error
 }
 
@@ -57,9 +57,9 @@ func (b timeoutStore) SaveGroupMetadata(ctx context.Context, group string, marke
 // Intervals and timeouts. By default, brokers expire the offsets of an empty group a week after the commit.
 const (
 	renewAfter     = 12 * time.Hour
-	staleAfter     = 3 * 24 * time.Hour // an older marker belongs to a route that no longer exists
+	staleAfter     = 3 * 24 * time.Hour // an older loop marker is assumed to belong to a route that no longer exists
 	requestTimeout = 10 * time.Second   // also how long the first topics wait for an unreachable cluster
-	minWait        = 3 * time.Second    // how long later topics wait for it
+	minWait        = 3 * time.Second    // how long topics that start later wait for an unreachable cluster
 	retryInterval  = 200 * time.Millisecond
 	reportAfter    = 30 * time.Second // how long a retriable error lasts before it is reported
 )
@@ -68,8 +68,8 @@ const (
 type Config struct {
 	Route     string     // as in route.Route.String
 	Selection *Selection // nil if the route may select any topic
-	// Standalone is set if the route has no other workers. The markers of topics that are no longer mirrored are then
-	// deleted, and producer IDs need no claims.
+	// Standalone is set if the route has no other workers. The loop markers of topics that are no longer mirrored are
+	// then deleted, and producer IDs are not also stored in separate consumer groups.
 	Standalone bool
 	// Drop omits the batches that another route has copied from this route's target, instead of rejecting the topic.
 	Drop bool
@@ -81,41 +81,41 @@ type Identity struct {
 	Producer       int64  // the route's producer ID on the target; -1 if not known yet
 }
 
-// Watch maintains the markers of one route, and rejects topics that would be copied in a loop. It is safe for
+// Watch maintains the loop markers of one route, and rejects topics that would be copied in a loop. It is safe for
 // concurrent use. Methods that take a context do I/O and run one at a time.
 type Watch struct {
 	cfg              Config
 	source, target   MarkerStore
 	events           *events.Log
 	log              hclog.Logger
-	currentSelection atomic.Pointer[Selection] // replaces the selection in cfg
+	currentSelection atomic.Pointer[Selection] // the current topic patterns; used instead of cfg.Selection
 
 	ioMu            sync.Mutex // serializes I/O and guards the fields below; taken before mu
 	ends            Identity
 	topics          map[string]*watchedTopic // by source topic
-	upstream        map[string][]Hop         // by source topic: the hops last read from the source, including stale ones
-	stored          map[string]Marker        // this route's markers as last read or written, by target topic
-	texts           map[string]string        // the encoded form of stored
+	upstream        map[string][]Hop         // the loop marker entries last read from the source, including expired ones, by topic
+	stored          map[string]Marker        // this route's loop markers as last read or written, by target topic
+	texts           map[string]string        // the encoded form of the stored loop markers
 	failures        map[string]*failure      // the operations that are failing, by event message
-	truncated       map[string]bool          // target topics whose marker did not fit
+	truncated       map[string]bool          // target topics whose loop marker exceeded the size limit
 	waitUntil       time.Time                // when the initial wait for the clusters ends; zero before the first topic
-	claimsRenewedAt time.Time                // when the claims were last renewed
-	unrenewedGroups []string                 // claim groups whose renewal has failed and must be retried
+	claimsRenewedAt time.Time                // when the stored producer IDs were last renewed
+	unrenewedGroups []string                 // consumer groups of producer IDs whose renewal must be retried
 	filters         map[string]*Filter       // by source topic
 	lookups         chan struct{}            // signals that a filter has a pending lookup
 
 	mu        sync.Mutex
 	rejected  map[string]*LoopError // by source topic; guarded by mu
 	producers map[string]ids        // by source topic: the result of Producers; guarded by mu
-	announced map[string]ids        // by source topic: producer IDs that are not in topics yet; guarded by mu
+	announced map[string]ids        // new producer IDs not yet merged into w.topics, by source topic; guarded by mu
 }
 
 // watchedTopic is a source topic that the route mirrors or is about to mirror.
 type watchedTopic struct {
 	target     string
 	since      int64 // in Unix milliseconds
-	declared   bool  // the target topic exists, so its marker may be written
-	ids        ids   // the producer IDs with which it is or was written
+	declared   bool  // the target topic exists, so its loop marker may be written
+	ids        ids   // the producer IDs with which the route writes or has written the topic
 	droppedIDs ids   // the producer IDs whose batches are dropped
 }
 
@@ -137,14 +137,15 @@ func NewWatch(cfg Config, source, target MarkerStore, log hclog.Logger, eventLog
 	return w
 }
 
-// SetSelection replaces the route's selection. The next Review updates the markers.
+// SetSelection replaces the route's include, exclude and rename patterns. The next Review updates the loop markers.
 func (w *Watch) SetSelection(s *Selection) { w.currentSelection.Store(s) }
 
-// Admit checks topics for loops before their target topics are created, and returns the rejected ones. topics maps
-// source topics to target topics. The markers are read only if a topic is new; otherwise the previous result applies.
+// Admit checks topics for loops before their target topics are created, and returns the rejected topics. The argument
+// topics maps source topics to target topics. The loop markers are read only if a topic is new; otherwise the previous
+// result applies.
 //
-// Admit waits a limited time for an unreachable cluster. If the markers cannot be read, the topics are admitted and a
-// loops_unseen event is emitted.
+// Admit waits a limited time for an unreachable cluster. If the loop markers cannot be read, the topics are accepted
+// and a loops_unseen event is emitted.
 func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
@@ -166,9 +167,9 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 	return w.rejectedAmong(topics)
 }
 
-// Declare writes the first markers of admitted topics, and returns the rejected topics. Call it after the target topics
-// exist. It reads the markers and checks again after writing, so that at least one of two routes that start at the same
-// time sees the other.
+// Declare writes the first loop markers of the topics that Admit has accepted, and returns the rejected topics. Call it
+// after the target topics exist. After writing, it reads the loop markers and checks for loops again, so that at least
+// one of two routes that start at the same time sees the other.
 func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
@@ -184,15 +185,15 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 	w.retry(ctx, func(ctx context.Context) error { return w.write(ctx, w.changedMarkers(topics, false)) })
 	w.retry(ctx, w.readMarkers)
 	w.evaluate()
-	if gone := w.changedMarkers(topics, false); len(gone) > 0 { // remove the hops of topics that are now rejected
+	if gone := w.changedMarkers(topics, false); len(gone) > 0 { // remove the topics that are now rejected from the loop markers
 		_ = w.write(ctx, gone) // write reports the error, and Review retries
 	}
 	return w.rejectedAmong(topics)
 }
 
-// Review checks the mirrored topics again, renews their markers, and returns the rejected topics. It forgets the topics
-// that are no longer mirrored on this worker. If another worker may have taken them over, their markers stay until they
-// are stale.
+// Review checks the mirrored topics for loops again, renews their loop markers, and returns the rejected topics. It
+// stops tracking the topics that are no longer mirrored on this worker. If another worker may have taken those topics
+// over, their loop markers stay until they expire.
 func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[string]bool) (rejected []string) {
 	w.maybeRenewClaims(ctx)
 	w.ioMu.Lock()
@@ -203,12 +204,12 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 		return nil
 	}
 	w.ends.Producer = producer
-	_ = w.readSourceMarkers(ctx) // it reports the error and keeps the previous result
+	_ = w.readSourceMarkers(ctx) // readSourceMarkers reports the error and keeps the previous result
 	// Starting partitions wait for ioMu. One timeout covers both requests to the target, so that an unavailable
 	// coordinator delays them only once.
 	round, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_ = w.readOwnMarkers(round) // it reports the error
+	_ = w.readOwnMarkers(round) // readOwnMarkers reports the error
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -217,7 +218,8 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 	for topic, c := range w.topics {
 		all[topic] = c.target
 	}
-	// With Drop, markers are never deleted: their producer IDs are needed as long as the batches are in the log.
+	// With `loops: drop`, loop markers are never deleted: their producer IDs are needed as long as the batches are in
+	// the log.
 	if wanted := w.changedMarkers(all, w.cfg.Standalone && !w.cfg.Drop); len(wanted) > 0 {
 		_ = w.write(round, wanted) // write reports the error, and the next Review retries
 	}
@@ -231,8 +233,9 @@ func (w *Watch) Rejected() map[string]*LoopError {
 	return maps.Clone(w.rejected)
 }
 
-// Producers returns the producer IDs with which this route has written a source topic, according to its marker as it was
-// last read. The list is empty if the marker has expired or could not be read. It does no I/O.
+// Producers returns the producer IDs with which this route has written a source topic, according to the topic's loop
+// marker as it was last read. The list is empty if the loop marker has expired or could not be read. Producers does no
+// I/O.
 func (w *Watch) Producers(topic string) []int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -263,7 +266,8 @@ func (w *Watch) retry(ctx context.Context, try func(context.Context) error) {
 	}
 }
 
-// readMarkers reads the source's markers and this route's own markers. A failed read keeps the previous result.
+// readMarkers reads the loop markers on the source and this route's own loop markers on the target. A failed read keeps
+// the previous result.
 func (w *Watch) readMarkers(ctx context.Context) error {
 	return cmp.Or(w.readSourceMarkers(ctx), w.readOwnMarkers(ctx))
 }
@@ -276,7 +280,7 @@ func (w *Watch) readOwnMarkers(ctx context.Context) error {
 	return err
 }
 
-// readSourceMarkers reads the markers on the source and updates the filters.
+// readSourceMarkers reads the loop markers on the source and updates the filters.
 func (w *Watch) readSourceMarkers(ctx context.Context) error {
 	requested := w.pendingLookups()
 	before, err := w.fetchUpstream(ctx, requested)
@@ -287,12 +291,12 @@ func (w *Watch) readSourceMarkers(ctx context.Context) error {
 	return err
 }
 
-// setStored replaces the cached markers of this route. texts is keyed by target topic.
+// setStored replaces the cached loop markers of this route. texts is keyed by target topic.
 func (w *Watch) setStored(texts map[string]string) {
 	w.texts, w.stored = map[string]string{}, map[string]Marker{}
 	for topic, text := range texts {
 		w.texts[topic] = text
-		if m, err := Parse(text); err == nil { // an invalid marker is overwritten later
+		if m, err := Parse(text); err == nil { // an invalid loop marker is overwritten later
 			w.stored[topic] = m
 		}
 	}
@@ -319,8 +323,8 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	return w.Rejected(), nil
 }
 
-// readOwnMarkersIfAny reads the route's own markers if its group exists. It lists the groups first, because looking up
-// a group's coordinator can make the brokers create __consumer_offsets.
+// readOwnMarkersIfAny reads the route's own loop markers if its consumer group exists. It lists the groups first,
+// because looking up a group's coordinator can make the brokers create __consumer_offsets.
 func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
 	own := Group(w.cfg.Route)
 	groups, err := w.target.Groups(ctx, own)
@@ -332,14 +336,14 @@ func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
 	return err
 }
 
-// fetchUpstream reads all markers on the source, and the claims of the requested producer IDs.
+// fetchUpstream reads all loop markers on the source, and the consumer groups that record the requested producer IDs.
 func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int64]bool) (map[string][]Hop, error) {
 	groups, err := w.source.Groups(ctx, GroupPrefix)
 	if err != nil {
 		return nil, err
 	}
 	// ListGroups silently omits a group whose coordinator is unavailable. Reading the known groups explicitly turns
-	// that into an error, so their markers are not mistaken for deleted.
+	// that into an error, so their loop markers are not assumed to be deleted.
 	for _, hops := range w.upstream {
 		for _, h := range hops {
 			groups = append(groups, Group(h.Route))
@@ -367,13 +371,14 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 	return before, nil
 }
 
-// fresh returns the hops that are not stale. A hop with a timestamp in the future is not stale.
+// fresh returns the loop marker entries that were renewed within staleAfter. That includes entries with a timestamp in
+// the future.
 func fresh(hops []Hop) []Hop {
 	oldest := time.Now().Add(-staleAfter).UnixMilli()
 	return slices.DeleteFunc(slices.Clone(hops), func(h Hop) bool { return h.Renewed < oldest })
 }
 
-// ownHop returns the hop that describes how this route copies a topic.
+// ownHop returns the loop marker entry that describes how this route copies a topic.
 func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 	h := Hop{
 		Route: w.cfg.Route, Cluster: w.ends.Source, Topic: topic, Since: c.since, Selection: w.currentSelection.Load(), Renewed: time.Now().UnixMilli(),
@@ -383,14 +388,14 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		h.Producers = c.ids.with(w.ends.Producer)
 	}
 	upstream := mapHops(fresh(w.upstream[topic]), func(h Hop, _ int) (Hop, bool) {
-		h.Renewed, h.Producers, h.DroppedIDs = 0, nil, nil // only the direct reader of a hop needs these
+		h.Renewed, h.Producers, h.DroppedIDs = 0, nil, nil // only the next route downstream needs these fields
 		return h, true
 	}, 0)
 	h.Upstream = withoutCycles(upstream, []Hop{h}, 1)
 	return h
 }
 
-// isOwnHop reports whether a stored hop describes this route's copy of a topic.
+// isOwnHop reports whether a stored loop marker entry describes how this route copies the topic.
 func (w *Watch) isOwnHop(h Hop, topic string) bool {
 	return h.Route == w.cfg.Route && h.Cluster == w.ends.Source && h.Topic == topic
 }
@@ -416,8 +421,8 @@ func (w *Watch) evaluate() {
 	w.mu.Unlock()
 }
 
-// restoreFromMarker merges the stored hop of a topic, which an earlier process may have written, into c. The earlier
-// start time is kept unless Drop has changed.
+// restoreFromMarker merges the topic's stored loop marker entry, which an earlier process may have written, into c. The
+// earlier start time is kept unless `loops: drop` has been turned on or off.
 func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 	for _, h := range w.stored[c.target].Hops {
 		if !w.isOwnHop(h, topic) {
@@ -430,8 +435,8 @@ func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 	}
 }
 
-// changedMarkers returns the markers of these topics that differ from the stored ones, by target topic. With prune, it
-// also removes the hops of topics that are no longer mirrored.
+// changedMarkers returns the loop markers of these topics that differ from the stored markers, by target topic. If
+// prune is true, it also removes the entries of topics that are no longer mirrored.
 func (w *Watch) changedMarkers(topics map[string]string, prune bool) map[string]string {
 	rejected := w.Rejected()
 	hops := map[string][]Hop{}
@@ -446,14 +451,14 @@ func (w *Watch) changedMarkers(topics map[string]string, prune bool) map[string]
 	for target := range hops {
 		for _, h := range fresh(w.stored[target].Hops) {
 			if c := w.topics[h.Topic]; w.isOwnHop(h, h.Topic) && (c != nil && c.target == target || prune && w.abandoned(h)) {
-				continue // the hop is rebuilt below, or removed
+				continue // this entry is rebuilt below, or removed
 			}
 			hops[target] = append(hops[target], h)
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(w.topics)) {
 		c := w.topics[topic]
-		if _, requested := hops[c.target]; requested && c.declared && rejected[topic] == nil { // only declared topics are known to have a target topic
+		if _, requested := hops[c.target]; requested && c.declared && rejected[topic] == nil { // the target topic is known to exist only after Declare
 			hops[c.target] = append(hops[c.target], w.renewed(topic, c))
 		}
 	}
@@ -466,7 +471,7 @@ func (w *Watch) changedMarkers(topics map[string]string, prune bool) map[string]
 	return out
 }
 
-// marker encodes the marker of a target topic. It logs one warning if the marker has to be truncated.
+// marker encodes the loop marker of a target topic. It logs one warning if the marker has to be truncated.
 func (w *Watch) marker(target string, hops []Hop) string {
 	slices.SortFunc(hops, func(a, b Hop) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic)) })
 	text, truncated := Format(hops, MaxBytes)
@@ -480,14 +485,14 @@ func (w *Watch) marker(target string, hops []Hop) string {
 	return text
 }
 
-// abandoned reports whether a stored hop has this route's current producer ID. If its topic is no longer mirrored, the
-// hop can be removed, because it does not belong to another deployment with the same route name.
+// abandoned reports whether a stored loop marker entry has this route's current producer ID. Such an entry does not
+// belong to another deployment with the same route name, so it can be removed if its topic is no longer mirrored.
 func (w *Watch) abandoned(h Hop) bool {
 	return w.ends.Producer >= 0 && slices.Contains(h.Producers, w.ends.Producer)
 }
 
-// renewed returns a topic's own hop. It keeps the stored timestamp until a renewal is due, so that an unchanged marker
-// is not rewritten.
+// renewed returns this route's loop marker entry for a topic. It keeps the stored timestamp until a renewal is due, so
+// that an unchanged loop marker is not rewritten.
 func (w *Watch) renewed(topic string, c *watchedTopic) Hop {
 	now := w.ownHop(topic, c)
 	for _, h := range w.stored[c.target].Hops {
@@ -505,7 +510,7 @@ func (w *Watch) write(ctx context.Context, markers map[string]string) error {
 	}
 	for topic, text := range markers {
 		w.texts[topic] = text
-		w.stored[topic], _ = Parse(text) // an empty text has no hops
+		w.stored[topic], _ = Parse(text) // an empty text gives an empty loop marker
 	}
 	return nil
 }

@@ -182,7 +182,7 @@ func TestOlderRouteKeepsPriorityAfterRestart(t *testing.T) {
 	})
 }
 
-// Two routes that start at the same time cannot see each other until they have written their markers.
+// Two routes that start at the same time cannot see each other until they have written their loop markers.
 func TestRoutesStartingAtTheSameTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -197,14 +197,14 @@ func TestRoutesStartingAtTheSameTime(t *testing.T) {
 	})
 }
 
-// Three routes form a loop that none of them sees at its start. Reviews propagate the upstream hops until it is
-// detected.
+// Three routes form a loop that none of them sees when it starts. Each call of Review copies the upstream routes into
+// the next loop marker, until the loop is detected.
 func TestLoopAmongRunningRoutesIsDetected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
 		all := []*mirror{w.mirror("A", "B", "t"), w.mirror("C", "A", "t"), w.mirror("B", "C", "t")}
-		for _, m := range all { // the marker on B does not show yet that the topic on A comes from C
+		for _, m := range all { // the loop marker on B does not show yet that the topic on A comes from C
 			require.Empty(t, m.start(t.Context()))
 			time.Sleep(time.Second)
 		}
@@ -241,12 +241,13 @@ func TestMarkersAreRenewedAndExpire(t *testing.T) {
 		require.Greater(t, w["B"].writes, written, "the marker is renewed within a day")
 		back := w.mirror("B", "A", "t")
 		require.Len(t, back.start(t.Context()), 1)
-		time.Sleep(staleAfter + time.Hour) // the marker is not renewed
+		time.Sleep(staleAfter + time.Hour) // the loop marker is not renewed
 		require.Empty(t, back.review(t.Context()))
 	})
 }
 
-// Merged topics share one marker. Each process preserves the hop that the other has written.
+// Source topics that are merged into one target topic share one loop marker. Each process preserves the entry that the
+// other process has written.
 func TestMergedTopicsShareOneMarker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -266,7 +267,8 @@ func TestMergedTopicsShareOneMarker(t *testing.T) {
 	})
 }
 
-// A missing ACL or an unreachable cluster stops no topic. Each failing operation is reported once.
+// Topics keep being mirrored if a missing ACL or an unreachable cluster prevents access to the loop markers. Each
+// failing operation is reported once.
 func TestMirroringContinuesWithoutMarkerAccess(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{"missing ACL": kerr.GroupAuthorizationFailed, "unreachable": context.DeadlineExceeded} {

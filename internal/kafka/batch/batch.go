@@ -16,7 +16,7 @@ const HeaderSize = 61
 // three message formats.
 const (
 	lengthAt    = 8
-	prefixSize  = 12 // base offset and length, which the length field excludes
+	prefixSize  = 12 // size of the base offset and length fields, which the batch length does not count
 	epochAt     = 12
 	magicAt     = 16
 	minPrefix   = 17 // bytes needed to read the length and the magic byte

@@ -22,7 +22,7 @@ func benchmarks(b *testing.B) []benchmark {
 	return rows
 }
 
-// start reports throughput in compressed bytes.
+// start makes the benchmark report its throughput in compressed bytes.
 func (r benchmark) start(b *testing.B) {
 	b.Helper()
 	b.ReportAllocs()
@@ -84,7 +84,7 @@ func BenchmarkScan(b *testing.B) {
 
 func BenchmarkRewrite(b *testing.B) {
 	for _, row := range benchmarks(b) {
-		for _, codec := range codecs() { // the codec none shows this package's own overhead
+		for _, codec := range codecs() { // the run without compression shows this package's own overhead
 			b.Run(row.name+"/"+codec.String(), func(b *testing.B) {
 				var w Rewriter
 				pieces, err := w.Rewrite([]Batch{row.batch}, Options{Codec: &codec})

@@ -44,7 +44,7 @@ func TestCompress(t *testing.T) {
 	}
 }
 
-// Covers the frame options that other clients may use.
+// This test covers the lz4 frame options that other clients may use.
 func TestLz4Frames(t *testing.T) {
 	t.Parallel()
 	src := jsonLike(rand.New(rand.NewPCG(3, 4)), 300_000)
@@ -81,7 +81,7 @@ func TestLz4Frames(t *testing.T) {
 	}
 }
 
-// Linked blocks refer to the output of earlier blocks. The lz4 C library writes them by default.
+// Linked lz4 blocks refer to the output of earlier blocks. The lz4 C library writes such blocks by default.
 func TestLz4Linked(t *testing.T) {
 	t.Parallel()
 	frame := []byte("\x04\x22\x4d\x18\x40\x40\x00")
@@ -102,7 +102,7 @@ func TestLz4Linked(t *testing.T) {
 	require.Error(t, err, "an independent block must not refer to earlier output")
 }
 
-// Covers snappy-java streams with several blocks, concatenated streams and truncated streams.
+// This test covers snappy-java streams with several blocks, concatenated streams and truncated streams.
 func TestXerial(t *testing.T) {
 	t.Parallel()
 	header := xerial + "\x00\x00\x00\x01\x00\x00\x00\x01"
@@ -192,7 +192,8 @@ func drain(r *Reader, b Batch) error {
 	return r.each(b, func(*Record) error { return nil })
 }
 
-// Regression test: some clients declare 4 MiB blocks for every batch, and decoding even a tiny batch allocated 4 MiB.
+// Regression test: some clients declare an lz4 block size of 4 MiB for every batch, and decoding even a tiny batch
+// allocated 4 MiB.
 func TestSmallBatchOfLargeBlocksTakesLittleMemory(t *testing.T) {
 	var out bytes.Buffer
 	w := lz4.NewWriter(&out)

@@ -62,8 +62,8 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 // such a block uncompressed.
 const thoroughLevel = 7
 
-// gzipAll compresses src. If that saves less than 25%, which Huffman coding alone achieves on base64, it compresses
-// again at thoroughLevel.
+// gzipAll compresses src with gzip. If that saves less than 25%, it compresses src again at thoroughLevel, because
+// Huffman coding alone saves 25% on base64 data.
 func (c *compressor) gzipAll(src []byte) (err error) {
 	if c.gzip == nil {
 		c.gzip = gzip.NewWriter(nil)
@@ -113,7 +113,7 @@ func (c *compressor) lz4Frame(src []byte) error {
 			return err
 		}
 		size := uint32(n)
-		if n == 0 || n >= len(block) { // incompressible, so store the block; a size of 0 would end the frame
+		if n == 0 || n >= len(block) { // write an incompressible block uncompressed; a size of 0 would end the frame
 			n, size = len(block), uint32(len(block))|lz4Stored
 			copy(out[at:at+n], block)
 		}

@@ -217,8 +217,8 @@ func lz4Header(src []byte) (f lz4Frame, rest []byte, err error) {
 }
 
 // lz4Block describes how to decode a block. A stored block is uncompressed. A linked block may refer to earlier output.
-// capacity is the maximum output size in bytes, and limited means that the memory limit, not the frame's block size,
-// determines it.
+// capacity is the maximum output size in bytes. limited is true if capacity comes from the memory limit and not from
+// the frame's block size.
 type lz4Block struct {
 	stored, linked, limited bool
 	capacity                int
@@ -244,9 +244,9 @@ func unlz4Block(dst, block []byte, how lz4Block) ([]byte, error) {
 		switch {
 		case err == nil:
 			return dst[:len(dst)+n], nil
-		case capacity < how.capacity: // retry: the library reports a small buffer and corrupt data alike
+		case capacity < how.capacity: // grow the buffer and retry: a small buffer and corrupt data give the same error
 		case how.limited:
-			return nil, errTooLarge // the most likely cause
+			return nil, errTooLarge // the output probably exceeds the limit, although the data could also be corrupt
 		default:
 			return nil, err
 		}
@@ -274,7 +274,7 @@ func (d *decompressor) unzstd(dst, src []byte, limit int) ([]byte, error) {
 			return out, nil
 		case size < limit: // the library does not always distinguish a full buffer from corrupt data
 		default:
-			return nil, errTooLarge // the streaming decoder then detects corrupt data
+			return nil, errTooLarge // if the data is corrupt instead, the streaming decoder reports that
 		}
 	}
 }

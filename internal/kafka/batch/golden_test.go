@@ -67,7 +67,7 @@ func (g golden) bytes(t testing.TB) []byte {
 	return b
 }
 
-// headerOf converts a batch header to the golden format.
+// headerOf converts a batch header to the format of golden.json.
 func headerOf(b Batch) goldenBatch {
 	return goldenBatch{
 		Magic: b.Magic(), LastOffset: b.LastOffset(), MaxTimestamp: b.MaxTimestamp(), Codec: b.Codec().String(), AppendTime: b.AppendTime(), Transactional: b.Transactional(),
@@ -76,7 +76,7 @@ func headerOf(b Batch) goldenBatch {
 	}
 }
 
-// toGolden converts a record to the golden format, with the timestamp that a consumer sees.
+// toGolden converts a record to the format of golden.json, with the timestamp that a consumer sees.
 func toGolden(b Batch, r Record) goldenRecord {
 	g := goldenRecord{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: [][2][]byte{}}
 	if b.AppendTime() {
@@ -131,8 +131,8 @@ func TestGoldenRead(t *testing.T) {
 	}
 }
 
-// Rewrites the Java client's batches with every codec. franz-go's consumer must read the same records from the input
-// and the output.
+// This test rewrites the Java client's batches with every codec. franz-go's consumer must read the same records from
+// the input and the output.
 func TestGoldenRewrite(t *testing.T) {
 	t.Parallel()
 	for _, g := range goldens(t) {
@@ -146,8 +146,8 @@ func TestGoldenRewrite(t *testing.T) {
 				require.Empty(t, pieces)
 				return
 			}
-			// franz-go rejects the Java client's lz4 header checksum in message format 0. The gzip file has the same
-			// records.
+			// franz-go rejects the Java client's lz4 header checksum in message format 0, so read the expected records
+			// from the gzip file, which has the same records.
 			want := refRead(t, golden{Name: strings.Replace(g.Name, "v0-lz4", "v0-gzip", 1)}.bytes(t), 0)
 			var w Rewriter
 			for _, codec := range codecs() {
@@ -187,7 +187,8 @@ func cut(t testing.TB, records []byte) []Batch {
 	}
 }
 
-// requireSameRecords compares everything except the offsets, which must be consecutive from 0 in got.
+// requireSameRecords compares all fields of the records except the offsets. The offsets of the actual records must be
+// consecutive from 0.
 func requireSameRecords(t testing.TB, want, got []Record) {
 	t.Helper()
 	require.Len(t, got, len(want))

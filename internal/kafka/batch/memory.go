@@ -9,32 +9,34 @@ import (
 // A compressed batch of a few kilobytes can decompress to gigabytes, and any producer of a source topic can write one. All decoding in the
 // process therefore shares one memory budget, which is derived from the memory limit of the process:
 //
-//   - Each, Rewriter.Rewrite and Rewriter.Scan run in one of a fixed number of workspaces. A caller waits until a workspace is free.
+//   - Each, Rewriter.Rewrite and Rewriter.Scan use one of a fixed number of workspaces, which are reusable sets of
+//     buffers. A caller waits until a workspace is free.
 //   - No buffer of a workspace is larger than limits.buffer. A batch that does not fit is decoded as a stream, one record at a time.
 //   - A workspace that needs a larger buffer, for one large record or a large zstd window, first takes the large-buffer lock. It frees the
 //     large buffers before it releases the lock.
 //   - A batch that needs more than that fails with a *TooLargeError.
 //
-// The budget cannot deadlock. A workspace is always taken before the lock, and the holder of the lock waits for nothing. That requires that
-// callbacks neither block nor decode another batch.
+// Waiting for memory cannot deadlock. A workspace is always acquired before the large-buffer lock, and the holder of
+// that lock never waits. This requires that callbacks neither block nor decode another batch.
 
 const (
 	defaultMemoryLimit = 256 << 20
 
 	bufferDivisor = 128     // limits.buffer is the memory limit divided by this
-	maxBuffer     = 4 << 20 // cap for limits.buffer; more memory adds workspaces instead
-	// workspaceDivisor is the memory limit per workspace, in units of limits.buffer. A workspace has about six buffers and the state of its codecs.
+	maxBuffer     = 4 << 20 // upper bound for limits.buffer; a higher memory limit allows more concurrent decoding instead
+	// workspaceDivisor determines the number of workspaces: there is one for every workspaceDivisor * limits.buffer
+	// bytes of the memory limit. A workspace has about six buffers and the state of its codecs.
 	workspaceDivisor = 32
 	recordDivisor    = 16 // limits.record is the memory limit divided by this
-	// decodedFactor bounds the decompressed size of a batch, as a multiple of the memory limit. Streaming needs no memory for that size, but
-	// it takes time, during which other partitions wait.
+	// decodedFactor bounds the decompressed size of a batch, as a multiple of the memory limit. Streaming decompression
+	// does not need that much memory, but it takes time, during which other partitions wait.
 	decodedFactor = 4
 )
 
-// limits are sizes in bytes.
+// limits holds the size limits for decoding, in bytes.
 type limits struct {
 	memory  int // the memory limit of the process
-	buffer  int // the largest buffer that needs no large-buffer lock
+	buffer  int // the largest buffer that can be allocated without taking the large-buffer lock
 	record  int // the largest decompressed record, and the largest zstd window
 	decoded int // the largest decompressed batch
 }
@@ -42,11 +44,11 @@ type limits struct {
 // budget is the memory for decoding.
 type budget struct {
 	limits
-	slots chan struct{} // one element for each workspace in use
+	slots chan struct{} // semaphore with one element for each set of decoding buffers in use
 	large chan struct{} // the large-buffer lock; a channel serves waiters in order
 
 	mu   sync.Mutex
-	idle []*workspace // a stack, so that only as many workspaces are allocated as were in use at the same time
+	idle []*workspace // a stack, so that the most recently used buffers are reused before new ones are allocated
 }
 
 var (
@@ -70,7 +72,7 @@ func newBudget(memory int) *budget {
 	return &budget{limits: l, slots: make(chan struct{}, memory/(l.buffer*workspaceDivisor)), large: make(chan struct{}, 1)}
 }
 
-// acquire waits for a workspace. The caller must release it.
+// acquire waits for a free set of decoding buffers. The caller must release it.
 func (b *budget) acquire(maxDecoded int) *workspace {
 	b.slots <- struct{}{}
 	b.mu.Lock()
@@ -85,7 +87,7 @@ func (b *budget) acquire(maxDecoded int) *workspace {
 	return w
 }
 
-// release returns the workspace to its budget.
+// release makes the decoding buffers available to other callers.
 func (w *workspace) release() {
 	r, b := &w.reader, w.reader.budget
 	r.forget()
@@ -108,7 +110,8 @@ func (r *Reader) reserve(size int) {
 	}
 }
 
-// reserveUpTo is like reserve, for a size that comes from the batch. It fails if the size exceeds the limit.
+// reserveUpTo is like reserve, for an untrusted size that was read from the batch. It fails if the size exceeds the
+// limit.
 func (r *Reader) reserveUpTo(what string, size, limit int) error {
 	if size > limit {
 		return r.tooLarge(what, size, limit)
@@ -133,7 +136,7 @@ type TooLargeError struct {
 	Memory int    // memory limit of the process, in bytes
 }
 
-// Error names the size and the setting.
+// Error names the required size and the setting to raise, worker.memory.
 func (e *TooLargeError) Error() string {
 	const mib = 1 << 20
 	needed := int64(float64(e.Size)/float64(e.Limit)*float64(e.Memory))/mib + 1

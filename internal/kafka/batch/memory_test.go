@@ -19,7 +19,7 @@ import (
 // limits.
 const tinyMemory = 8 << 20
 
-// decodeIn decodes a batch within a budget and returns the digest of each record by offset.
+// decodeIn decodes a batch within a memory budget and returns the digest of each record by offset.
 func decodeIn(b *budget, in Batch) (map[route.Offset]uint64, error) {
 	w := b.acquire(0)
 	defer w.release()

@@ -63,7 +63,8 @@ func TestPatchVectors(t *testing.T) {
 	}
 }
 
-// Checks every table entry, including those for lengths that are too large to allocate in a test.
+// This test checks every entry of the table of powers in shiftCRC, including those for lengths that are too large to
+// allocate in a test.
 func TestShiftPowers(t *testing.T) {
 	t.Parallel()
 	power := uint32(0x00800000)
@@ -73,7 +74,7 @@ func TestShiftPowers(t *testing.T) {
 	}
 }
 
-// Patches random batches and compares the adjusted CRC with a recomputed one.
+// This test patches random batches and compares the adjusted CRC with a recomputed CRC.
 func TestPatchProperty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// bytesOrNil draws a field that is null, empty, short, or occasionally long enough for several codec blocks.
+// bytesOrNil generates a random field that is null, empty, short, or occasionally long enough for several codec blocks.
 func bytesOrNil(t *rapid.T, name string) []byte {
 	switch rapid.IntRange(0, 9).Draw(t, name+" kind") {
 	case 0:
@@ -41,7 +41,7 @@ func drawRecord(t *rapid.T, offset route.Offset, headers bool) Record {
 	return r
 }
 
-// drawModern draws a v2 batch: dense or compacted, data or control.
+// drawModern generates a random v2 data batch or control batch, with or without offset gaps from compaction.
 func drawModern(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	tb.Helper()
 	d := refBatch{codec: rapid.SampledFrom(codecs()).Draw(t, "codec")}
@@ -65,7 +65,7 @@ func drawModern(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	return out
 }
 
-// drawLegacy draws a legacy entry, either uncompressed or with a nested message set.
+// drawLegacy generates a random legacy entry, either uncompressed or with a nested message set.
 func drawLegacy(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 	tb.Helper()
 	magic := int8(rapid.IntRange(0, 1).Draw(t, "magic"))
@@ -115,7 +115,7 @@ func TestReaderProperty(t *testing.T) {
 	})
 }
 
-// Compares random rewrites with a reference that filters and maps a list of records.
+// This test compares random rewrites with a reference implementation that filters and modifies a list of records.
 func TestRewriteProperty(t *testing.T) {
 	t.Parallel()
 	var w Rewriter
@@ -158,7 +158,8 @@ func TestRewriteProperty(t *testing.T) {
 	})
 }
 
-// refMap depends only on the offset, so it returns the same verdict for the rewriter and the reference.
+// refMap keeps, changes or drops a record based only on its offset, so the rewriter and the reference implementation
+// get the same result.
 func refMap(r *Record) (Verdict, error) {
 	switch r.Offset % 4 {
 	case 0:

@@ -18,8 +18,8 @@ const spareHeaders = 16
 // Reader decodes the records of batches in any message format, and reuses its buffers between batches. The zero value
 // is ready to use. It is not safe for concurrent use.
 //
-// A Reader obeys the size limits of the memory budget, but its buffers are not charged to that budget. Use Each for
-// untrusted batches.
+// A Reader obeys the size limits that follow from the memory limit, but its buffers do not count toward the shared
+// memory budget. Use Each for untrusted batches.
 type Reader struct {
 	// MaxDecoded limits the decompressed size of a batch in bytes, and therefore the decoding time. Zero means four
 	// times the memory limit.
@@ -30,7 +30,7 @@ type Reader struct {
 	left    int32        // records not read yet (format 2)
 	shift   route.Offset // added to the inner offsets of a legacy message set
 	last    route.Offset // offset of the previous record; initially below the base offset
-	body    []byte       // encoded body of the current record; nil in the legacy formats
+	body    []byte       // encoded key, value and headers of the current record; nil in the legacy formats
 	record  Record
 	headers []Header
 	scratch []byte
@@ -38,7 +38,7 @@ type Reader struct {
 	stream  stream // the part of the payload that is not decompressed yet; nil if there is none
 	decoded int    // bytes that the stream has produced
 	limits  limits
-	budget  *budget // set if the Reader belongs to a workspace
+	budget  *budget // set if the Reader's buffers count toward the shared memory budget
 	large   bool    // the Reader holds the large-buffer lock of its budget
 }
 

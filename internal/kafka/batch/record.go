@@ -101,8 +101,8 @@ func sized(b []byte, i int) (field []byte, next int) {
 	return b[i:end:end], end
 }
 
-// decodeKeyValue reads the key, the value and the header count of a body. next is the index of the first header. wrong is the name of the invalid
-// field, or "".
+// decodeKeyValue reads the key, the value and the header count of an encoded record. next is the byte index of the
+// first header. invalid is the name of the invalid field, or "".
 func (r *Record) decodeKeyValue(body []byte) (headers, next int, invalid string) {
 	var i int
 	if r.Key, i = sized(body, 0); i < 0 {
@@ -118,8 +118,8 @@ func (r *Record) decodeKeyValue(body []byte) (headers, next int, invalid string)
 	return int(count), i, ""
 }
 
-// decodeHeaders reads count headers, which must fill the rest of the body. It reuses the memory of headers. It returns the name of the invalid
-// field, or "".
+// decodeHeaders reads count headers, which must extend to the end of the encoded record. It reuses the memory of the
+// headers argument. It returns the name of the invalid field, or "".
 func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (invalid string) {
 	i := 0
 	headers = headers[:0]
@@ -171,7 +171,8 @@ func appendSized(dst, field []byte) []byte {
 	return append(binary.AppendVarint(dst, int64(len(field))), field...)
 }
 
-// appendHead appends the fields that precede a record's body: the length, the attributes and the two deltas.
+// appendHead appends the fields that precede a record's key: the length, the attributes, the timestamp delta and the
+// offset delta.
 func appendHead(dst []byte, timestampDelta, offsetDelta int64, bodySize int) []byte {
 	dst = binary.AppendVarint(dst, int64(1+varintSize(timestampDelta)+varintSize(offsetDelta)+bodySize))
 	dst = append(dst, 0)

@@ -14,7 +14,8 @@ import (
 // Verdict is a Map function's decision about a record.
 type Verdict int8
 
-// The verdicts. A Map function must return Changed if it modified any field, because Keep copies the original bytes.
+// The possible results of a Map function. It must return Changed if it modified any field, because Keep copies the
+// original bytes.
 const (
 	Keep Verdict = iota
 	Changed
@@ -29,7 +30,7 @@ type Options struct {
 	Codec *Codec
 	// MaxBytes limits the encoded size of each output batch. If it is 0, the output is a single batch.
 	MaxBytes int
-	// MaxOutput ends the rewrite early once the pieces use this many bytes (see Piece.Size). 0 means no limit.
+	// MaxOutput ends the rewrite early once the output batches use this many bytes (see Piece.Size). 0 means no limit.
 	MaxOutput int
 	// AppendTime copies the timestamp of a LogAppendTime batch into its records, so that consumers of the target see
 	// the same timestamps as consumers of the source.
@@ -42,19 +43,20 @@ type Options struct {
 type Piece struct {
 	Batch     Batch
 	First     route.Offset // source offset of the first record
-	Next      route.Offset // source offset to resume from once the piece is stored; includes dropped records
-	Oversized bool         // the piece is a single record that exceeds MaxBytes
+	Next      route.Offset // source offset to resume from once the target has this batch; it skips dropped records
+	Oversized bool         // the batch has a single record and exceeds MaxBytes
 }
 
 // PieceOverhead estimates the bytes that are needed to keep track of one batch. It matters for very small batches.
 const PieceOverhead = 256
 
-// Size is the memory in bytes that the piece uses.
+// Size returns the memory in bytes that the output batch uses.
 func (p Piece) Size() int { return len(p.Batch) + PieceOverhead }
 
 const (
-	markBytes = 32 // the size of a mark in memory
-	// maxSplit bounds the number of pieces of one flush, because MaxOutput is checked only between flushes.
+	markBytes = 32 // the size of the mark struct in memory
+	// maxSplit limits the number of output batches that one call of flush creates, because MaxOutput is checked only
+	// between those calls.
 	maxSplit = 1024
 )
 
@@ -72,8 +74,8 @@ type Rewriter struct {
 type workspace struct {
 	reader Reader
 	raw    []byte // pending records, encoded as one uncompressed batch
-	marks  []mark // one for each record in raw
-	part   []byte // encoded records of one piece, if raw must be split
+	marks  []mark // the byte position of each record in the raw buffer
+	part   []byte // encoded records of one output batch, if the pending records must be split
 	header [HeaderSize]byte
 	codec  Codec // output codec if Options.Codec is nil
 	codecs compressor
@@ -83,19 +85,19 @@ type workspace struct {
 type mark struct {
 	offset    route.Offset // in the source log
 	timestamp int64
-	body, end int // byte offsets in raw
+	body, end int // byte range of the key, value and headers in workspace.raw
 }
 
 // Rewrite merges the records of consecutive batches from one partition into new batches, and splits them as MaxBytes
-// requires. Control batches are skipped. If no records remain, the result is empty. Otherwise the last piece's Next is
-// the offset after the last input batch.
+// requires. Control batches are skipped. If no records remain, the result is empty. Otherwise the Next field of the
+// last output batch is the offset after the last input batch.
 //
-// Each output batch has consecutive offsets from 0, a valid CRC and no producer ID (see [Batch.Patch]). The pieces
-// belong to the caller. The error is a *CorruptError or a *TooLargeError for the input, or the error from Map with the
-// record's offset. There are no pieces after an error.
+// Each output batch has consecutive offsets from 0, a valid CRC and no producer ID (see [Batch.Patch]). The output
+// batches belong to the caller. The error is a *CorruptError or a *TooLargeError for the input, or the error from Map
+// with the record's offset. No batches are returned with an error.
 //
-// If MaxOutput ends the rewrite early, the last piece's Next is the offset of the first record that is not in any
-// piece. To continue, call Rewrite again with that offset as From.
+// If MaxOutput ends the rewrite early, the Next field of the last output batch is the offset of the first record that
+// was not rewritten. To continue, call Rewrite again with that offset as From.
 func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 	w := processBudget().acquire(rw.MaxDecoded)
 	defer w.release()
@@ -109,7 +111,7 @@ func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 	return pieces, nil
 }
 
-// rewrite returns the pieces and the source offset after them.
+// rewrite returns the output batches and the source offset after them.
 func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.Offset, err error) {
 	output := 0
 	for _, b := range in {
@@ -117,7 +119,7 @@ func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.
 			return nil, 0, err
 		}
 		if next = b.NextOffset(); b.Control() || b.Records() == 0 {
-			continue // these are never compressed, so they must not determine the output codec
+			continue // control batches and empty batches are never compressed, so they must not determine the output codec
 		}
 		if o.Codec == nil {
 			w.codec = b.Codec()
@@ -198,8 +200,8 @@ func (o *Options) apply(b Batch, record *Record) (Verdict, error) {
 	return verdict, nil
 }
 
-// add appends a record to the pending output. body is the record's original encoded body, or nil if the record must be
-// encoded.
+// add appends a record to the pending output. body is the record's original encoded key, value and headers, or nil if
+// they must be encoded again.
 func (w *workspace) add(offset route.Offset, r *Record, body []byte, size int) {
 	base := r.Timestamp
 	if len(w.marks) > 0 {
@@ -212,7 +214,7 @@ func (w *workspace) add(offset route.Offset, r *Record, body []byte, size int) {
 	w.marks = append(w.marks, mark{offset: offset, timestamp: r.Timestamp, body: len(w.raw) - size, end: len(w.raw)})
 }
 
-// flush turns the pending records into one or more pieces.
+// flush turns the pending records into one or more output batches.
 func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	if len(w.marks) == 0 {
 		return pieces, nil
@@ -236,9 +238,9 @@ func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	return pieces, err
 }
 
-// split divides the pending records into several batches. The compressed size is known only after compression, so it
-// estimates how many records fit from the previous compression ratio, with a 2% margin. If a piece is still too large,
-// it retries with fewer records.
+// split divides the pending records into several batches. The compressed size is known only after compression, so split
+// estimates how many records fit from the previous compression ratio, with a 2% margin. If a batch is still too large,
+// split retries with fewer records.
 func (w *workspace) split(pieces []Piece, codec Codec, maxBytes, compressed int) ([]Piece, error) {
 	ratio := float64(len(w.raw)) / float64(max(compressed, 1))
 	for rest := w.marks; len(rest) > 0; {

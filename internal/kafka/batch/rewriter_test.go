@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Checks every header field that the target broker validates.
+// This test checks every header field that the target broker validates.
 func TestRewriteFields(t *testing.T) {
 	t.Parallel()
 	for _, codec := range codecs() {
@@ -98,7 +98,7 @@ func TestRewriteAppendTime(t *testing.T) {
 	}
 }
 
-// Covers all three verdicts. Null and empty fields must stay distinct.
+// This test covers records that are kept, changed and dropped. Null and empty fields must stay distinct.
 func TestRewriteMap(t *testing.T) {
 	t.Parallel()
 	d := dense(100, Zstd, 6, 50)
@@ -112,7 +112,7 @@ func TestRewriteMap(t *testing.T) {
 			r.Headers = append(r.Headers, Header{Key: "new", Value: nil})
 			return Changed, nil
 		case 102:
-			r.Value = nil // discarded, because the verdict is Keep
+			r.Value = nil // this change is discarded, because the function returns Keep
 			return Keep, nil
 		case 104:
 			r.Value = bytes.Repeat([]byte("long"), 1000)
@@ -161,8 +161,8 @@ func TestRewriteErrors(t *testing.T) {
 	require.Empty(t, pieces)
 }
 
-// Every piece must fit the limit, every record must appear once and in order, and the number of pieces must be near the
-// minimum.
+// Every output batch must fit the size limit, every record must appear once and in order, and the number of batches
+// must be near the minimum.
 func TestRewriteSplit(t *testing.T) {
 	t.Parallel()
 	for _, codec := range codecs() {
@@ -246,7 +246,7 @@ func TestRewriteMerge(t *testing.T) {
 	requireSameRecords(t, want, refRead(t, pieces[0].Batch, 0))
 }
 
-// Control batches and empty batches produce no records, but Next covers their offsets.
+// Control batches and empty batches produce no records, but Piece.Next must advance past their offsets.
 func TestRewriteSkipsControlAndEmptyBatches(t *testing.T) {
 	t.Parallel()
 	control, data := dense(103, None, 1, 10), dense(100, None, 3, 10)
@@ -320,7 +320,7 @@ func TestReaderRejectsInvalidRecords(t *testing.T) {
 	record := func(timestamp, offset int64, body string) []byte {
 		return append(appendHead(nil, timestamp, offset, len(body)), body...)
 	}
-	const minimal = "\x01\x01\x00" // null, null, no headers
+	const minimal = "\x01\x01\x00" // a null key, a null value and no headers
 	for _, row := range []struct {
 		name string
 		raw  []byte
@@ -354,7 +354,7 @@ func TestReaderRejectsInvalidRecords(t *testing.T) {
 	require.Error(t, drain(new(Reader), dense(100, None, 3, 10).encodeRaw(t, twice, 2)), "duplicate offset")
 }
 
-// requireCovers checks that the pieces contain the wanted records and cover a contiguous offset range.
+// requireCovers checks that the output batches contain the expected records and cover a contiguous offset range.
 func requireCovers(t testing.TB, want []Record, next route.Offset, pieces []Piece) {
 	t.Helper()
 	n := 0

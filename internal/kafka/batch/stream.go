@@ -12,15 +12,17 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// chunkSize is the number of bytes that one step decompresses for gzip and zstd, which can stop anywhere.
+// chunkSize is the number of bytes that are decompressed at a time for gzip and zstd, whose decoders can stop at any
+// byte.
 const chunkSize = 128 << 10
 
-// stream decompresses a payload step by step. The Reader uses it for a batch that does not fit its buffer.
+// stream decompresses a payload incrementally. The Reader uses a stream for a batch that does not fit into its buffer.
 type stream interface {
-	// peek returns the largest number of bytes that the next step can append, or io.EOF at the end of the payload.
+	// peek returns the largest number of bytes that the next call of step can append, or io.EOF at the end of the
+	// payload.
 	peek() (int, error)
-	// step appends to dst, which has at least the spare capacity that peek returned. dst ends with the last lz4Window
-	// bytes of earlier output.
+	// step decompresses the next part of the payload and appends it to dst. dst must have at least the spare capacity
+	// that peek returned, and must end with the last lz4Window bytes of earlier output.
 	step(dst []byte) ([]byte, error)
 }
 
@@ -58,7 +60,8 @@ func (r *Reader) fill(n int) error {
 		if err != nil {
 			return r.failCodec(err)
 		}
-		// Most clients write snappy as one block. Snappy needs no window, so a block may use the memory of the zstd window as well.
+		// Most clients write a snappy payload as one block. Snappy needs no decompression window, so the block may also
+		// use the memory that is allowed for a zstd window. That doubles the limit.
 		if err = r.reserveUpTo("a decompressed block", size, 2*r.limits.record); err != nil {
 			return err
 		}
@@ -76,8 +79,8 @@ func (r *Reader) fill(n int) error {
 	return nil
 }
 
-// grow makes sure that a step of size bytes fits the buffer, which will have to hold n unread bytes. It discards bytes that were read, except for
-// the history that linked lz4 blocks refer to.
+// grow makes sure that size more decompressed bytes fit into the buffer, which will have to hold n unread bytes. It
+// discards bytes that were read, except for the history that linked lz4 blocks refer to.
 func (r *Reader) grow(n, size int) {
 	if cap(r.scratch)-len(r.scratch) >= size {
 		return
@@ -91,7 +94,8 @@ func (r *Reader) grow(n, size int) {
 	r.rest = r.scratch[len(r.scratch)-len(r.rest):]
 }
 
-// fillRecord decompresses the next record of format 2. The caller reports an invalid length.
+// fillRecord decompresses the next record in message format 2. If the record length is invalid, it leaves the error to
+// the caller.
 func (r *Reader) fillRecord() error {
 	if err := r.fill(binary.MaxVarintLen64); err != nil {
 		return err
@@ -103,7 +107,8 @@ func (r *Reader) fillRecord() error {
 	return r.fillUpTo(i + int(size))
 }
 
-// fillEntry decompresses the next entry of a message set. The caller reports an invalid length.
+// fillEntry decompresses the next entry of a legacy message set. If the entry length is invalid, it leaves the error to
+// the caller.
 func (r *Reader) fillEntry() error {
 	if err := r.fill(prefixSize); err != nil || len(r.rest) < prefixSize {
 		return err
@@ -165,7 +170,7 @@ const (
 	zstdMinWindowLog  = 10
 )
 
-// openZstd returns a stream whose window fits the limit.
+// openZstd returns a zstd stream whose decompression window fits the memory limit.
 //
 // A streaming decoder allocates the window that the frame header declares. High compression levels declare up to 128 MiB, and a single-segment
 // frame declares its whole content, although the data rarely refers that far back. Such a header is replaced by one with the largest allowed
@@ -182,7 +187,7 @@ func (r *Reader) openZstd(payload []byte) (stream, error) {
 	limit := r.limits.record
 	window, source := max(int(min(declared, math.MaxInt32)), r.limits.buffer), io.Reader(bytes.NewReader(payload))
 	explain := func(err error) error {
-		if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // in a later frame
+		if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // a later frame needs a larger window
 			return &windowError{size: limit + 1, limit: limit}
 		}
 		return err
@@ -202,7 +207,7 @@ func (r *Reader) openZstd(payload []byte) (stream, error) {
 	return &readerStream{from: decoder, explain: explain}, err
 }
 
-// snappyStream decompresses one snappy block in each step.
+// snappyStream decompresses one snappy block at a time.
 type snappyStream struct {
 	rest, block []byte
 	framed      bool // the format of snappy-java; otherwise the payload is one block
@@ -228,7 +233,7 @@ func (s *snappyStream) step(dst []byte) ([]byte, error) {
 	return unsnappyBlock(dst, s.block, math.MaxInt)
 }
 
-// lz4Stream decompresses one lz4 block in each step.
+// lz4Stream decompresses one lz4 block at a time.
 type lz4Stream struct {
 	frame lz4Frame
 	rest  []byte

@@ -8,9 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// DigestsAfter returns, in order, the digests of the target records that were written after a checkpoint with its
-// producer ID and epoch. n is the number of records that are known to have been written. whole is false if some of the
-// records have been removed from the log.
+// DigestsAfter returns, in order, the digests of the target records that were written after a checkpoint with the
+// checkpoint's producer ID and epoch. n is the number of records that are known to have been written. The result whole
+// is false if some of the records have been removed from the log.
 func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (digests []uint64, whole bool, err error) {
 	whole = l.Start <= at.TargetOffset
 	all, err := l.walk(ctx, at.TargetOffset, l.End, func(b batch.Batch) (bool, error) {
@@ -33,9 +33,10 @@ func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (
 // MatchDigests scans forward from a position and matches the digests in order, skipping records that do not match. It
 // returns the position after the last match. found is false if the next digest does not occur within maxGap bytes.
 //
-// This identifies the records that a filter kept. A filter depends only on a record's key, value and headers, so it
-// keeps either all or none of a set of equal records. The argument needs a complete log, because a later record may
-// equal a deleted one. found is therefore false if records have been removed from the scanned range.
+// Matching identifies the source records that a filter kept. A filter depends only on a record's key, value and
+// headers, so it keeps either all or none of a set of equal records. The result is reliable only if the log is
+// complete, because a later record may equal a deleted record. The result found is therefore false if records have
+// been removed from the scanned range.
 func (l Log) MatchDigests(ctx context.Context, from route.Position, digests []uint64, maxGap int64) (after route.Position, found bool, err error) {
 	after = from
 	if len(digests) == 0 {

@@ -22,8 +22,8 @@ type Log struct {
 	partition route.Partition
 	broker    int32
 	committed bool
-	// Start is the log start offset. End is the high watermark, or the last stable offset if the log was opened with
-	// committed.
+	// Start is the log start offset. End is the high watermark, or the last stable offset if the log was opened in
+	// read_committed mode.
 	Start, End route.Offset
 	// TopicID is zero if the brokers have no topic IDs.
 	TopicID route.TopicID
@@ -65,7 +65,7 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 
 // Each calls visit, in order, for each batch that overlaps the offset range [from, to), until visit returns false. A
 // batch is valid only during the call. Control batches are skipped, and so are aborted transactions if the log was
-// opened with committed.
+// opened in read_committed mode.
 func (l Log) Each(ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error)) error {
 	_, err := l.walk(ctx, from, to, visit)
 	return err
@@ -97,7 +97,7 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 	return !r.hasGaps, nil
 }
 
-// scanner holds the state of one walk.
+// scanner holds the state of one scan of an offset range.
 type scanner struct {
 	log     Log
 	conn    *wire.Conn

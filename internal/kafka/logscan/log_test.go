@@ -75,7 +75,7 @@ func odd(r *batch.Record) (batch.Verdict, error) {
 	return batch.Keep, nil
 }
 
-// Back counts forwarded records, regardless of batch boundaries.
+// Source.Back must count mirrored records backward from an offset, regardless of batch boundaries.
 func TestRecordsAreCountedBack(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -197,7 +197,8 @@ func TestMatchDigestsNeedsCompleteLog(t *testing.T) {
 	require.False(t, found, "a deleted record was matched with its later duplicate")
 }
 
-// Compaction leaves gaps between batches. A response that merely ends early has no gap.
+// Offset gaps that compaction leaves between batches must be detected. A Fetch response that merely ends early must not
+// count as a gap.
 func TestLogGapsAreDetected(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)

@@ -17,7 +17,7 @@ type Source struct {
 	Records func(*batch.Record) (batch.Verdict, error)
 }
 
-// forwarded calls visit for each batch that has forwarded records in the range, with the number of those records.
+// forwarded calls visit for each batch that has mirrored records in the offset range, with the number of those records.
 func (s *Source) forwarded(ctx context.Context, from, to route.Offset, visit func(b batch.Batch, n int64) (more bool, err error)) error {
 	return s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		var n int64
@@ -37,7 +37,8 @@ func (s *Source) forwarded(ctx context.Context, from, to route.Offset, visit fun
 	})
 }
 
-// nth returns the offset and the digest of a forwarded record of a batch. n counts from 0, starting at offset from.
+// nth returns the offset and the digest of the nth mirrored record of a batch. Counting starts with 0 at the given
+// offset.
 func (s *Source) nth(b batch.Batch, from route.Offset, n int64) (at route.Offset, digest uint64, err error) {
 	err = s.decode(b, func(r *batch.Record) {
 		if r.Offset < from {
@@ -69,7 +70,7 @@ func (s *Source) decode(b batch.Batch, visit func(*batch.Record)) error {
 	})
 }
 
-// Count returns the number of forwarded records in the offset range [from, to).
+// Count returns the number of records in the offset range [from, to) that are mirrored to the target.
 func (s *Source) Count(ctx context.Context, from, to route.Offset) (n int64, err error) {
 	err = s.forwarded(ctx, from, to, func(_ batch.Batch, some int64) (bool, error) {
 		n += some
@@ -91,12 +92,12 @@ func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Off
 
 // Back is the result of [Source.Back].
 type Back struct {
-	First   route.Offset // offset of the first of the n records; end if n is 0
+	First   route.Offset // offset of the first of the n records; the given end offset if n is 0
 	Before  uint64       // digest of the forwarded record before First; 0 if there is none
 	Missing int64        // how many of the n records are no longer in the log; if positive, First is the log start offset
 }
 
-// Back finds the start of the last n forwarded records before offset end.
+// Back finds the offset of the first of the last n mirrored records before the given end offset.
 func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, error) {
 	if s.End < end {
 		return Back{}, fmt.Errorf("%s ends at offset %d, before the expected offset %d", s.partition, s.End, end) //nolint:err113 // never matched

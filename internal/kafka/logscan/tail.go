@@ -9,10 +9,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Unlimited is the byte limit of a search that reads as much of a log as it needs.
+// Unlimited is the byte limit to pass if a search may read the whole log.
 const Unlimited = 1 << 62
 
-// contextOffsets is how many offsets before the target's last batch are read to confirm a match.
+// contextOffsets is how many offsets before the target's last batch are also read. Their records are used to verify
+// that a matching source record is the original.
 const contextOffsets = 1000
 
 // Tail describes the last record of a target partition, so that Source.Locate can find it in the source.
@@ -32,9 +33,10 @@ type Tail struct {
 	timestampsVary bool
 }
 
-// Tail finds the last record whose producer ID is accepted. It reads the log backward and stops after about limit bytes.
+// Tail finds the last record for whose producer ID accept returns true. It reads the log backward and stops after about
+// limit bytes.
 func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
-	first, last := route.NoOffset, route.NoOffset // of the last accepted batch
+	first, last := route.NoOffset, route.NoOffset // offset range of the last batch with an accepted producer ID
 	err := l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
 		if limit -= int64(b.Len()); accept(b.ProducerID()) {
 			first, last = b.BaseOffset(), b.LastOffset()
@@ -72,12 +74,12 @@ func (t *Tail) add(b batch.Batch, r *batch.Record) {
 	t.Offset, t.Timestamp, t.digest = r.Offset, timestamp, r.Digest()
 }
 
-// confirmedBy reports whether a source record that equals the tail is the original, given the digest of the source record
-// before it (0 if there is none).
+// confirmedBy reports whether a source record that equals the target's last record is the original of that record.
+// previous is the digest of the preceding source record, or 0 if there is none.
 //
 // Retention or compaction may have removed the original and left a newer record with the same key and value. Resuming
-// after that record would skip everything before it. A timestamp rules this out unless timestamps are missing or
-// constant. In that case the preceding source record must be on the target too.
+// after the newer record would skip all records before it. An equal timestamp rules this out, unless timestamps are
+// missing or constant. In that case the preceding source record must be on the target too.
 func (t *Tail) confirmedBy(previous uint64) bool {
 	return t.IdentifiedByTimestamp() || previous == 0 || t.earlier[previous]
 }
@@ -97,8 +99,8 @@ type Match struct {
 	After route.Offset
 }
 
-// Locate finds the source records whose key, value, headers and timestamp, as they would be mirrored, equal those of the tail.
-// It reads at most about limit bytes.
+// Locate finds the source records whose key, value, headers and timestamp, as they would be mirrored, equal those of
+// the target's last record. It reads at most about limit bytes.
 func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error) {
 	var m Match
 	from, err := s.searchStart(ctx, t)
@@ -132,7 +134,8 @@ func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error)
 	return m, err
 }
 
-// searchStart returns the first offset that can hold the tail's record, or a negative offset if none can.
+// searchStart returns the first source offset at which the original of the target's last record can be, or a negative
+// offset if the source cannot contain it.
 func (s *Source) searchStart(ctx context.Context, t Tail) (route.Offset, error) {
 	if !t.IdentifiedByTimestamp() {
 		return s.Start, nil

@@ -31,9 +31,9 @@ func (h HeldBack) String() string {
 		human.Plural(h.records, "record"), h.partition, h.lastStable)
 }
 
-// AwaitTransactions waits up to timeout for the currently open transactions to end. It returns the records that they
-// still hold back, sorted by partition. Transactions that start later are ignored, so a continuously busy producer is
-// not reported.
+// AwaitTransactions waits up to timeout for the currently open transactions to end. It returns, sorted by partition,
+// the records that a read_committed consumer still cannot read because of those transactions. Transactions that start
+// later are ignored, so a continuously busy producer is not reported.
 func AwaitTransactions(ctx context.Context, list EndLister, timeout time.Duration) ([]HeldBack, error) {
 	ends, err := list(ctx, false)
 	if err != nil {

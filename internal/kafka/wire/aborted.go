@@ -12,12 +12,12 @@ import (
 // Aborted identifies the batches of aborted transactions in a Fetch response. The zero value is ready to use.
 type Aborted struct {
 	on     bool
-	list   []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
+	list   []kmsg.FetchResponseTopicPartitionAbortedTransaction // sorted by first offset
 	active []int64                                              // IDs of producers with an aborted transaction at the current offset
 }
 
-// Reset starts a new partition response. It sorts list, the response's aborted transactions, in place. If on is false,
-// batches of aborted transactions are kept.
+// Reset prepares for the batches of another partition in a Fetch response. It sorts list, the response's aborted
+// transactions, in place. If the argument on is false, batches of aborted transactions are kept.
 func (a *Aborted) Reset(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, on bool) {
 	a.on, a.list, a.active = on, list, a.active[:0]
 	slices.SortFunc(list, func(x, y kmsg.FetchResponseTopicPartitionAbortedTransaction) int {

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-const triesPerKind = 3 // maximum number of connected, and of unconnected, brokers to try
+const triesPerKind = 3 // try at most this many connected brokers, and as many unconnected brokers
 
 var (
 	errUnknownBroker = errors.New("the broker is not in the cluster metadata (check that it is running)")
@@ -39,7 +39,7 @@ type Client struct {
 	brokers  map[int32]Broker
 	order    []int32 // keys of brokers, in Metadata order
 	controls map[string]*control
-	rotation int // rotates the broker that is tried first
+	rotation int // a counter that changes which broker is tried first
 }
 
 // NewClient validates the configuration and returns a client with the default timeouts. Connections are opened on
@@ -69,12 +69,13 @@ func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 // Label names the cluster in error messages.
 func (c *Client) Label() string { return c.cluster.Label() }
 
-// Denied names the cluster, the principal and the ACL in an authorization failure. See [cluster.Identity.Denied].
+// Denied adds the cluster, the principal and the missing ACL to an authorization error. See [cluster.Identity.Denied].
 func (c *Client) Denied(needed cluster.ACL, err error) error {
 	return c.identity.Load().Denied(needed, err)
 }
 
-// topicError converts the error code of a request that needs the given operation on a topic.
+// topicError converts a Kafka error code to an error. operation is the ACL operation that the request needs on the
+// topic.
 func (c *Client) topicError(operation, topic string, code int16) error {
 	if code == 0 {
 		return nil
@@ -82,7 +83,7 @@ func (c *Client) topicError(operation, topic string, code int16) error {
 	return c.Denied(cluster.TopicACL(operation, topic), kerr.ErrorForCode(code))
 }
 
-// ProduceError converts the error code of one partition in a Produce response.
+// ProduceError converts the error code of one partition in a Produce response to an error.
 func (c *Client) ProduceError(topic string, code int16) error {
 	if code == kerr.ClusterAuthorizationFailed.Code {
 		return c.Denied(cluster.ACLOnCluster("IdempotentWrite"), kerr.ClusterAuthorizationFailed)
@@ -97,8 +98,8 @@ func (c *Client) clientID() string {
 	return c.cluster.ClientID
 }
 
-// Close closes the control connections and fails their in-flight requests. It does not close connections returned by
-// Dial. It is safe to call more than once.
+// Close closes the client's shared connections and fails their in-flight requests. It does not close connections
+// returned by Dial. It is safe to call more than once.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -122,8 +123,8 @@ func (c *Client) Dial(ctx context.Context, broker int32) (*Conn, error) {
 	return c.dial(ctx, broker, b.Addr, c.cfg.DialTimeout)
 }
 
-// Request sends req over the shared control connection to a broker, using the highest version that both sides support.
-// If broker is -1, Request tries several brokers in turn, so req must be safe to send twice.
+// Request sends req over the client's shared connection to a broker, using the highest version that the client and the
+// broker both support. If broker is -1, Request tries several brokers in turn, so req must be safe to send twice.
 func (c *Client) Request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	if broker < 0 {
 		return c.requestAny(ctx, req, func(kmsg.Response) error { return nil })
@@ -248,8 +249,8 @@ func (c *Client) candidates() []Broker {
 	return slices.Concat(out, live, idle)
 }
 
-// checkClusterID pins the first cluster ID and returns a *ClusterError for any other ID. A broker's address may be
-// reassigned to a broker of another cluster, and records must not be produced there.
+// checkClusterID stores the first cluster ID that it sees and returns a *ClusterError for any other ID. A broker's
+// address may be reassigned to a broker of another cluster, and records must not be produced there.
 func (c *Client) checkClusterID(id *string) error {
 	if id == nil {
 		return nil
@@ -263,8 +264,8 @@ func (c *Client) checkClusterID(id *string) error {
 	return nil
 }
 
-// setBrokers stores the brokers from a Metadata response and closes control connections to addresses that are no longer
-// in use.
+// setBrokers stores the brokers from a Metadata response and closes the shared connections to addresses that are no
+// longer in use.
 func (c *Client) setBrokers(order []int32, brokers map[int32]Broker) {
 	wanted := make(map[string]bool, len(brokers))
 	for _, b := range brokers {

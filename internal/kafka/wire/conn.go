@@ -16,7 +16,8 @@ import (
 // Conn is a pipelined connection to one broker. It is safe for concurrent use. Some methods must not be called from a
 // Produce callback; see [Conn.Produce].
 //
-// Lock order: sem before mu. Writing to the socket requires sem. No code blocks while it holds mu.
+// Lock order: acquire sem before mu. A goroutine must hold sem to write to the socket. No code blocks while it holds
+// mu.
 type Conn struct {
 	client     *Client
 	stage      atomic.Int32 // a cluster.Stage
@@ -56,14 +57,14 @@ type waiter struct {
 	written bool // guarded by Conn.mu
 
 	produced func(*kmsg.ProduceResponse, error) // Produce only
-	ready    chan struct{}                      // other requests: closed when err and resp are final
+	ready    chan struct{}                      // for requests other than Produce; closed when err and resp are final
 	err      error
 
 	pool      *slab.Pool // Fetch only
 	reserved  int64
 	body      *slab.Slab
 	abandoned bool // the caller stopped waiting; guarded by Conn.mu
-	taken     bool // body now holds the reservation; guarded by Conn.mu
+	taken     bool // the memory reservation has moved to the response buffer; guarded by Conn.mu
 	finished  bool // err, resp and body are final; guarded by Conn.mu
 }
 
@@ -72,7 +73,7 @@ type queue struct {
 	head, tail *waiter
 	requests   int
 	bytes      int64
-	since      time.Time // when head became the oldest
+	since      time.Time // when the first request in the queue became the oldest
 }
 
 func (q *queue) push(w *waiter) {
@@ -125,7 +126,7 @@ func newConn(nc net.Conn, broker int32, addr string, client *Client) *Conn {
 // Addr returns the broker's host:port.
 func (c *Conn) Addr() string { return c.addr }
 
-// MaxVersion returns the highest version of an API that both sides support, or -1 if there is none.
+// MaxVersion returns the highest version of an API that the client and the broker both support, or -1 if there is none.
 func (c *Conn) MaxVersion(key int16) int16 { return c.versions.max(key) }
 
 // OldestWait returns how long the oldest in-flight request has been at the head of the queue, or 0 if no request is in
@@ -187,7 +188,7 @@ func (c *Conn) fail(op string, err error) {
 	}
 	stage := cluster.Stage(c.stage.Load())
 	if w := c.waiting.head; stage == cluster.StageFirstRequest && (w == nil || w.key == keyProduce || w.key == keyFetch) {
-		stage = cluster.StageEstablished // a broker's address comes from a Metadata response, so authentication has worked
+		stage = cluster.StageEstablished // the broker's address came from a Metadata response, so the credentials have worked
 	}
 	err = c.client.cluster.ExplainDisconnect(stage, err)
 	c.err = &LinkError{Op: op, Cluster: c.client.cluster.Label(), Broker: c.broker, Addr: c.addr, Err: err}
@@ -211,8 +212,8 @@ func (c *Conn) push(w *waiter) error {
 	return nil
 }
 
-// pop removes the oldest request. It first waits for the request's write to return, because the owner may reuse the
-// request's memory as soon as the request completes.
+// pop removes the oldest request. It first waits for the request's socket write to return, because the caller that sent
+// the request may reuse its memory as soon as it completes.
 func (c *Conn) pop() *waiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 // control is the client's shared connection to one address. One caller dials at a time, and the others wait for the
 // result. After a failed dial, callers get the same error immediately until the backoff ends.
 type control struct {
-	dialLock chan struct{} // held while dialing; guards wait, until and last
+	dialLock chan struct{} // held while dialing; guards the fields wait, until and last
 
 	wait  *backoff.Backoff
 	until time.Time
@@ -74,7 +74,7 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 	return conn, err
 }
 
-// open dials with a context that close can cancel.
+// open connects to the broker, with a context that the close method can cancel.
 func (k *control) open(ctx context.Context, dial func(context.Context) (*Conn, error)) (*Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// DeleteRecords advances the log start offset of a partition to before (KIP-107). The request goes to the given leader.
+// DeleteRecords deletes the records of a partition below the given offset, which becomes the log start offset
+// (KIP-107). The request goes to the given leader.
 func (c *Client) DeleteRecords(ctx context.Context, leader int32, p route.Partition, before route.Offset) error {
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout / 2)

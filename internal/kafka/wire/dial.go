@@ -40,9 +40,9 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	return nil, link(opConnect, err)
 }
 
-// verifyCluster checks that the broker belongs to the pinned cluster. Addresses get reused, and another cluster would
-// accept batches for a topic with the same name. The check is skipped for brokers before Kafka 2.8, which do not
-// support DescribeCluster.
+// verifyCluster checks that the broker has the cluster ID from the client's first Metadata response. An address can be
+// reassigned to another cluster, which would accept batches for a topic with the same name. The check is skipped for
+// brokers before Kafka 2.8, which do not support DescribeCluster.
 func (c *Client) verifyCluster(ctx context.Context, conn *Conn) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	c.mu.Lock()

@@ -9,6 +9,6 @@
 //
 // Each Conn has one reader goroutine, and Close waits for it. A Client has no other long-running goroutines.
 //
-// This package must not import higher layers. The only adapter that it may import is cluster, which defines the
-// configuration.
+// This package must not import higher layers. Of the other packages that access Kafka, it may import only cluster,
+// which defines the configuration.
 package wire

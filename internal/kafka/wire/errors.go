@@ -49,7 +49,8 @@ func (e *LinkError) Error() string {
 	return describePeer(e.Cluster, e.Broker, e.Addr) + ": " + e.Op + ": " + cause
 }
 
-// describePeer includes the broker ID because several brokers may share the address of a load balancer.
+// describePeer names a broker for an error message. It includes the broker ID because several brokers may share the
+// address of a load balancer.
 func describePeer(label string, broker int32, addr string) string {
 	peer := "bootstrap server " + addr
 	switch {
@@ -72,9 +73,9 @@ func (e *LinkError) Unwrap() error { return e.Err }
 // allFailedError holds one error for each broker that was tried for a request. It is never empty.
 type allFailedError struct{ errs []error }
 
-// Error returns a single line. It prefers an authentication failure or similar to an unreachable broker, because such
-// a failure affects all brokers, and a known broker to a bootstrap address. Ties are broken alphabetically so that the
-// message is stable across retries.
+// Error returns a single line that describes one of the failures. It chooses an authentication failure or a similar
+// error if there is one, because such a failure affects all brokers. Otherwise it chooses the failure of a known broker
+// before that of a bootstrap address. Ties are broken alphabetically so that the message is stable across retries.
 func (e *allFailedError) Error() string {
 	rank := func(err error) int {
 		if cluster.Classify(err) != cluster.Unreachable {
@@ -106,7 +107,8 @@ func (e *requestError) Error() string {
 
 func (e *requestError) Unwrap() error { return e.err }
 
-// timeoutError replaces the message of an expired deadline with one that says what to check.
+// timeoutError replaces the generic message of an expired deadline with a message that tells the operator what to
+// check.
 type timeoutError struct{ err error }
 
 func (*timeoutError) Error() string {

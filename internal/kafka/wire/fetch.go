@@ -14,9 +14,10 @@ const (
 	maxFetchByName     = 12 // version 13 and later identify topics by ID (KIP-516)
 )
 
-// Fetch sends a Fetch request and reads the response into a slab from pool. The record batches are slices of the slab,
-// which the caller must release. Fetch always takes ownership of the reserved bytes of the pool's budget: it either
-// moves them to the slab or returns them.
+// Fetch sends a Fetch request and reads the response into a buffer (slab) from pool. The record batches are slices of
+// that buffer, which the caller must release. reserved is the number of bytes that the caller has reserved in the
+// pool's memory budget. Fetch always takes over that reservation: it either transfers it to the buffer or returns it
+// to the budget.
 //
 // Fetch uses the highest version from 4 to 17 that both sides support. It uses at most version 12 if a topic in the
 // request has no TopicID, and an incremental request keeps the version of its session. From version 13, the response

@@ -22,10 +22,10 @@ type SingleFetch struct {
 	At            route.Offset
 	ReadCommitted bool
 	Pool          *slab.Pool
-	Bytes         int32 // soft limit on the response size; FetchOne first reserves it in the pool's budget
+	Bytes         int32 // soft limit on the response size; FetchOne first reserves this much in the memory budget
 }
 
-// FetchOne fetches from one partition. The batches are slices of the returned slab, which the caller must release. A
+// FetchOne fetches from one partition. The batches are slices of the returned buffer, which the caller must release. A
 // top-level or partition error code is returned as an error that matches the kerr value.
 func (c *Conn) FetchOne(ctx context.Context, o SingleFetch) (*kmsg.FetchResponseTopicPartition, *slab.Slab, error) {
 	req := kmsg.NewPtrFetchRequest()

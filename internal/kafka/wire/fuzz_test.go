@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// script is a peer that discards all writes. When start is closed, it sends the given bytes and then EOF.
+// script is a fake broker connection that discards all writes. When the start channel is closed, it sends the given
+// bytes and then EOF.
 type script struct {
 	net.Conn
 	start chan struct{}

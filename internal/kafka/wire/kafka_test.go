@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// Runs against Kafka 3 and Kafka 4, over plaintext and over TLS with SASL re-authentication.
+// This test runs against Kafka 3 and Kafka 4, over plaintext and over TLS with SASL re-authentication.
 func TestRealBrokers(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -110,7 +110,7 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	require.NoError(t, conn.Err())
 }
 
-// readThrough fetches a partition up to end in one fetch session.
+// readThrough fetches a partition up to the given end offset in one fetch session.
 func readThrough(t *testing.T, conn *Conn, req *kmsg.FetchRequest, end int64) {
 	t.Helper()
 	pool := newPool(64 << 20)

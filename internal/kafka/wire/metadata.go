@@ -15,7 +15,8 @@ import (
 // metadataVersion011 is the newest Metadata version of Kafka 0.11.
 const metadataVersion011 = 4
 
-// ErrBrokerTooOld means that a broker has neither record batches nor idempotent producers.
+// ErrBrokerTooOld means that a broker is older than Kafka 0.11, so it supports neither record batches nor idempotent
+// producers.
 var ErrBrokerTooOld = errors.New("the broker is older than 0.11, the oldest supported Kafka release; upgrade the brokers")
 
 var errNoBrokers = errors.New("the response lists no brokers; the broker has not joined its cluster yet")

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const minProduce, maxProduce = 3, 12 // version 13 only replaces topic names with IDs
+const minProduce, maxProduce = 3, 12 // version 13 is not needed: its only change is to replace topic names with IDs
 
 // Produce is a Produce request. Batches for the same topic must be adjacent.
 type Produce struct {

@@ -129,7 +129,7 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, querie
 }
 
 // DescribeProducers returns a broker's producer state for each partition (KIP-664). The result has an entry for every
-// requested partition. Followers also serve this request, so the state may be stale and is only a hint. It returns
+// requested partition. Followers also serve this request, so the state may be stale. DescribeProducers returns
 // ErrUnsupported for brokers before Kafka 2.8.
 func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []route.Partition) (map[route.Partition]Producers, error) {
 	req := kmsg.NewPtrDescribeProducersRequest()
@@ -188,9 +188,9 @@ func (c *Client) InitProducerID(ctx context.Context) (id int64, epoch int16, err
 
 var errPartitionMissing = errors.New("the partition is missing from the response")
 
-// Write produces one batch with acks=all over the control connection to the given leader. It is meant for occasional
-// writes; the data path uses [Conn.Produce] on dedicated connections. The error matches ErrTooLarge, ErrRejected, a
-// *LinkError or a retriable kerr value.
+// Write produces one batch with acks=all over the client's shared connection to the given leader. It is meant for
+// occasional writes; the data path uses [Conn.Produce] on dedicated connections. The error matches ErrTooLarge,
+// ErrRejected, a *LinkError or a retriable kerr value.
 func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, records []byte) error {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(c.cfg.RequestTimeout.Milliseconds())

@@ -94,9 +94,9 @@ func (c *Conn) oldest() *waiter {
 	return c.waiting.head
 }
 
-// readBody reads the n bytes after the response header. A Fetch response goes into a slab. A Produce response goes into
-// a reused buffer, because the decoded response does not reference it. Other responses get new memory. The body of an
-// abandoned Fetch is discarded, and the result is nil.
+// readBody reads the n bytes after the response header. A Fetch response goes into a pooled buffer. A Produce response
+// goes into a reused buffer, because the decoded response does not reference it. Other responses get new memory. If the
+// caller of a Fetch has stopped waiting, the body is discarded and the result is nil.
 func (c *Conn) readBody(w *waiter, n int) ([]byte, error) {
 	switch {
 	case w.pool != nil:

@@ -94,7 +94,7 @@ func dueIn(started time.Time, lifetime, gap time.Duration) time.Time {
 	if lifetime <= 0 {
 		return started.Add(never)
 	}
-	return started.Add(max(lifetime/5*4, gap)) // an expired session can still be renewed if no other request is sent first
+	return started.Add(max(lifetime/5*4, gap)) // the broker allows re-authentication after expiry if no other request comes first
 }
 
 func (c *Conn) handshakeLocked(ctx context.Context, mechanism string) error {

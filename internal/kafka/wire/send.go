@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errCancelled is returned by lock, which has no context, when the caller's cancel channel is closed.
+// errCancelled is returned by Conn.lock when the caller's cancel channel is closed. That method has no context whose
+// error it could return.
 var errCancelled = errors.New("cancelled")
 
 // Call sends a request in the highest version that both sides support and waits for the response. If ctx ends first,
@@ -32,7 +33,7 @@ func (c *Conn) call(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 	return c.wait(ctx, w)
 }
 
-// callLocked is like call, but the caller holds sem.
+// callLocked is like call, but the caller already holds the write lock, sem.
 func (c *Conn) callLocked(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	w := c.newWaiter(req)
 	if err := c.sendLocked(w, req); err != nil {
@@ -73,8 +74,8 @@ func (c *Conn) sendLocked(w *waiter, req kmsg.Request) error {
 	return c.writeLocked(w)
 }
 
-// writeLocked queues w and writes the request in c.out. A write error is not returned: once w is queued, the reader
-// delivers the failure in request order.
+// writeLocked adds w to the in-flight queue and writes the request that is encoded in c.out. A write error is not
+// returned: once w is queued, the reader goroutine delivers the failure in request order.
 func (c *Conn) writeLocked(w *waiter) error {
 	if err := c.push(w); err != nil {
 		c.out.reset()
@@ -120,8 +121,8 @@ func (c *Conn) abandon(w *waiter) bool {
 	return true
 }
 
-// lock acquires sem, waits for any throttle to end, and re-authenticates if that is due. If lock returns nil, the
-// caller must call unlock.
+// lock acquires the write lock (sem), waits for any throttle to end, and re-authenticates if that is due. If lock
+// returns nil, the caller must call unlock.
 func (c *Conn) lock(cancel <-chan struct{}) error {
 	select {
 	case c.sem <- struct{}{}:

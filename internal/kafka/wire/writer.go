@@ -15,10 +15,10 @@ import (
 type writer struct {
 	nc       net.Conn
 	clientID string
-	cork     *bufio.Writer // nil for plain TCP, which uses writev; otherwise avoids one TLS record per piece
+	cork     *bufio.Writer // avoids one TLS record per slice of the request; nil for plain TCP, which uses writev
 	head     []byte
-	cuts     []int    // offsets in head at which the batches are inserted
-	pieces   [][]byte // backing array for out, which WriteTo consumes
+	cuts     []int    // byte offsets in the head buffer at which the batches are inserted
+	pieces   [][]byte // backing array for the out field, which WriteTo empties as it writes
 	out      net.Buffers
 }
 
@@ -75,7 +75,8 @@ func (w *writer) produce(p *Produce, version int16, corr int32) (int64, error) {
 	return total, nil
 }
 
-// appendTopics encodes everything except the batches, and appends the offset in b of each batch to cuts.
+// appendTopics encodes the topics of a Produce request, except for the batches. For each batch, it appends to cuts the
+// byte offset in b at which the batch belongs.
 func appendTopics(b []byte, cuts []int, batches []ProduceBatch, flexible bool) ([]byte, []int) {
 	topics := 0
 	for i := range batches {
