@@ -119,6 +119,9 @@ func (v *view) standbySnapshot(leader coordination.Leader, err error) api.Snapsh
 
 // addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
 func addMeasuredLag(lag controller.Sample, one *api.Partition) {
+	if one.State == api.StateStopped {
+		return // the source topic was deleted, so the measurement is older than the deletion
+	}
 	one.SourceLastStable, one.Committed = lag.End, lag.Committed
 	one.SourceEnd, one.HeldBackRecords = lag.End+route.Offset(lag.HeldBack), lag.HeldBack
 	if one.State == api.StateHalted && lag.Records == 0 {

@@ -327,7 +327,7 @@ func TestMeasuredLagDoesNotShowAHaltedPartitionAsCaughtUp(t *testing.T) {
 	for _, row := range []struct {
 		state          string
 		measured, want int64
-	}{{api.StateHalted, 0, -1}, {api.StateHalted, 5, 5}, {api.StatePaused, 0, 0}} {
+	}{{api.StateHalted, 0, -1}, {api.StateHalted, 5, 5}, {api.StatePaused, 0, 0}, {api.StateStopped, 0, -1}} {
 		one := api.Partition{State: row.state, LagRecords: -1}
 		addMeasuredLag(controller.Sample{Records: row.measured}, &one)
 		require.Equal(t, row.want, one.LagRecords, "%+v", row)

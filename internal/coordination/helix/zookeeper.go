@@ -2,13 +2,19 @@ package helix
 
 import "github.com/causeway-mirror/causeway/internal/zkconn"
 
-// Stat and the other types below appear in the methods of a Session.
+// These aliases name the types that appear in the methods of a Session.
 type (
-	Stat       = zkconn.Stat
-	Event      = zkconn.Event
-	Notify     = zkconn.Notify
-	Op         = zkconn.Op
-	OpError    = zkconn.OpError
+	// Stat is the metadata of a znode.
+	Stat = zkconn.Stat
+	// Event is a change that a watch reports.
+	Event = zkconn.Event
+	// Notify receives the Event of a watch.
+	Notify = zkconn.Notify
+	// Op is one operation of a multi-operation transaction.
+	Op = zkconn.Op
+	// OpError is the error of a single request.
+	OpError = zkconn.OpError
+	// MultiError is the error of a multi-operation transaction.
 	MultiError = zkconn.MultiError
 )
 

@@ -454,6 +454,8 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	require.Equal(t, term.State().Settings, h.settings, "the next leader reads the same")
 
 	require.NoError(t, term.Delete(ctx, "orders"))
+	require.True(t, term.State().Paused("orders"), "the pause lasts while the partitions go offline")
+	require.NoError(t, term.Add(ctx, "orders", 2))
 	require.Empty(t, term.State().Settings)
 	for _, node := range []string{"topics", "commands"} {
 		current, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", node, "orders"), nil)
