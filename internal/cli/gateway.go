@@ -104,7 +104,7 @@ type gatewayFile struct {
 	LogFormat        *string        `yaml:"log_format"`
 }
 
-// readGatewayFile sets every flag that is not on the command line to its value from the file.
+// readGatewayFile sets flags from the configuration file. Flags that were set on the command line keep their values.
 func readGatewayFile(path string, flags *pflag.FlagSet) error {
 	var file gatewayFile
 	if err := config.LoadInto(path, &file); err != nil {

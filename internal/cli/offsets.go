@@ -202,8 +202,8 @@ func readExportFile(file string) (exportFile, error) {
 // exportEntry returns the entry of a partition in an exported file.
 func exportEntry(p *api.Partition) committedOffset {
 	saved := committedOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed}
-	// A partition that has not started reports the source topic's current ID. Its checkpoint may refer to an earlier
-	// topic with the same name, so the ID is not exported.
+	// Export the source topic ID only if the partition has started. Before the start, the API reports the current topic
+	// ID, but the checkpoint may belong to a deleted topic with the same name.
 	if p.Acked >= 0 {
 		saved.TopicID = p.SourceTopicID
 	}
@@ -211,7 +211,7 @@ func exportEntry(p *api.Partition) committedOffset {
 }
 
 // checkTopicIDs rejects offsets that were exported before their source topic was recreated. Importing such an offset
-// would skip the new topic's records before it.
+// would skip the first records of the new topic.
 func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 	exportedIDs := map[string]string{}
 	for _, p := range entries {
@@ -231,8 +231,8 @@ func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 	return errors.Join(errs...)
 }
 
-// importWarnings lists the partitions whose offset an import moves backward, and the topics whose topic ID could not be
-// compared with the ID in the file. parts is the state before the import.
+// importWarnings returns two kinds of warnings: an import moves a partition's offset backward, or a topic's ID could
+// not be compared with the topic ID in the file. parts is the state of the partitions before the import.
 func importWarnings(entries []committedOffset, parts []api.Partition) (warnings []string) {
 	copied, handled := map[route.Partition]route.Offset{}, map[string]bool{}
 	for i := range parts {

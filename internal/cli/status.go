@@ -19,7 +19,8 @@ import (
 
 const recentEvents = "5"
 
-// problemStates are the states in which a partition is not mirrored although no operator paused it, most severe first.
+// problemStates lists the partition states that mean mirroring has a problem, most severe first. A pause by an operator
+// is not a problem.
 var problemStates = []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended}
 
 // statusView is the output of `status`: the API's status response and the most recent events.
@@ -100,7 +101,8 @@ func statusRows(t *table, view statusView) {
 	}
 }
 
-// withProblems appends the reason of each partition to the state line, unless the line already contains it.
+// withProblems appends the reason for each partition's problem to the line that shows the route's state. It skips
+// reasons that the line already contains.
 func withProblems(line string, problems []api.Partition) string {
 	for i := range problems {
 		if p := &problems[i]; !strings.Contains(line, p.Reason) {

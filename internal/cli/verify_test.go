@@ -19,8 +19,8 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")
 	fill(t, source, "orders", sampleRecords()...)
-	// The target has one record from another producer, followed by copies of the source's records from the third record
-	// on.
+	// The target's first record is from another producer. The remaining target records are copies of the source's
+	// records, starting with the third source record.
 	fill(t, target, "orders", kgo.Record{Key: []byte("foreign")})
 	fill(t, target, "orders", sampleRecords()[2:]...)
 	dir := filepath.Join(t.TempDir(), "state")

@@ -12,8 +12,9 @@ type Command struct {
 	// To is the offset to reset the partition to. If it is nil, the partition is only retried. A reset includes a
 	// retry.
 	To *OffsetSpec
-	// From is the producer epoch that the partition had when a worker first attempted the reset, or nil before that
-	// attempt. If the partition now has another epoch, the reset has already been applied.
+	// From is the partition's producer epoch before the offset reset. A worker sets From when it first attempts the
+	// reset; until then From is nil. If the partition's current epoch differs from From, the reset has already been
+	// applied.
 	From *Epoch
 }
 

@@ -71,7 +71,7 @@ type InvalidError struct {
 func (e *InvalidError) Error() string { return fmt.Sprintf("%s: %v: %s", e.Key, e.Value, e.Reason) }
 func (*InvalidError) Unwrap() error   { return ErrInvalid }
 
-// AlreadyError means that a partition has the requested state already.
+// AlreadyError means that a partition is already in the requested state.
 type AlreadyError struct{ State string }
 
 func (e *AlreadyError) Error() string { return "already " + e.State }

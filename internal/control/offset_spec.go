@@ -31,7 +31,8 @@ const (
 	Latest   = "latest"
 )
 
-// Target is the keyword that specifies the source offset that follows the last record in the target partition.
+// Target is the keyword for resuming where the target partition ends. Mirroring continues with the first source record
+// that comes after the last copied record.
 const Target = "target"
 
 // ParseOffsetSpec parses earliest, latest, target, an offset, or an RFC 3339 time. The error is an *InvalidError with
@@ -77,7 +78,8 @@ func (p OffsetSpec) String() string {
 // Offset returns the offset if p specifies an exact offset.
 func (p OffsetSpec) Offset() (at route.Offset, ok bool) { return p.offset, p.kind == specOffset }
 
-// IsTarget reports whether p specifies the source offset after the last record of the target partition.
+// IsTarget reports whether p is the keyword "target", which means: resume after the last record that the target
+// partition has.
 func (p OffsetSpec) IsTarget() bool { return p.kind == specTarget }
 
 // Timestamp returns the timestamp for a ListOffsets request: -2 for "earliest", -1 for "latest", or Unix milliseconds

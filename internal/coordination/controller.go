@@ -51,8 +51,8 @@ type Cluster interface {
 	// writer's change.
 	Write(ctx context.Context, topics []Topic) error
 	// Drop removes a topic, its pending commands, its pinned partitions and its entry in Route.Topics. The workers stop
-	// and forget its partitions. The topic's settings are kept, because without them a paused partition would resume
-	// until its worker has stopped it.
+	// the topic's partitions and discard their state. The topic's settings are kept. If the settings were removed, a
+	// paused partition would be mirrored again for a moment, before its worker stops the partition.
 	Drop(ctx context.Context, topic string) error
 	// Drain sets Worker.Draining. It returns *control.NotFoundError if the worker has never joined.
 	Drain(ctx context.Context, worker string, on bool) error

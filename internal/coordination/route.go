@@ -26,12 +26,13 @@ type Route struct {
 	TargetID string `json:"target_cluster_id,omitempty"`
 	Group    string `json:"offsets_group,omitempty"` // identifies this route's checkpoints in a store that several routes share
 	Rename   string `json:"rename,omitempty"`        // the topic rename pattern, with the cluster names filled in
-	// SourceBootstrap and TargetBootstrap are the comma-separated addresses from which a controller last read each
-	// cluster ID. Merge does not compare them. They let a controller recognize its route while it cannot read the
-	// cluster IDs.
+	// SourceBootstrap and TargetBootstrap are comma-separated bootstrap addresses. A controller stores its addresses
+	// here after it has read the Kafka cluster ID. While Kafka is unreachable, a controller compares these addresses
+	// instead of the cluster IDs. Merge does not compare the addresses.
 	SourceBootstrap string `json:"source_bootstrap,omitempty"`
 	TargetBootstrap string `json:"target_bootstrap,omitempty"`
-	// Topics maps each source topic that a worker has started to its target topic. Cluster.Drop removes the entry.
+	// Topics maps source topic names to target topic names. A topic is added when a worker starts to mirror it, and is
+	// removed by Cluster.Drop.
 	Topics map[string]string `json:"topics,omitempty"`
 }
 

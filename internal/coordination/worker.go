@@ -58,9 +58,10 @@ type Commands interface {
 	Changed() <-chan struct{}
 	// Pending returns the commands that have not been completed yet. It must not be called concurrently.
 	Pending(ctx context.Context) ([]Command, error)
-	// SaveFrom stores the partition's current producer epoch in the command's field From, so that the next worker does
-	// not repeat a reset that was applied but not marked as completed. In c itself, it updates only Version. It returns
-	// control.ErrConflict if the command was replaced or removed.
+	// SaveFrom stores the partition's current producer epoch in the field From of the stored command. If this worker
+	// applies the offset reset and then crashes, the next worker sees the changed epoch and does not repeat the reset.
+	// SaveFrom updates only the field Version of the argument c. It returns control.ErrConflict if the command was
+	// replaced or removed.
 	SaveFrom(ctx context.Context, c *Command, from control.Epoch) error
 	// Complete removes a command. If the worker rejected the command, the parameter rejection holds the reason, which
 	// Cluster.AwaitCommand then returns. Complete returns control.ErrConflict if the command was replaced.

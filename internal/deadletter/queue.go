@@ -349,8 +349,8 @@ const (
 )
 
 // write produces a batch of one record with the next sequence number, so that the broker deduplicates retries. Once
-// started, it keeps retrying even if the caller's context is canceled. The next replay has another producer ID, so it
-// would duplicate a record that was appended without an acknowledgement.
+// started, write keeps retrying even if the caller's context is canceled. Otherwise the broker could append the record
+// without the replay noticing. The next replay uses another producer ID, so it would write that record a second time.
 func (w *pass) write(caller context.Context, to route.Partition, b batch.Batch) error {
 	if err := caller.Err(); err != nil {
 		return err

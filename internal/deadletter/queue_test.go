@@ -208,7 +208,8 @@ func TestReplayFailsIfProgressCannotBeSaved(t *testing.T) {
 	o.requireReplay(Result{})
 }
 
-// The reverse route must be able to look up the producer ID before any record is written with it.
+// The route in the opposite direction must be able to look up the replay's producer ID before the replay writes its
+// first record.
 func TestNothingIsReplayedIfAnnounceFails(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
@@ -242,7 +243,8 @@ func TestReplayErrors(t *testing.T) {
 	o.requireReplay(Result{Replayed: 1})
 }
 
-// Regression test: the record that was in flight when the context ended was appended, but its progress was not saved.
+// Regression test: the context ended while a record was in flight. The target appended the record, but the replay
+// progress was not saved.
 func TestCanceledReplayCausesNoDuplicates(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)

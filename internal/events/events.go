@@ -194,9 +194,9 @@ func (l *Log) SetStore(store Store, maxStored int) {
 	l.store, l.maxStored = store, maxStored
 }
 
-// Flush persists the pending events that were emitted before the call, oldest first. Call it before committing a
-// checkpoint, so that an event that explains skipped records is never lost while the checkpoint survives. After an
-// error, the next Flush retries the remaining events.
+// Flush persists the pending events that were emitted before the call, oldest first. Call Flush before committing a
+// checkpoint. Otherwise a crash could leave a checkpoint that skips records, without the event that explains why. After
+// an error, the next Flush retries the remaining events.
 func (l *Log) Flush(ctx context.Context) error {
 	l.storing.Lock()
 	defer l.storing.Unlock()

@@ -29,7 +29,8 @@ type Config struct {
 	AllowAnonymousClients bool
 	// Connections limits the number of client connections.
 	Connections network.Quotas
-	// MaxInFlight is the number of in-flight requests at which the gateway stops reading from a connection.
+	// MaxInFlight limits the in-flight requests per connection. At the limit, the gateway stops reading from the
+	// connection.
 	MaxInFlight int
 	// MaxRequest is the maximum request size in bytes.
 	MaxRequest int

@@ -45,9 +45,9 @@ func newDirectory(cfg Config, front int32, ports []int32, log hclog.Logger, m *m
 	}
 }
 
-// translate records a broker's address and returns the gateway address that represents the broker. It closes any
-// connection to that gateway address that is forwarded to a different broker address, because the client would keep
-// sending requests to the wrong broker.
+// translate records a broker's address and returns the gateway address that represents the broker. Existing connections
+// to that gateway address may still be forwarded to a different broker address. translate closes those connections,
+// because their clients would keep sending requests to the wrong broker.
 func (d *directory) translate(id int32, host string, port int32) (publicHost string, publicPort int32) {
 	at := net.JoinHostPort(host, strconv.Itoa(int(port)))
 	d.mu.Lock()

@@ -45,7 +45,7 @@ func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]ver
 		return nil, err
 	}
 	if v, ok := resp.(*kmsg.ApiVersionsResponse); ok && len(body) >= 2 && binary.BigEndian.Uint16(body) == unsupportedVersion {
-		v.Version = 0 // brokers respond with version 0 to a version that they do not support
+		v.Version = 0 // if a broker does not support the request's ApiVersions version, it responds in version 0
 	}
 	if err = resp.ReadFrom(body); err != nil {
 		return nil, fmt.Errorf("decode %s response version %d: %w", kmsg.NameForKey(a.key), a.version, err)

@@ -74,7 +74,7 @@ type listeners struct {
 	metrics   net.Listener   // nil if --metrics is not set
 }
 
-// open opens all ports. If any fails, it closes the others and reports every failure.
+// open opens all ports. If a port cannot be opened, open closes the other ports and reports every failure.
 func (c *Config) open(ctx context.Context, b bounds) (d listeners, err error) {
 	var all []net.Listener
 	var errs []error

@@ -130,9 +130,9 @@ func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Dura
 	}
 }
 
-// numberByTime sorts the events of several workers by time, and replaces their unrelated IDs with IDs that are derived
-// from the timestamps. The new IDs are usually lower than the event IDs of this process, so a client that was polling
-// an earlier process receives few duplicates.
+// numberByTime sorts the events of several workers by time. Each worker numbers its events independently, so
+// numberByTime replaces the event IDs with the timestamps in microseconds. These new IDs are usually lower than the IDs
+// of this process's own events. An API client that polled an earlier process therefore receives few events twice.
 func numberByTime(stored []events.Event) []events.Event {
 	slices.SortStableFunc(stored, func(a, b events.Event) int { return a.Time.Compare(b.Time) })
 	last := int64(0)

@@ -30,10 +30,11 @@ type Config struct {
 	ID       string
 	Route    route.Route
 	Server   config.Server
-	Hostname string // advertised to other processes; if it is empty, see advertisedAddress
+	Hostname string // the host name that is advertised to other processes; if empty, advertisedAddress chooses the name
 }
 
-// Process holds what the components of one process share. Set it up from one goroutine, then call Run or Close.
+// Process holds the resources that the components of one process share. Set up a Process from one goroutine, then call
+// Run or Close.
 type Process struct {
 	Log      hclog.Logger
 	Registry *prometheus.Registry

@@ -37,8 +37,8 @@ func (e *RestartError) Error() string {
 	return text
 }
 
-// OnReload adds a function that applies a new configuration. It is called after Handler has been updated, and after the
-// functions that were added before it. It cannot fail, because the configuration has passed all checks.
+// OnReload adds a function that applies a new configuration. A reload first updates Handler, and then calls the added
+// functions in order. These functions cannot fail, because the configuration has passed all checks.
 func (p *Process) OnReload(apply func(next *config.File)) { p.reloads = append(p.reloads, apply) }
 
 // ReloadOnSIGHUP makes the process reload its configuration on SIGHUP. The parameter initial is the configuration that

@@ -8,6 +8,6 @@
 //   - Before a worker creates a target topic or writes to it. Both cluster IDs are known at that point, so this check
 //     guarantees that no records are copied for the wrong route.
 //
-// Each value is recorded by the first process that knows it. A ZooKeeper tree that was created by an older release or
-// by uReplicator has no route record yet.
+// Each value of the route record is stored by the first process that knows the value. A ZooKeeper tree that was created
+// by an older release or by uReplicator has no route record yet.
 package routecheck

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// ProbeTimeout is the longest time by which an unreachable Kafka cluster delays a process from joining its Causeway
-	// cluster.
+	// ProbeTimeout limits how long a starting process waits for an unreachable Kafka cluster. After this time, the
+	// process joins its Causeway cluster without that Kafka cluster's ID.
 	ProbeTimeout   = 2 * time.Second
 	retryInterval  = 5 * time.Second
 	requestTimeout = 30 * time.Second
@@ -163,10 +163,11 @@ func (c *Checker) check(ctx context.Context) error {
 	}
 }
 
-// confirm records the bootstrap addresses from which a cluster ID was read. If the ID could not be read, it requires
-// that one of the configured addresses is already recorded. This check is needed because Admit runs only on workers. If
-// a controller of another route became the leader, it would stop this route's topics and assign the other route's
-// topics to the workers.
+// confirm checks and updates the bootstrap addresses in the route record. If the Kafka cluster ID was read, confirm
+// stores the configured addresses. Otherwise at least one configured address must already be in the record.
+//
+// Controllers need this check, because Admit runs only on workers. Without the check, a controller of another route
+// could become the leader. That controller would stop this route's topics and assign its own topics to the workers.
 func confirm(key string, own []string, hasID bool, recorded *string) error {
 	isOwn := func(address string) bool { return slices.Contains(own, address) }
 	switch {

@@ -29,8 +29,8 @@ type dataPath interface {
 	Reset(ctx context.Context, p route.Partition, r connector.Reset) error
 }
 
-// clusterHandler implements coordination.Handler for every backend. The methods Reset, Suspend and Resume come from the
-// embedded state model.
+// clusterHandler implements coordination.Handler for every coordination backend. The methods Reset, Suspend and Resume
+// come from the embedded state model.
 type clusterHandler struct {
 	*statemodel.Model
 

@@ -34,8 +34,8 @@ func (r *recorder) Retry(p route.Partition) bool {
 	return true
 }
 
-// Reset simulates the connector: it saves the current epoch in the command and then stores the reset. A partition has
-// producer ID 7 and epoch 0 until it is reset.
+// Reset simulates the connector's offset reset: it saves the current producer epoch in the command and then stores the
+// new offset. A partition has producer ID 7 and epoch 0 until its offset is reset.
 func (r *recorder) Reset(ctx context.Context, p route.Partition, reset connector.Reset) error {
 	from := control.Epoch{ProducerID: 7}
 	r.mu.Lock()
@@ -132,7 +132,7 @@ func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
 	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
 	require.True(t, st.executed("orders-0 earliest", "orders-1 retry")())
 
-	// The worker is disconnected between the reset and the removal of its command.
+	// The worker is disconnected after it has reset the offset, but before it has removed the reset command.
 	st.mu.Lock()
 	st.cut = 1
 	st.mu.Unlock()

@@ -118,7 +118,7 @@ func (s *settings) readConsumer(v *legacyflags.Values) error {
 	}
 	s.Worker.Fetchers = max(1, f.Int("num.consumer.fetchers"))
 	s.Route.Limits.RecordsPerSecond = max(0, f.Float("consumer.num.of.messages.rate"))
-	s.rateAdjustable = s.Route.Limits.RecordsPerSecond > 0 // as in uReplicator, the rate can be changed only if a limit is configured
+	s.rateAdjustable = s.Route.Limits.RecordsPerSecond > 0 // as in uReplicator, a rate limit cannot be added at run time, only changed
 	switch s.Route.Start = f.String("auto.offset.reset"); s.Route.Start {
 	case connector.StartEarliest, connector.StartLatest:
 	default:

@@ -102,7 +102,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	mirrored := make(chan error, 1)
-	go func() { // Run waits for this goroutine; if it does not stop in time, the process exits anyway
+	go func() { // Run waits for this goroutine; if shutdown takes too long, the process exits without waiting
 		mirrored <- w.engine.Run(mirroring)
 		cancel()
 	}()
@@ -123,7 +123,7 @@ func (w *Worker) join(ctx context.Context) error {
 func (w *Worker) participate(ctx context.Context, member func(context.Context) error, stopMirroring func(), mirrored <-chan error) error {
 	var err error
 	left := make(chan struct{})
-	go func() { // participate waits for this goroutine; if it does not stop in time, the process exits anyway
+	go func() { // participate waits for this goroutine; if shutdown takes too long, the process exits without waiting
 		defer close(left)
 		err = member(ctx)
 	}()

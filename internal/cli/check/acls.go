@@ -23,8 +23,8 @@ func (p *checker) denial(role string, acl cluster.ACL) string {
 	return cfg.WithRole(role).Identity().Denial(acl)
 }
 
-// onTopic returns the ACL for an operation on a topic. The ACL does not name the topic, because one finding can list
-// several topics.
+// onTopic returns the ACL for an operation on a topic. The ACL does not name the topic, because one entry of the report
+// can list several topics.
 func onTopic(operation string) cluster.ACL {
 	return cluster.ACL{Operation: operation, Resource: "the topic"}
 }

@@ -20,7 +20,8 @@ const stateKey = "offsets.dir (--state)"
 type Config struct {
 	// File is the validated configuration of the mirror.
 	File *config.File
-	// TransactionWait is how long an open transaction on the source may take to end before it is reported.
+	// TransactionWait is how long the check waits for an open transaction on the source to end. A transaction that is
+	// still open after this time is reported.
 	TransactionWait time.Duration
 }
 

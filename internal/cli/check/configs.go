@@ -21,7 +21,8 @@ func groupByTarget(pairs []*topicPair) {
 	}
 }
 
-// configSources returns the source topics of the pair's target topic, and the largest partition count among them.
+// configSources returns all source topics that are mirrored into t's target topic. It also returns the largest
+// partition count of those source topics.
 func (t *topicPair) configSources() (sources []topicconfig.Source, partitions int32) {
 	for _, m := range t.merged {
 		sources = append(sources, topicconfig.Source{

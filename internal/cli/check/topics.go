@@ -133,8 +133,8 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 }
 
 // checkLoops finds topics that other routes would copy back, which creates a replication loop. It reads the loop
-// markers, which record where each topic came from. A mirror still runs if it cannot read them, so a read failure is
-// only a warning.
+// markers, which record where each topic came from. A failure to read the loop markers is only a warning, because a
+// mirror also runs without them.
 func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	if source.id == "" || target.id == "" { // the mirror also skips loop detection without cluster IDs
 		return
@@ -344,8 +344,8 @@ func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *top
 	p.checkDefaults(target, t)
 }
 
-// checkDefaults checks the configs that a missing target topic would have after its creation. validateCreation has
-// determined those configs.
+// checkDefaults checks a target topic that does not exist yet. It uses the configs that the topic would be created
+// with, as determined by validateCreation.
 func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 	p.checkLimits(target, t)
 	if target.configsErr != nil {

@@ -194,8 +194,8 @@ func (c Config) compare(ctx context.Context, f *config.File, sent int64, out Con
 	if err != nil {
 		return fmt.Errorf("could not compare: %w", err)
 	}
-	// The record count is checked only without Dir, because clusters stored in Dir also hold the records of earlier
-	// demos.
+	// Check the record count only if the demo has no data directory (Dir). Clusters that are stored in a data directory
+	// also hold the records of earlier demos.
 	if found.Equal && c.Dir == "" && found.Records != sent {
 		found.Equal, found.Difference = false, fmt.Sprintf("%d records were produced, but %d were compared", sent, found.Records)
 	}

@@ -53,7 +53,8 @@ type scannedLogs struct {
 	logs map[route.Partition]*scannedLog
 }
 
-// scannedLog holds the state of each producer in a partition, from the batches before the offset in the field "next".
+// scannedLog holds the state of each producer in a partition. The state covers the batches that were scanned so far.
+// The field "next" is the offset at which the next scan starts.
 type scannedLog struct {
 	topicID [16]byte
 	next    int64

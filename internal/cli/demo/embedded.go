@@ -65,8 +65,8 @@ func (c embeddedClusters) createTopics(endless bool) error {
 	}
 	clusters := []*kfake.Cluster{c.source}
 	if endless {
-		// Create the topics on the target too, so that they get the short retention. In a demo with a fixed duration,
-		// the mirror creates them.
+		// In an endless demo, create the topics on the target too, so that they get a short retention. In a demo with a
+		// fixed duration, the mirror creates the target topics.
 		clusters = append(clusters, c.target)
 	}
 	for _, t := range Topics() {

@@ -90,8 +90,8 @@ func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep
 	}
 	start("source", 1, &c.source, Topics())
 	var targetTopics []Topic
-	// Create the topics on the target too, so that they get the short retention. In a demo with a fixed duration, the
-	// mirror creates them.
+	// In an endless demo, create the topics on the target too, so that they get a short retention. In a demo with a
+	// fixed duration, the mirror creates the target topics.
 	if endless {
 		targetTopics = Topics()
 	}

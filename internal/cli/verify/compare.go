@@ -17,9 +17,9 @@ import (
 // pair is one source partition and the target partition that must hold its copy.
 type pair struct {
 	source, target route.Partition
-	// Reading starts at sourceFrom and targetFrom, and stops at sourceEnd. targetEnd is listed before sourceEnd. With a
-	// running mirror, this order guarantees that every target record before targetEnd is a copy of a source record
-	// before sourceEnd.
+	// Reading starts at the offsets sourceFrom and targetFrom, and stops at sourceEnd. A running mirror keeps writing,
+	// so the target's end offset is queried first and the source's end offset second. Every target record below
+	// targetEnd then has its original in the source below sourceEnd.
 	sourceFrom, sourceEnd int64
 	targetFrom, targetEnd int64
 	// olderAllowed means that the source has deleted a prefix of its log, so the target may have older records than the
@@ -52,15 +52,15 @@ type outcome struct {
 	difference     string // the first difference; empty if the partitions are equal
 }
 
-// alignment is a strategy for finding the first record that both the source and the target have, when either cluster
-// has deleted the start of its log.
+// alignment is a strategy for finding the first record that exists on both clusters. A strategy is needed if the source
+// or the target has deleted the start of its log.
 type alignment int
 
 const (
 	skipTarget alignment = iota // the source starts later: skip target records until one equals the source's first record
 	skipSource                  // the target starts later: skip source records until one equals the target's first record
-	// sameOffset assumes that a record has the same offset on the source and the target. It works for logs with
-	// identical records, where the other two strategies can match the wrong record.
+	// sameOffset assumes that a record has the same offset on the source and the target. This strategy is for logs in
+	// which many records have the same content. In such logs, a search by content can match the wrong record.
 	sameOffset
 )
 
@@ -92,8 +92,8 @@ func compare(ctx context.Context, source, target *side, p pair) (outcome, error)
 			return l.out, err
 		}
 		switch {
-		// The log cleaner has removed records from the source in the past, or it has removed records from the target
-		// and the source's configs cannot be read. Compare only the latest record of each key.
+		// Compare only the latest record of each key in two cases. Either the source log has been compacted in the
+		// past, or the target log has been compacted and the source topic's configs cannot be read.
 		case l.from.cleaned, l.to.cleaned && !p.retention.known:
 			return compareTables(ctx, source, target, p)
 		case l.to.cleaned:
@@ -186,8 +186,8 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 	}
 }
 
-// misaligned reports whether the target's record is older or newer than the source's record, according to the current
-// strategy for finding the first common record.
+// misaligned reports whether the target's record is older or newer than the source's record. The result depends on the
+// current strategy for finding the first record that exists on both clusters.
 func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer bool) {
 	if l.out.records > 0 {
 		return false, false

@@ -46,8 +46,9 @@ var (
 
 // partitionReader reads one partition in order.
 //
-// It sends its own Fetch requests and lets kgo decode the responses. The kgo consumer hides three facts that a comparison needs: the position after
-// batches without visible records, the gaps that the log cleaner leaves, and the timestamp of a compressed message in format 1.
+// The reader sends its own Fetch requests and uses kgo only to decode the responses. The kgo consumer does not expose
+// three things that a comparison needs: the fetch position after batches without visible records, the offset gaps that
+// compaction leaves, and the timestamp of a compressed message in message format 1.
 type partitionReader struct {
 	side      *side
 	at        route.Partition

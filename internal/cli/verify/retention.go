@@ -19,7 +19,7 @@ import (
 type cleanup struct {
 	known     bool
 	compacted bool
-	expired   time.Time // retention.ms allows the broker to delete older records; zero if there is no time limit
+	expired   time.Time // the broker may delete records older than this time (retention.ms); zero if there is no time limit
 	bytes     int64     // retention.bytes; 0 or less if there is no size limit
 }
 

@@ -29,8 +29,8 @@ type keyState struct {
 type row struct {
 	source, target keyState
 	filtered       bool // the route's filter drops a source record of this key
-	// unverifiable means that the target's record cannot be checked. The source's log cleaner may have removed the
-	// original record, and no later record with this key was mirrored to replace the copy.
+	// unverifiable means that the target's latest record for this key cannot be checked, because compaction may have
+	// removed the original from the source.
 	unverifiable bool
 }
 
@@ -105,9 +105,9 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 		// A record without a key is unverifiable, because the log cleaner removes all such records.
 		return nil
 	}
-	// The source's log cleaner may have removed the original of this record because of a later record that was not
-	// mirrored. The later record is either a value that the route's filter drops, or a tombstone that the filter drops
-	// and that has since been removed too.
+	// This target record may be correct although the source no longer has the original. Compaction removes the original
+	// when the source gets a newer record with the same key. If the route's filter drops that newer record, the target
+	// keeps the old record. The newer record can be a value, or a tombstone that compaction has removed too.
 	_, passes, err := applyFilter(rec, t.filter)
 	if err != nil {
 		return err
@@ -117,9 +117,9 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 	return err
 }
 
-// keepDifferences removes the keys that are equal on both clusters, and the keys whose difference is caused by
-// retention (cleanup.policy=compact,delete). Retention deletes the start of the log, so it can only explain missing
-// records that precede the first record that both clusters have.
+// keepDifferences removes the keys that are equal on both clusters. It also removes the keys that differ only because
+// of retention (cleanup.policy=compact,delete). Retention deletes only the start of a log. A missing record is
+// therefore accepted only if it is older than the first record that exists on both clusters.
 func (t *tableComparison) keepDifferences() {
 	firstSource, firstTarget := int64(noEnd), int64(noEnd)
 	for key, r := range t.rows {
@@ -172,8 +172,8 @@ func (t *tableComparison) awaitMirror(ctx context.Context) error {
 	return nil
 }
 
-// acceptNewerValues handles keys that were updated during the comparison. A log cleaner may then have removed the record that was to be compared.
-// Such a key is equal if the target has any of the newer values.
+// acceptNewerValues handles keys that got a new value on the source during the comparison. Compaction may already have
+// removed the old value of such a key. The key counts as equal if the target has any of the newer values.
 func (t *tableComparison) acceptNewerValues(ctx context.Context) error {
 	listOffsets, err := t.from.side.listOffsets(ctx, []string{t.source.Topic})
 	if err != nil {

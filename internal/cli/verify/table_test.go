@@ -120,7 +120,8 @@ func TestVerifyFailsIfTheTargetWillDeleteDataEarlier(t *testing.T) {
 	require.True(t, found.Equal, found)
 }
 
-// The target receives the latest value only after verify has listed its end offset. The log cleaner has already removed the value that verify expects.
+// The mirror writes the key's latest value to the target after verify has read the target's end offset. Compaction has
+// already removed the older value that verify expects.
 func TestVerifyOfTablesFollowsARunningMirror(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")

@@ -105,8 +105,8 @@ func (v Result) compared() string {
 	return text
 }
 
-// Run compares the selected topics and stops at the first difference. An error means that they could not be compared.
-// The result's Warnings are set even then.
+// Run compares the selected topics and stops at the first difference. An error means that the topics could not be
+// compared. The result's Warnings are set even after an error.
 func Run(ctx context.Context, cfg Config) (Result, error) {
 	r := &cfg.File.Route
 	topics, filterErr := cfg.File.Filter()
@@ -190,7 +190,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 var errDifferent = errors.New("different")
 
 // plan pairs each source partition with its target partition and lists their offsets. It lists the target's offsets
-// first. The comment in the pair type explains why.
+// first, so that a running mirror cannot add target records whose originals are beyond the source's end offset.
 func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, Result, error) {
 	if err := source.listTopics(ctx); err != nil {
 		return nil, Result{}, err

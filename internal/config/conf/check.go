@@ -38,7 +38,7 @@ func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
 		return c.follow(n, t, key)
 	case c.unset[n] != nil:
 		for _, decodeErr := range c.unset[n] {
-			decodeErr.Key = key // the key was not known when the variable was expanded
+			decodeErr.Key = key // the config key was not known yet when the environment variable was expanded
 		}
 		return false
 	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" && c.expanded[n] == "":
@@ -76,9 +76,9 @@ func (c *checker) follow(n *yaml.Node, t reflect.Type, key string) bool {
 	return readable && len(c.errs) == before
 }
 
-// keep filters the children of n, and keeps those for which the valid function returns true. The children are passed in
-// groups of the given size, such as 2 for a key and its value. keep returns false if all children were removed, because
-// decoding the result as an empty value would change its meaning.
+// keep removes the invalid children of the YAML node n. The function valid is called for each group of children. size
+// is the group size, such as 2 for a key and its value. keep returns false if all children were removed, because an
+// empty value would have a different meaning than the original value.
 func (c *checker) keep(n *yaml.Node, size int, valid func(i int) bool) bool {
 	var kept []*yaml.Node
 	for i := 0; i < len(n.Content); i += size {

@@ -22,7 +22,7 @@ func (c *checker) expand(n *yaml.Node) {
 		}
 	case yaml.ScalarNode:
 		c.expandScalar(n)
-	case yaml.DocumentNode, yaml.AliasNode: // the target of an alias is expanded where it is defined
+	case yaml.DocumentNode, yaml.AliasNode: // variables in a YAML alias are expanded at the anchor that the alias refers to
 	}
 }
 

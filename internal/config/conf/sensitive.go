@@ -42,9 +42,9 @@ func printableVariable(name, value string) string {
 	return redact.Mask
 }
 
-// withoutValue masks the part of the document that an error of the YAML library quotes, because that part can be a
-// secret. For example, an unquoted password that begins with an asterisk is parsed as an alias, and the error quotes
-// its name.
+// withoutValue masks the document text that a YAML error message quotes, because that text can be a secret. For
+// example, an unquoted password that begins with an asterisk is parsed as a YAML alias. The error message would then
+// show the password as the alias name.
 func withoutValue(err error) error {
 	if err == nil || !quotedByYAML.MatchString(err.Error()) {
 		return err

@@ -184,8 +184,8 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	return err
 }
 
-// silenceChecks is how many times, within one SilenceLimit interval, watchSilence checks whether ZooKeeper is still
-// responding.
+// silenceChecks sets how often watchSilence checks whether ZooKeeper is still responding. It is the number of checks
+// per SilenceLimit interval.
 const silenceChecks = 20
 
 // watchSilence returns errSilent when ZooKeeper has not responded for SilenceLimit, so that the leader stops before its

@@ -126,8 +126,8 @@ func (c *Controller) electionRecords(s *Session, epoch int64) (set, create []byt
 	return set, create, err
 }
 
-// guard returns the version check that fences former leaders, for an election that this session has already won. It is
-// needed, for example, if the response to the election transaction was lost.
+// guard returns the znode version check that fences former leaders. It is used when this session has already won the
+// election, for example if the response to the election transaction was lost.
 func (c *Controller) guard(ctx context.Context, s *Session) (Guard, bool, error) {
 	record, stat, err := s.GetRecord(ctx, c.cfg.Cluster.epochPath(), nil)
 	if err != nil {

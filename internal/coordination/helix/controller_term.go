@@ -381,7 +381,7 @@ func (t *Term) applyView(r readResult, name string) []znodeRef {
 	}
 	if r.exists {
 		if r.record == nil {
-			r.record = NewRecord("") // differs from any valid view, so it will be overwritten
+			r.record = NewRecord("") // this empty record differs from every valid external view, so the controller overwrites the znode
 		}
 		t.views.written[name] = r.record
 		t.snap.markDirty(name)
@@ -469,9 +469,10 @@ func (t *Term) applyMessage(r readResult, instance, id string) []znodeRef {
 	return nil
 }
 
-// messageDeleted removes a message from the snapshot and returns the current state znode that must be read again. The
-// cached current state may be older than the deletion, for example after a connection loss. If the controller treated
-// an ONLINE partition as OFFLINE, it could give the partition a second owner.
+// messageDeleted removes a deleted Helix message from the cached cluster state. It returns the instance's current state
+// znode, which the caller must read again. The cached copy of that znode may be outdated, for example after a
+// connection loss. With an outdated copy, the controller could treat an ONLINE partition as OFFLINE and give the
+// partition a second owner.
 func (t *Term) messageDeleted(instance, id string) []znodeRef {
 	m, live := t.snap.queues[instance][id], t.snap.live[instance]
 	t.snap.setQueued(instance, id, nil, true)
@@ -486,8 +487,8 @@ func distinct(refs []znodeRef) []znodeRef {
 	return slices.Compact(refs)
 }
 
-// isOpError reports whether a transaction failed because of one of its operations and not because of the guard. The
-// other operations can then be retried individually.
+// isOpError reports whether a ZooKeeper transaction failed because of one of its operations, and not because of the
+// version check that fences former leaders. The other operations can then be retried individually.
 func isOpError(err error) bool {
 	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrDenied)
 }

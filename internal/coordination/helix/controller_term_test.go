@@ -35,8 +35,8 @@ func liveRecord(name, session string) *Record {
 	return r
 }
 
-// When a message is deleted, the cached current state may be older than the deletion. Using the cached state would give
-// a second owner to a partition that has just gone ONLINE.
+// When a transition message is deleted, the controller's cached partition states may be outdated. If the controller
+// used them, a partition that has just gone ONLINE would get a second owner.
 func TestCurrentStateIsReadAgainAfterMessageDeletion(t *testing.T) {
 	t.Parallel()
 	term := offlineTerm()

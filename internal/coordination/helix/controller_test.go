@@ -522,7 +522,8 @@ func TestControllerWaitsForItsCluster(t *testing.T) {
 	r := newFixture(t)
 	require.NoError(t, r.session().DeleteTree(t.Context(), r.cfg.Cluster.Root()))
 	l := r.controller("ctrl1")
-	// Create an unrelated cluster only to pass time, so that the controller tries to become the leader.
+	// Create an unrelated cluster only as a delay. During that delay, the controller tries to become the leader of its
+	// own cluster, which does not exist yet.
 	r.cfg.Cluster += "-unrelated"
 	require.NoError(t, NewAdmin(r.session(), r.cfg.Cluster).CreateCluster(t.Context(), nil))
 	require.Empty(t, l.terms)

@@ -101,9 +101,9 @@ func (d *dispatcher) markHandoversDirty() {
 	}
 }
 
-// markDeferredDirty schedules a new evaluation of the resources that are waiting for space in an instance's queue, once
-// that queue is half empty. Without that threshold, every deleted message would cause all waiting resources to be
-// evaluated again.
+// markDeferredDirty handles resources whose messages did not fit into an instance's queue. When that queue is half
+// empty, these resources are scheduled for a new evaluation. Without that threshold, every deleted message would cause
+// a new evaluation of all waiting resources.
 func (d *dispatcher) markDeferredDirty() {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
@@ -181,7 +181,8 @@ func (d *dispatcher) writeChunk(ctx context.Context, messages []*Message, ops []
 }
 
 // recordSent adds sent messages to the cached cluster state. If it is unknown whether a message was written, recordSent
-// schedules a read of that queue before the controller computes further transitions.
+// schedules a read of the recipient's message queue. The controller reads the queue before it computes further
+// transitions.
 func (d *dispatcher) recordSent(sent, unknown []*Message) {
 	c := d.t.cluster()
 	d.t.mu.Lock()

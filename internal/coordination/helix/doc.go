@@ -22,5 +22,5 @@
 // Close waits for the goroutines of a Session. The goroutines of a Participant, Controller or Spectator exit before its
 // Run method returns.
 //
-// Of this module's packages, this package may import only the internal packages and package route.
+// This package may import only two kinds of Causeway packages: internal packages and package route.
 package helix

@@ -56,8 +56,9 @@ type ParticipantConfig struct {
 	Concurrency int
 	// CommitDelay is how long the participant collects finished transitions before it reports them in one transaction.
 	CommitDelay time.Duration
-	// TakeoverGrace is how much longer than the session timeout the participant waits for an existing live instance
-	// znode with its name to expire. Such a znode usually belongs to a previous run of the same process.
+	// TakeoverGrace applies if a live instance znode with this participant's name already exists. Such a znode usually
+	// belongs to a previous run of the same process. The participant waits for the znode to expire, for at most the
+	// session timeout plus TakeoverGrace.
 	TakeoverGrace time.Duration
 	// RetryMin is how long a partition stays in ERROR after its first failure. The participant then moves it to
 	// OFFLINE, so that the controller can bring it ONLINE again. The delay doubles with each consecutive failure, up to

@@ -103,9 +103,9 @@ func (t *participantSession) register(ctx context.Context) error {
 }
 
 // registerAtomically tries to create the live instance znode and the current states in one transaction. needsFallback
-// is true if that cannot work, because the states are too large or one of their znodes cannot be created. Both results
-// are false if another process took the instance name first, or if the response was lost and the transaction was not
-// applied.
+// is true if one transaction cannot work, because the states are too large or one of their znodes cannot be created.
+// registered and needsFallback are both false in two cases: another process took the instance name first, or the
+// response was lost and the transaction was not applied.
 func (t *participantSession) registerAtomically(ctx context.Context, liveOp Op, ops []Op) (registered, needsFallback bool, err error) {
 	all := append(slices.Clone(ops), liveOp)
 	if len(zkconn.Chunks(all, len(all))) > 1 {

@@ -20,8 +20,8 @@ var errNameLost = errors.New("the live instance znode was deleted or replaced by
 const (
 	// rescanInterval is how often the message queue is polled, in case a watch event is lost.
 	rescanInterval = 30 * time.Second
-	// checksPerLimit is how many times, within one SilenceLimit interval, a suspended participant checks whether
-	// ZooKeeper is responding again.
+	// checksPerLimit sets how often a suspended participant checks whether ZooKeeper is responding again. It is the
+	// number of checks per SilenceLimit interval.
 	checksPerLimit = 50
 )
 
@@ -311,10 +311,10 @@ func (t *participantSession) participantStateLocked(now time.Time) participantSt
 	}
 }
 
-// cancelLocked handles the cancellation message m. It cancels matching transitions that have not started, whether they
-// are already waiting to run or are in the messages argument. Both the cancellation and the canceled message are
-// deleted. A running transition is not interrupted, because it may be partly done. cancelLocked returns the remaining
-// messages.
+// cancelLocked handles the cancellation message m. It cancels the matching transitions that have not started. These
+// transitions may be waiting to run, or may be in the messages argument. Both the cancellation message and the canceled
+// message are deleted. A running transition is not interrupted, because it may be partly done. cancelLocked returns the
+// remaining messages.
 func (t *participantSession) cancelLocked(m *Message, messages []*Message) []*Message {
 	t.finishLocked(messageResult{message: m})
 	same := func(o *Message) bool { return o.From == m.From && o.To == m.To && o.Resource == m.Resource }

@@ -72,8 +72,8 @@ func (c Cluster) instanceDirs(i string) []string {
 	return dirs
 }
 
-// requiredInstanceDirs is how many of the paths from instanceDirs, counted from the first, must exist for an instance
-// to be considered set up.
+// requiredInstanceDirs is the number of mandatory paths at the start of the list that instanceDirs returns. An instance
+// is set up when all of these paths exist.
 const requiredInstanceDirs = 4
 
 // checkName returns an error if name is not a valid znode name.

@@ -125,7 +125,7 @@ func newIdeal(r *Record, version int32) *idealNode {
 	var err error
 	if n.replicas, err = strconv.Atoi(replicas); err != nil {
 		n.replicas = 0
-		if len(r.Map) > 0 { // like Java Helix, use the replica count of the first partition by name
+		if len(r.Map) > 0 { // like Java Helix, use the replica count of the partition whose name sorts first
 			n.replicas = len(r.Map[slices.Min(slices.Collect(maps.Keys(r.Map)))])
 		}
 	}

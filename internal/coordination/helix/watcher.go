@@ -41,8 +41,8 @@ type watcher struct {
 	known map[znodeRef]map[string]bool
 	// unwatched reports whether a znode is read without a watch. Such a znode is read only when it is passed to mark.
 	unwatched func(znodeRef) bool
-	// awaited reports whether a missing record should be watched until it is created. Other records are discovered
-	// through the watch on their directory.
+	// awaited reports whether the watcher should set a watch for the creation of a missing znode. Other new znodes are
+	// discovered through the watch on their parent directory.
 	awaited   func(znodeRef) bool
 	malformed func()
 	reads     func(n int)

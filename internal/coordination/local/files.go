@@ -160,7 +160,7 @@ func encode(d *data) (map[string][]byte, error) {
 	for name, topic := range d.Settings {
 		settings.Topics[name] = topic.Clone()
 	}
-	for name, topic := range d.Topics { // the assignment is not stored, so store its paused partitions as settings
+	for name, topic := range d.Topics { // the assignment is not saved to disk, so save partitions that are paused in the assignment as topic settings
 		for n := range topic.Assigned {
 			if own := settings.Topics[name]; topic.Blacklisted(n) {
 				own.Pause(n, true)

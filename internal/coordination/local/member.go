@@ -18,7 +18,7 @@ import (
 
 const (
 	maxTransitions = 1000        // maximum number of concurrent state transitions on a worker; each uses a goroutine
-	dropRetryDelay = time.Second // the worker retries a failed drop itself, because the controller does not reset dropped topics
+	dropRetryDelay = time.Second // delay before a worker retries a failed transition to Dropped; the controller does not retry it
 )
 
 // member implements coordination.Member and coordination.Commands.

@@ -66,9 +66,9 @@ type ownWrite struct {
 	at     time.Time
 }
 
-// ownTag is this leader's latest change to the Helix tag that marks a worker as draining. A tag has no version that
-// shows whether the data from a ZooKeeper watch is newer, so the change overrides the watched data for the whole
-// ownWriteHoldTime.
+// ownTag is this leader's latest change to the Helix tag that marks a worker as draining. Tags have no version, so the
+// leader cannot tell whether data from a ZooKeeper watch is older or newer than its own change. The leader therefore
+// uses its own change until ownWriteHoldTime has passed.
 type ownTag struct {
 	draining bool
 	at       time.Time
@@ -105,7 +105,7 @@ func (c *cluster) follow(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-c.term.Changed():
-		case <-c.holdExpiry(): // a tag change no longer overrides the watched data, which may contain another writer's change
+		case <-c.holdExpiry(): // the leader's own tag change has expired; use the tags from ZooKeeper again
 		case <-c.woken:
 			if err := errors.Join(c.readBalancing(ctx), c.readExcluded(ctx)); err != nil && ctx.Err() == nil {
 				c.log.Warn("failed to read the cluster settings from ZooKeeper", "error", err)
@@ -121,8 +121,9 @@ func (c *cluster) follow(ctx context.Context) {
 	}
 }
 
-// holdExpiry returns a channel that fires when the oldest of this leader's tag changes stops overriding the data from
-// the ZooKeeper watches. It returns nil if there is no such change.
+// holdExpiry returns a channel that fires when this leader's oldest change to a Helix tag expires. Until then, the
+// leader uses its own change instead of the data from the ZooKeeper watches. holdExpiry returns nil if there is no such
+// change.
 func (c *cluster) holdExpiry() <-chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -418,9 +419,9 @@ func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 	return ideal
 }
 
-// setOrder stores the owner of each partition with a hot standby as the first entry of a Helix preference list, and
-// sets REPLICAS so that both workers may be ONLINE. It does not change the record of a topic that has no standbys and
-// no preference lists.
+// setOrder records which worker is the owner of each partition that has a hot standby. The owner is stored as the first
+// entry of the partition's Helix preference list. setOrder also sets REPLICAS, so that the owner and the standby may
+// both be ONLINE. It does not change the record of a topic that has no standbys and no preference lists.
 func setOrder(r *helix.Record, t coordination.Topic) {
 	if len(r.List) == 0 && len(t.First) == 0 {
 		return

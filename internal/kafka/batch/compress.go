@@ -72,7 +72,7 @@ func (c *compressor) gzipAll(src []byte) (err error) {
 		return err
 	}
 	if compress.ShannonEntropyBits(src)/8 > len(src)-len(src)/64 {
-		return nil // encrypted or already compressed, so a higher level cannot help
+		return nil // the data is encrypted or already compressed, so a higher gzip level cannot help
 	}
 	if c.thorough == nil {
 		if c.thorough, err = gzip.NewWriterLevel(nil, thoroughLevel); err != nil {

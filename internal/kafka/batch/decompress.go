@@ -253,7 +253,8 @@ func unlz4Block(dst, block []byte, how lz4Block) ([]byte, error) {
 	}
 }
 
-// unzstd uses dst as the window, so the window size in the frame header costs no memory. The capacity of dst bounds the output.
+// unzstd decompresses a zstd payload into dst. The decoder uses dst as its decompression window, so a large window size
+// in the frame header allocates no extra memory. The capacity of dst limits the output.
 func (d *decompressor) unzstd(dst, src []byte, limit int) ([]byte, error) {
 	if d.zstd == nil {
 		decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
@@ -274,7 +275,7 @@ func (d *decompressor) unzstd(dst, src []byte, limit int) ([]byte, error) {
 			return out, nil
 		case size < limit: // the library does not always distinguish a full buffer from corrupt data
 		default:
-			return nil, errTooLarge // if the data is corrupt instead, the streaming decoder reports that
+			return nil, errTooLarge // the caller falls back to the streaming decoder, which reports corrupt data
 		}
 	}
 }

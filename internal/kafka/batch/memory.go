@@ -14,10 +14,11 @@ import (
 //   - No buffer of a workspace is larger than limits.buffer. A batch that does not fit is decoded as a stream, one record at a time.
 //   - A workspace that needs a larger buffer, for one large record or a large zstd window, first takes the large-buffer lock. It frees the
 //     large buffers before it releases the lock.
-//   - A batch that needs more than that fails with a *TooLargeError.
+//   - A batch that does not fit even into the large buffers fails with a *TooLargeError.
 //
-// Waiting for memory cannot deadlock. A workspace is always acquired before the large-buffer lock, and the holder of
-// that lock never waits. This requires that callbacks neither block nor decode another batch.
+// Waiting for decoding memory cannot deadlock. A caller always acquires its set of buffers first and the large-buffer
+// lock second, and the holder of that lock never waits. For this to hold, callbacks must not block and must not decode
+// another batch.
 
 const (
 	defaultMemoryLimit = 256 << 20

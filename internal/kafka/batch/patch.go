@@ -31,7 +31,8 @@ func (b Batch) Patch(p Producer) {
 	attributes := b.int16(attrsAt) &^ (appendTimeBit | transactionalBit | deleteHorizonBit)
 	binary.BigEndian.PutUint16(b[attrsAt:], uint16(attributes))
 	b.putProducer(p)
-	// The two checksums cover the same number of bytes, so their XOR depends only on the changed bits.
+	// The old and the new header have the same length, so the XOR of their CRCs depends only on the header bits that
+	// changed.
 	if delta := before ^ crc32.Checksum(header, castagnoli); delta != 0 {
 		binary.BigEndian.PutUint32(b[crcAt:], b.CRC()^shiftCRC(delta, len(b)-HeaderSize))
 	}

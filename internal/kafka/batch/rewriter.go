@@ -43,7 +43,7 @@ type Options struct {
 type Piece struct {
 	Batch     Batch
 	First     route.Offset // source offset of the first record
-	Next      route.Offset // source offset to resume from once the target has this batch; it skips dropped records
+	Next      route.Offset // source offset at which mirroring continues after this batch and any dropped records
 	Oversized bool         // the batch has a single record and exceeds MaxBytes
 }
 
@@ -169,7 +169,7 @@ func (w *workspace) read(b Batch, o *Options, flush func(next route.Offset) erro
 			}
 		}
 		need := w.buffered() + size
-		if limit := 2 * r.limits.record; need > limit && b.Codec() != None { // uncompressed input is already in memory at this size
+		if limit := 2 * r.limits.record; need > limit && b.Codec() != None { // the limit does not apply to uncompressed batches, whose records are already in memory
 			return r.tooLarge("the rewritten batch", need, limit)
 		}
 		r.reserve(need)

@@ -60,8 +60,9 @@ func (r *Reader) fill(n int) error {
 		if err != nil {
 			return r.failCodec(err)
 		}
-		// Most clients write a snappy payload as one block. Snappy needs no decompression window, so the block may also
-		// use the memory that is allowed for a zstd window. That doubles the limit.
+		// Most clients write a snappy payload as one large block. The block may be twice as large as the record size
+		// limit. Snappy needs no decompression window, so the memory that is reserved for a zstd window is available
+		// too.
 		if err = r.reserveUpTo("a decompressed block", size, 2*r.limits.record); err != nil {
 			return err
 		}
@@ -79,8 +80,9 @@ func (r *Reader) fill(n int) error {
 	return nil
 }
 
-// grow makes sure that size more decompressed bytes fit into the buffer, which will have to hold n unread bytes. It
-// discards bytes that were read, except for the history that linked lz4 blocks refer to.
+// grow makes room in the buffer for more decompressed data. size is the number of bytes to append next, and n is the
+// number of unread bytes that the caller needs. grow discards bytes that were already read, except for the recent
+// output that linked lz4 blocks may refer to.
 func (r *Reader) grow(n, size int) {
 	if cap(r.scratch)-len(r.scratch) >= size {
 		return
