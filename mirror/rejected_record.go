@@ -58,7 +58,7 @@ func (a *rejectedRange) affects(e *entry) bool {
 	return e.first < a.next && e.next > a.first
 }
 
-// configureRewrite sets the rewrite options for an affected entry.
+// configureRewrite sets the rewrite options for a batch that contains a record that the target has rejected.
 func (a *rejectedRange) configureRewrite(e *entry, o *batch.Options) {
 	if !a.single {
 		o.MaxBytes = 1 // forces one record per batch

@@ -76,7 +76,7 @@ func TestRejectedRecordIsSkippedAfterATakeover(t *testing.T) {
 	r.rejectRecord(badTime)
 	r.respond(lastSequence(1))
 	r.feed(4, four)
-	r.take(true, 0, 0, 1) // resend the last batch with the lane's own boundaries
+	r.take(true, 0, 0, 1) // resend the last batch as this lane has split it
 	r.fail(route.Order)   // the stored batch had different boundaries
 	h := logShows(1, 1)
 	r.respond(h)
@@ -89,7 +89,8 @@ func TestRejectedRecordIsSkippedAfterATakeover(t *testing.T) {
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
 
-// The target has accepted the record from another owner in the meantime, so it is not skipped.
+// Another worker has sent the rejected record in the meantime, and the target has accepted it. The record must
+// therefore not be skipped.
 func TestRecordAcceptedFromAnotherOwnerIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Oversized: Skip}})

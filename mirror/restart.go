@@ -16,9 +16,10 @@ func (l *Lane) PendingEpochBump() EpochBump {
 	return l.pos.bump
 }
 
-// RejectedForSize reports whether the target has rejected a batch as too large. limit is the size in bytes to which the
-// lane splits batches, or 0 if there is none. If the target's limit has changed since, the lane must be restarted. size
-// is the size of the batch in bytes if it exceeds limit, and otherwise 0.
+// RejectedForSize reports whether the target has rejected a batch as too large. The result limit is the lane's maximum
+// batch size in bytes, or 0 if the lane does not split batches. If the target's size limit has changed, the lane must
+// be restarted. The result size is the size of the rejected batch in bytes if that batch exceeds the lane's maximum,
+// and otherwise 0.
 func (l *Lane) RejectedForSize() (limit, size int, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

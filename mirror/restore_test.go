@@ -20,8 +20,8 @@ import (
 // and the target's retention deletes records. Records may be identical and their timestamps may be constant, so the
 // target's last record alone does not identify a position in the source.
 //
-// Invariant: every record that the source still has before a committed offset was written to the target, in order.
-// Duplicates are allowed only if they are reported: by an event, by a halt, or by a request for a new epoch.
+// Invariant: if a record is still on the source and precedes a committed offset, it was written to the target, in
+// order. Duplicates are allowed only if they are reported: by an event, by a halt, or by a request for a new epoch.
 type restoreModel struct {
 	*world
 

@@ -40,7 +40,8 @@ func (o outputBudget) allowance(laneBytes int64) int {
 	if laneBytes >= o.buffers.Max()/laneOutputDivisor || o.rewritten.Used() > overdraft && o.buffers.Used() > o.buffers.Max()+overdraft {
 		return 0
 	}
-	return int(max(overdraft/o.streams, 1)) // divided, because all streams may be re-encoding at the same time
+	// Each stream gets an equal share of the memory, because all streams may be re-encoding at the same time.
+	return int(max(overdraft/o.streams, 1))
 }
 
 // errPostponed means that re-encoding stopped for lack of memory before all fetched batches were processed.

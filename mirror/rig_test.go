@@ -220,7 +220,8 @@ func (r *rig) countEvents(kind events.Type) (n int) {
 	return n
 }
 
-// confirmFirst sends and acknowledges a first batch with the records 0 and 1, after which the lane pipelines batches.
+// confirmFirst sends a first batch with the records 0 and 1, and acknowledges it. The lane may then have several
+// batches in flight.
 func (r *rig) confirmFirst() {
 	r.t.Helper()
 	r.respond(fresh)

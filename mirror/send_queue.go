@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// sendQueue holds a partition's batches from the time they have their producer ID, epoch and sequence until the target
-// acknowledges them.
+// sendQueue holds a partition's batches until the target acknowledges them. A batch is added once it has its producer
+// ID, epoch and sequence number.
 type sendQueue struct {
 	queue    ring[entry]
 	ready    int32        // the sequence of the next entry to be queued
@@ -37,7 +37,7 @@ func (o *sendQueue) headSequence() int32 {
 	return o.ready
 }
 
-// batches returns the entries from first to last that have records.
+// batches returns the queue entries between the indexes first and last, inclusive. It omits entries without records.
 func (o *sendQueue) batches(first, last uint64) (all []takeover.Batch) {
 	for i := first; i <= last && i < o.queue.tail; i++ {
 		if e := o.queue.at(i); e.records > 0 {
@@ -104,7 +104,7 @@ func (l *Lane) SentAll() {
 
 // windowBytesLocked returns how many bytes may be sent with acks=1 before a batch must use acks=all. Memory is freed
 // only by an acks=all response, so a partition with a small buffer must use acks=all more often. Otherwise its buffer
-// would fill up, and it would stall for the duration windowQuiet.
+// would fill up, and the partition would stall until its idle timer (windowQuiet) expires.
 func (l *Lane) windowBytesLocked(now time.Time) int64 {
 	return min(maxWindowBytes, l.meter.limit(now, l.stream.cfg.LaneBytes)/4)
 }
@@ -156,7 +156,7 @@ func (l *Lane) windowEndLocked() (uint64, bool) {
 	if !l.maySendLocked(i) {
 		return 0, false
 	}
-	o.sent = i + 1 // later entries have no records, and nextLocked skips them again
+	o.sent = i + 1 // the later queue entries have no records, so they are not sent
 	return i, true
 }
 
@@ -172,12 +172,14 @@ func (l *Lane) maySendLocked(i uint64) bool {
 		return true
 	}
 	l.rewindLocked(l.out.incomplete)
-	l.activateLocked() // this is reached from Next, which does not add the lane to the active set
+	// The caller (Next) does not add the lane to the stream's set of active lanes, so add it here.
+	l.activateLocked()
 	l.checkDrainedLocked()
 	return false
 }
 
-// rewindLocked makes the oldest unacknowledged entry the next one to send, and fetches it again if refetch is set.
+// rewindLocked restarts sending at the oldest unacknowledged batch. If refetch is set, the queued batches are discarded
+// and fetched again from the source.
 func (l *Lane) rewindLocked(refetch bool) {
 	l.out.sent, l.out.window = l.out.queue.head, ackWindow{}
 	if refetch {
@@ -340,9 +342,10 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	l.wakeFetcherLocked(now)
 }
 
-// trimLocked advances the checkpoint over offset ranges at the head of the queue that have no records to send. It does
-// nothing while the target may have records after the checkpoint. Those records may come from such a range, which
-// compaction has emptied since, so they must be counted from the start of the range.
+// trimLocked advances the checkpoint past source offsets at the head of the queue that have no records to send. It does
+// nothing while the target may have records after the checkpoint. Compaction may have removed those records from the
+// source after they were copied. If the checkpoint moved past their offsets, newer source records would be mistaken for
+// them and skipped.
 func (l *Lane) trimLocked() {
 	q := &l.out.queue
 	if l.out.incomplete || !l.inSyncLocked() {
@@ -365,7 +368,8 @@ func (l *Lane) failedLocked(err *route.PartitionError) {
 	l.pos.lastError = err.Error()
 }
 
-// lateAfter is how late a response must be before new batches are copied out of their shared fetch buffers.
+// lateAfter is the time after which a Produce response counts as late. While a response is late, new batches are copied
+// out of the fetch buffers that they share with other partitions.
 const lateAfter = time.Second
 
 // waitsLocked reports whether a batch that is queued now will probably stay in the queue for a while.

@@ -62,8 +62,8 @@ func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 }
 
 // Compaction has removed all copied records from the source, and the empty fetch response arrives before the target's
-// last sequence is known. If the checkpoint's offset moved past the removed records but its sequence did not, later
-// records would be skipped as already copied, and be lost.
+// last sequence is known. The checkpoint's source offset must not move past the removed records while its sequence
+// number stays the same. Otherwise later records would be skipped as already copied, and be lost.
 func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
@@ -98,9 +98,9 @@ func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 	}
 }
 
-// A transaction marker uses an offset but no sequence. The previous owner split the records after the marker
-// differently, so the target ends inside one of this lane's batches. That must not cause an epoch bump, which would
-// fence every other owner.
+// A transaction marker uses an offset but no sequence number. The previous owner grouped the records after the marker
+// into different batches, so the target's last record is in the middle of one of this lane's batches. That must not
+// cause a producer epoch bump, which would fence every other owner.
 func TestDifferentBatchBoundaryAfterAMarkerKeepsTheEpoch(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
@@ -135,7 +135,9 @@ func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 			r.respond(lastSequence(103))
 			r.feed(108, row.left...)
 			r.respond(logShows(103, 103))
-			r.feed(108, row.left...) // fetched again after the target's log is read, and after the number of records to skip is corrected
+			// The lane fetches the records again twice: after it has read the target's log, and after it has corrected
+			// the number of records to skip.
+			r.feed(108, row.left...)
 			r.feed(108, row.left...)
 			var got []int
 			for seq := int32(104); r.lane.Next() > 0; {

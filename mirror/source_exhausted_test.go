@@ -13,7 +13,8 @@ import (
 )
 
 // The target had six records after the checkpoint when the process crashed, and the source now has fewer. Regression
-// test: an idle partition waited forever, and an active one skipped new records until it had counted six.
+// test: an idle partition waited forever for the missing source records. An active partition mistook new records for
+// the six copied records, and skipped them.
 func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 	t.Parallel()
 	unread := logShows(55, 0)

@@ -85,7 +85,8 @@ func TestNewOwnerSendsAlongsideThePreviousOne(t *testing.T) {
 	require.Empty(t, why)
 }
 
-// A lane that was producing becomes a standby when the broker rejects a batch that another owner stored long ago.
+// A producing lane becomes a standby when the broker rejects its batch because another worker is far ahead and has
+// already written those records.
 func TestOvertakenOwnerBecomesAStandby(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(100), 1, Plan{Ownership: takeover.HotStandby})
@@ -200,7 +201,8 @@ func (r *rig) nextQuery() offsets.QueryKind {
 }
 
 // If the source has offsets without records, the new owner must read the target's log before it sends. The previous
-// owner has produced more by then, and the new owner must still start to produce alongside it.
+// owner keeps producing during that read. The new owner must still start to produce, without waiting for the previous
+// owner to stop.
 func TestNewOwnerJoinsAfterOffsetHoles(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.Handover})
@@ -324,8 +326,8 @@ func TestUnreachableTargetCausesNoRepeatedFetches(t *testing.T) {
 	require.LessOrEqual(t, read[takeover.HotStandby], read[takeover.Exclusive])
 }
 
-// With two owners, a checkpoint is never clean, because the other owner may have sent later records without committing
-// them.
+// While two workers own a partition, its checkpoint is never marked as a clean shutdown. The other worker may have sent
+// later records without committing them.
 func TestCheckpointIsNeverCleanWithTwoOwners(t *testing.T) {
 	t.Parallel()
 	for ownership, clean := range map[takeover.Ownership]bool{takeover.Exclusive: true, takeover.Handover: false, takeover.HotStandby: false} {

@@ -16,7 +16,7 @@ const (
 	Starting  State = "starting"  // finding out which records the target has
 	Mirroring State = "mirroring" // copying records, or caught up
 	Paused    State = "paused"    // paused by an operator
-	Suspended State = "suspended" // waiting until it is known again which worker owns the partition
+	Suspended State = "suspended" // paused until the worker has verified that it still owns the partition
 	Draining  State = "draining"  // about to leave this worker
 	Halted    State = "halted"    // stopped by an error that needs an operator; retried periodically
 	Degraded  State = "degraded"  // retrying after errors from the source or the target

@@ -114,7 +114,7 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 func (*Mirror) Close(l *Lane) { l.close() }
 
 // Drain closes a lane, waits until no batch is in flight or ctx is done, and commits the checkpoint. If ctx is done,
-// the commit uses the fallback context late instead. A caller that drains many lanes should pass the same fallback
+// the commit uses a fallback context, the argument late. A caller that drains many lanes should pass the same fallback
 // context for all of them. Drain returns an error if batches were still in flight or the commit failed.
 func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	drained := l.close()
@@ -127,7 +127,7 @@ func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	}
 	var timeoutErr error
 	select {
-	case <-drained: // select picks at random if the lane drained just as ctx ended
+	case <-drained: // if the lane drained just as ctx ended, the select statement may have chosen either case
 	default:
 		timeoutErr = errors.New("drain: timed out waiting for the responses to batches in flight")
 	}
@@ -317,7 +317,7 @@ func (l *Lane) closeWindow() {
 }
 
 // commitLane returns when the lane's checkpoint is stored. Lanes that stop at the same time share commits: while one
-// commit is in progress the other callers wait, and the next commit covers all of them.
+// commit is in progress the other callers wait, and the next commit stores the checkpoints of all waiting lanes.
 func (s *Stream) commitLane(ctx context.Context, l *Lane) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()

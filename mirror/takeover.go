@@ -130,8 +130,8 @@ func (l *Lane) requestEpochLocked() {
 	c := &l.pos.checkpoint
 	a := EpochBump{Cause: ProducerIDForgotten, At: c.SourceOffset, Reason: "the target broker has forgotten the producer ID"}
 	if l.takeover.StoredFrom(c.Sequence) != 0 {
-		// The checkpoint could not be moved, because the target's last batch ends inside a source batch. The records
-		// after the checkpoint are sent again, and the connector reports duplicates_possible.
+		// The target's last record is in the middle of a source batch, so the checkpoint could not be advanced to that
+		// record. The records after the checkpoint are sent again, and the connector emits a duplicates_possible event.
 		a.Cause = Uncounted
 	}
 	l.bumpEpochLocked(a)
@@ -157,11 +157,12 @@ func (l *Lane) RecheckTarget() {
 	}
 }
 
-// codeTargetChanged is the error code for a batch that was acknowledged below the checkpoint's target offset.
+// codeTargetChanged is the error code for a batch that the target stored at an unexpectedly low offset: lower than the
+// target offset in the checkpoint.
 const codeTargetChanged = "TARGET_CHANGED"
 
-// targetChangedLocked reports that the target stored a batch at an offset below the checkpoint's target offset, which
-// means that it has lost records. It applies the route.on.target_lost policy.
+// targetChangedLocked reports data loss on the target and applies the route.on.target_lost policy. It is called when
+// the target has stored a new batch at a lower offset than the target offset in the checkpoint.
 func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
 	err := fmt.Errorf( //nolint:err113 // only displayed
@@ -187,9 +188,9 @@ func (l *Lane) targetSuspectLocked() bool {
 	return err.Code == codeTargetChanged
 }
 
-// Follow advances a standby's checkpoint to the checkpoint that the active worker has stored, so that the standby would
-// fetch from there if it had to start over. That is safe because the records before a stored checkpoint were
-// acknowledged with acks=all. The call is ignored if the lane is not a standby.
+// Follow advances a standby's checkpoint to the checkpoint that the active worker has stored. If the standby later has
+// to fetch its records again, it starts at that newer checkpoint. That is safe because the records before a stored
+// checkpoint were acknowledged with acks=all. The call is ignored if the lane is not a standby.
 func (l *Lane) Follow(stored offsets.Checkpoint) {
 	l.lock()
 	defer l.mu.Unlock()
@@ -205,7 +206,7 @@ func (l *Lane) Follow(stored offsets.Checkpoint) {
 		l.popLocked()
 	}
 	if l.in.handled < c.SourceOffset || q.len() > 0 && q.at(q.head).first < c.SourceOffset {
-		l.resetLocked() // the lane has not fetched that far, or the checkpoint is inside one of its batches
+		l.resetLocked() // the stored checkpoint is beyond the fetched records, or in the middle of a fetched batch
 	}
 	o.incomplete = offsets.Ahead(c.Sequence, o.headSequence()) > 0
 	l.updateLagLocked(l.stream.now())
@@ -213,8 +214,8 @@ func (l *Lane) Follow(stored offsets.Checkpoint) {
 	l.wakeFetcherLocked(l.stream.now())
 }
 
-// continues reports whether the checkpoint later is ahead of c, and has the same producer ID, epoch, topic IDs and
-// configuration fingerprint.
+// continues reports whether the second checkpoint is ahead of the first. Both must also have the same producer ID,
+// epoch, topic IDs and configuration fingerprint.
 func continues(c, later *offsets.Checkpoint) bool {
 	return offsets.Ahead(c.Sequence, later.Sequence) > 0 && later.SourceOffset > c.SourceOffset &&
 		!later.Foreign && later.Opened && later.ProducerID == c.ProducerID && later.ProducerEpoch == c.ProducerEpoch &&

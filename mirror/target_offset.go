@@ -11,8 +11,8 @@ import (
 // codeForeign is Causeway's error code for a target partition to which another producer writes.
 const codeForeign = "FOREIGN_WRITER"
 
-// expectedOffsetLocked returns the target offset that an entry gets if the target has stored all of this lane's records
-// since the checkpoint and no other records.
+// expectedOffsetLocked returns the target offset at which a batch should be stored. It assumes that, since the
+// checkpoint, the target has stored all of this lane's records and no other records.
 func (l *Lane) expectedOffsetLocked(e *entry) route.Offset {
 	c := &l.pos.checkpoint
 	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq))
@@ -42,9 +42,9 @@ func (l *Lane) checkForeignWriterLocked(i uint64, base route.Offset) *route.Part
 
 const messageMissingRecords = "records are missing on the target, although later records were stored"
 
-// checkMissingRecordsLocked emits an event if an entry was stored at an offset too low for all earlier records to
-// exist. That happens when a broker rejects a batch, expires the producer ID, and then accepts the next batch of the
-// pipeline (ADR 10). The order cannot be restored any more, so the lane continues.
+// checkMissingRecordsLocked emits an event if a batch was stored at a lower target offset than expected, which means
+// that earlier records are missing. That happens when a broker rejects a batch, expires the producer ID, and then
+// accepts the next batch in flight (ADR 10). The order cannot be restored any more, so the lane continues.
 func (l *Lane) checkMissingRecordsLocked(e *entry, base route.Offset) {
 	c := &l.pos.checkpoint
 	if lack := l.expectedOffsetLocked(e) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {

@@ -22,8 +22,8 @@ const Version = 2
 // versionWithoutMarks is written for a checkpoint that has no SourceMarks, so that older releases can still read it.
 const versionWithoutMarks = 1
 
-// Checkpoint is the stored mirroring progress of one source partition. The target has acknowledged, with acks=all, all
-// forwarded records whose source offset is less than SourceOffset.
+// Checkpoint is the stored mirroring progress of one source partition. All forwarded records before SourceOffset have
+// been acknowledged by the target with acks=all.
 type Checkpoint struct {
 	// Partition is the source topic-partition.
 	Partition route.Partition
@@ -54,8 +54,8 @@ type Checkpoint struct {
 	// Opened is true once the target has acknowledged a batch with this producer ID and epoch with acks=all. Only then
 	// is it safe to pipeline produce requests.
 	Opened bool
-	// Clean is true if the worker that wrote the checkpoint stopped with no records in flight at or after SourceOffset.
-	// [Advance] lets only the worker that wrote the previous checkpoint change Clean from false to true.
+	// Clean is true after a clean shutdown: the worker had no records in flight beyond this checkpoint when it stopped.
+	// Only the worker that wrote the previous checkpoint may change Clean from false to true (see [Advance]).
 	Clean bool
 	// AckedAt is the time of the target's last acks=all acknowledgement for this producer ID. It is zero if there has
 	// been no acknowledgement. It is also zero if the producer epoch was started after a takeover found unacknowledged

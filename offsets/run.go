@@ -12,8 +12,8 @@ type Run struct {
 	Sum uint64
 }
 
-// Add adds a record, given by its sequence number and content digest, to the hash. A record whose sequence number
-// precedes From is ignored.
+// Add adds a record, given by its sequence number and content digest, to the hash. Records before the start of the
+// range (From) are ignored.
 func (r *Run) Add(sequence int32, digest uint64) {
 	if Ahead(r.From, sequence) < 0 {
 		return

@@ -61,8 +61,9 @@ type QueryResult struct {
 	// After is the target offset that follows the producer's last record. It is valid only if the log scan found that
 	// record (First is not -1).
 	After route.Offset
-	// Stored is a hash of the records that the target log holds for this producer epoch, from the query's sequence
-	// number to the producer's last record. It is valid only if the log scan found the last record (First is not -1).
+	// Stored is a hash of the target's records with this producer epoch. The hashed range starts at the sequence number
+	// in the query and ends at the producer's last record. Stored is valid only if the log scan found that last record
+	// (First is not -1).
 	Stored Run
 	// TimestampsVary is true if the scanned batches have different timestamps, so that a timestamp helps to identify a
 	// record. It is valid only if the log scan found the producer's last record (First is not -1).

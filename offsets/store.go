@@ -24,8 +24,9 @@ type Store interface {
 	// an offset reset. It is a compare-and-set: it returns ErrConflict if the stored checkpoint no longer equals old.
 	// See [Replace].
 	Begin(ctx context.Context, old *Checkpoint, next Checkpoint) error
-	// BeginAll does the same as Begin for many partitions, in few round trips. It returns a *ConflictError that lists
-	// the requests whose expected checkpoint (Old) differs from the stored checkpoint, and still stores the others.
+	// BeginAll does the same as Begin for many partitions, in few round trips. A request conflicts if the stored
+	// checkpoint differs from the expected checkpoint (Old). BeginAll lists the conflicting requests in a
+	// *ConflictError, and still stores the others.
 	BeginAll(ctx context.Context, all []BeginRequest) error
 	// Route reads the route state. It returns NoRoute before the first SaveRoute.
 	Route(ctx context.Context) (Route, error)
@@ -43,7 +44,8 @@ type Store interface {
 type BeginRequest struct {
 	Old  *Checkpoint // nil if no checkpoint is stored yet
 	Next Checkpoint
-	// ReplacesMissing stores Next even if the store reports the partition's checkpoint as lost (ErrMissing). Old must be nil.
+	// ReplacesMissing allows the new checkpoint to be stored even if the store reports the partition's previous
+	// checkpoint as lost (ErrMissing). The field Old must then be nil.
 	ReplacesMissing bool
 }
 

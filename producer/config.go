@@ -4,7 +4,7 @@ import "time"
 
 // Config controls how batches are sent.
 type Config struct {
-	// MaxRequestBytes is the size up to which batches of different partitions are combined in one request.
+	// MaxRequestBytes limits the size of a Produce request that combines batches of different partitions.
 	MaxRequestBytes int
 	// InFlightBytes limits the bytes in flight on one connection. If it is 0, the limit is twice the measured
 	// bandwidth-delay product, with at most 500 ms of queueing.
@@ -14,8 +14,8 @@ type Config struct {
 	RequestTimeout time.Duration
 	// Linger is how long a busy connection waits for more lanes to have a batch before it sends a request.
 	Linger time.Duration
-	// Late is how long a Produce response must at least be outstanding, while it blocks other partitions, before its
-	// partitions move to dedicated connections.
+	// Late is the minimum time after which a Produce response counts as slow. If a slow response blocks other
+	// partitions, the partitions in its request move to dedicated connections.
 	Late time.Duration
 	// UnresponsiveAfter is how long a broker must fail to respond, or reject connections, before Reachable reports an
 	// error.

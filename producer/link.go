@@ -167,9 +167,9 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 }
 
 // waitToSend returns true when the next request should be built, and false when the connection or ctx has ended. It
-// waits until a lane is queued and the in-flight limit allows another request. On a busy connection, it also waits up
-// to Linger until the number of queued lanes reaches the number of lanes with batches in flight. Sending one batch per
-// request would cost almost four times the CPU.
+// waits until a lane is queued and the in-flight limit allows another request. On a busy connection, it also waits for
+// more lanes, for at most Linger. That wait ends early when there are as many queued lanes as lanes with batches in
+// flight. Sending one batch per request would cost almost four times the CPU.
 func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Timer) bool {
 	lingering := false
 	for {
@@ -311,8 +311,8 @@ func (l *link) redirect(s *Slot) bool {
 // complete removes a request from the in-flight state. It must run before the lanes get their results, because a lane
 // that has all its results may move to another connection immediately.
 //
-// It also clears Slot.fast until the lanes have their results. Otherwise a lane could leave its dedicated connection
-// early, and a later response on the shared connection could reach the lane before this response.
+// complete also keeps the lanes on their dedicated connection until they have their results, by clearing Slot.fast.
+// Otherwise a lane could move to the shared connection early, and receive the response to a later batch first.
 func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) {
 	l.mu.Lock()
 	for i, q := range l.requests {

@@ -334,7 +334,8 @@ func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later 
 		default:
 			s.queued.Store(false)
 			if s.lane.Next() != 0 {
-				s.Wake() // any Wake call between NextQuery and the clearing of s.queued had no effect
+				// Wake the lane again, because Wake calls were ignored while the lane was still marked as queued.
+				s.Wake()
 			}
 		}
 	}

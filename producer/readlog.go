@@ -40,7 +40,7 @@ type scanState struct {
 	timestamp   int64
 	mark        offsets.RecordMark
 
-	stored         offsets.Run // the records with this producer epoch, starting at the sequence number in the query
+	stored         offsets.Run // hash of this producer epoch's records, starting at the sequence number in the query
 	timestampsVary bool        // the scanned records with this producer epoch have different timestamps
 
 	replaced bool // the record at the query's From offset was written by another producer or an older epoch

@@ -24,9 +24,9 @@ type request struct {
 	link     *link
 	items    []item
 	size     int
-	overhead int // upper bound for the bytes of the request that are not batches
+	overhead int // upper bound for the request's size in bytes, excluding the batches
 	all      bool
-	alone    bool // no other request was in flight when it was sent
+	alone    bool // no other request was in flight when this request was sent
 	sent     time.Time
 	wire     wire.Produce
 	done     func(*kmsg.ProduceResponse, error) // the method value r.complete, created once to avoid an allocation per request
@@ -89,7 +89,9 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 		switch {
 		case partitionErr != nil:
 		case a.entries < len(r.items) && r.batchCount(it.slot.target) > 1:
-			partitionErr = missingEntry() // two batches have this partition, and the response entry could belong to either
+			// The request has two batches for this partition, so the result in the response could belong to either
+			// batch.
+			partitionErr = missingEntry()
 		default:
 			base, partitionErr = a.take(r.link.p.client, it.slot.target)
 		}

@@ -16,27 +16,26 @@ import (
 const (
 	// smallestLimit is the smallest request size limit that the test requests can find, in bytes.
 	smallestLimit = 4 << 10
-	// probeAfter is the number of consecutive disconnects, each possibly caused by a large request, after which the
-	// producer sends test requests to find the broker's request size limit.
+	// probeAfter is the number of consecutive disconnects that make the producer look for the broker's request size
+	// limit with test requests. Only disconnects that a large request may have caused are counted.
 	probeAfter = 2
-	// confirmations is the number of connections on which the test requests must show the same size limit before that
-	// limit is used.
+	// confirmations is how many connections must show the same request size limit before the producer uses that limit.
 	confirmations = 2
 )
 
 // sizeLimit finds the size of the largest request that one broker accepts. Only the sender goroutine uses it.
 //
-// A broker closes the connection when a request exceeds socket.request.max.bytes. To the client that looks the same
-// as a network failure or a broker restart, so a disconnect alone never sets a limit. The limit is read from the
-// broker's config. If the config is not readable or a proxy has a lower limit, the limit is found by probing: sending
-// test requests of different sizes that have no effect. Probing accepts a limit of N bytes only if the broker
-// reproducibly responds to N bytes and disconnects at N+1 bytes.
+// A broker closes the connection when a request exceeds socket.request.max.bytes. To the client that looks the same as
+// a network failure or a broker restart, so the producer does not infer a size limit from a disconnect alone. It reads
+// the limit from the broker's config. If the config is not readable or a proxy has a lower limit, the producer sends
+// harmless test requests of different sizes. It concludes that the limit is N bytes only if the broker repeatedly
+// responds to N bytes and disconnects at N+1 bytes.
 type sizeLimit struct {
 	dial func(context.Context) (*wire.Conn, error)
 	log  hclog.Logger
 
 	configured int  // the broker's socket.request.max.bytes; 0 if unknown
-	skipConfig bool // the last connection failed during DescribeConfigs, so the next one skips it and can produce
+	skipConfig bool // the last connection failed during DescribeConfigs, so the next connection skips that request
 	probed     int  // the limit found with test requests; 0 if none was found
 	suspicious int  // consecutive disconnects that may have been caused by a request's size
 	suspect    int  // size of the largest request that was lost in the last of those disconnects
@@ -205,7 +204,9 @@ func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 		Overhead: l.p.client.ProduceOverhead() + wire.BatchOverhead(s.target.Topic), Probed: l.limit.bytes() != l.limit.configured,
 	}
 	f := classify(err)
-	if len(b) <= err.MaxBatchBytes() { // the lane was reset since Next; it retries without halting
+	// The lane's next batch has changed since its size was checked, and now fits. Make the error retriable, so that the
+	// partition does not halt.
+	if len(b) <= err.MaxBatchBytes() {
 		f.Class = route.Moved
 	}
 	l.p.metrics.errors.WithLabelValues(f.Code).Inc()

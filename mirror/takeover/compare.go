@@ -7,8 +7,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Comparison is the result of comparing the source records that are about to be skipped as already copied with the
-// target's records.
+// Comparison is the result of comparing source records with target records. The lane compares them before it skips the
+// source records as already copied.
 type Comparison int8
 
 // The possible results of Machine.Compare.
@@ -19,13 +19,14 @@ const (
 	CompareAgain                        // some source records were freed before the target's log was read, so they must be fetched again
 )
 
-// Compare checks that the source records to skip, starting at the checkpoint's sequence, are the records in the
-// target's log. The last batch in queued contains the last record to skip. Compare returns an error if a batch cannot
-// be decoded.
+// Compare checks that the target's log really has the source records that the lane is about to skip. Those records
+// start at the checkpoint's sequence number and end in the last queued batch. Compare returns an error if a batch
+// cannot be decoded.
 //
-// If the last record's timestamp identifies it, comparing that record is enough. Otherwise every record must be
-// compared (ADR 19): after compaction has removed the copied records from the source, a newer record with the same key
-// and value can be at the same position in the sequence, and all new records before it would be skipped.
+// If the last record has a distinctive timestamp, comparing that record is enough. Otherwise every record must be
+// compared (ADR 19). The reason is that compaction may have removed the copied records from the source. A newer source
+// record with the same key and value could then be mistaken for the target's last record, and all new records before it
+// would be skipped.
 func (m *Machine) Compare(from int32, queued []Batch) (Comparison, error) {
 	if m.last.result.LastRecord.Digest == 0 { // the target's last record was deleted by retention or compaction, or cannot be read
 		return Unverifiable, nil
@@ -69,9 +70,10 @@ func (m *Machine) Dropped(b Batch) {
 	}
 }
 
-// Recount handles a source that has lost some of the records that were already copied, usually to compaction. If
-// exactly one source record equals the target's last record, all later source records are new. The lane must then add
-// shift to the checkpoint's sequence, and fetch from the checkpoint again.
+// Recount corrects the number of source records to skip when some copied records are no longer on the source, usually
+// because of compaction. It looks for the source record that equals the target's last record. If there is exactly one
+// match, all later source records are new. The lane must then add the returned shift to the checkpoint's sequence
+// number, and fetch from the checkpoint again.
 func (m *Machine) Recount(now time.Time, queued []Batch) (shift int32, ok bool) {
 	for _, b := range queued {
 		m.search(b)
@@ -85,7 +87,8 @@ func (m *Machine) Recount(now time.Time, queued []Batch) (shift int32, ok bool) 
 }
 
 // timestampIdentifies reports whether a timestamp distinguishes the target's last record from another record with the
-// same key, value and headers. It does not on a LogAppendTime target, or if the producer sets a constant.
+// same key, value and headers. It returns false if the target topic uses LogAppendTime, or if the records all have the
+// same timestamp.
 func (m *Machine) timestampIdentifies() bool { return m.cfg.CreateTime && m.last.result.TimestampsVary }
 
 func (m *Machine) looksLikeLast(rec *batch.Record) bool {

@@ -39,7 +39,7 @@ type Config struct {
 // View is a copy of the lane's state that a decision depends on.
 type View struct {
 	Checkpoint     offsets.Checkpoint
-	Head, Next     int32 // the queue holds the sequences from Head up to, not including, Next
+	Head, Next     int32 // the sequence numbers in the queue: Head is inclusive, Next is exclusive
 	Incomplete     bool  // records after the checkpoint were dropped from the queue; only the source has them
 	Rebuilt        bool  // a queued batch was rebuilt with another owner's boundaries; implies Incomplete
 	Large          bool  // the queue is large enough that freeing it would help other partitions
@@ -48,8 +48,8 @@ type View struct {
 	discarded bool
 }
 
-// discard records that the lane must discard its queue and fetch again (Decision.Refetch), and updates the view to show
-// an empty queue.
+// discard notes that the lane must discard its queued batches and fetch them again (Decision.Refetch). It also updates
+// the view to show an empty queue.
 func (v *View) discard() {
 	v.Head, v.Next, v.Incomplete, v.discarded = v.Checkpoint.Sequence, v.Checkpoint.Sequence, false, true
 }
@@ -93,13 +93,15 @@ type Machine struct {
 	readLog       bool      // the next query must read the log, because DescribeProducers is not enough
 	logDenied     bool      // a read of the log failed for lack of an ACL; never reset
 
-	// expected is the sequence after the target's last record, according to the latest query. In Reconciling and
-	// Confirming, no acks=all response has verified it yet. In every other state it is out of date.
+	// expected is the sequence number that the target expects next, according to the latest query. In the states
+	// Reconciling and Confirming, no acks=all response has verified this number yet. In every other state the number is
+	// out of date.
 	expected int32
 	last     lastBatch // the target's last batch, from the latest query that returned a sequence
-	// noResend is set if the target's last batch must not be resent from this lane's queue to verify the sequence. The
-	// broker would reject the batch because its boundaries differ, or would store it again. The flag is cleared when
-	// the target's last sequence changes, and in state Replicating.
+	// noResend forbids verifying the sequence number by resending the target's last batch. It is set if the broker
+	// would not recognize the resent batch as a duplicate: the broker would reject the batch because its first or last
+	// sequence differs, or would store it twice. The flag is cleared when the target's last sequence changes, and in
+	// state Replicating.
 	noResend bool
 
 	contact   time.Time // when the latest successful query began, or the latest batch was acknowledged

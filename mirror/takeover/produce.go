@@ -32,11 +32,13 @@ func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
 // OutcomeUnknown records that a batch got no response. The broker may still append it from its socket buffer.
 func (m *Machine) OutcomeUnknown(now time.Time) { m.lateUntil = now.Add(m.cfg.LateWriteWindow) }
 
-// BatchFailed enters Failing. resent is true if the batch had records that the target is believed to have already.
+// BatchFailed enters the state Failing. The argument resent is true if the failed batch had records that the target is
+// believed to have already.
 func (m *Machine) BatchFailed(now time.Time, err *route.PartitionError, resent bool) {
 	if m.state == Confirming && err.Class == route.Order && resent {
-		// A broker recognizes a duplicate only by the first and last sequence of one of the producer's last five batches
-		// (KIP-98). The log shows the right boundaries, unless another owner has produced in the meantime.
+		// A broker recognizes a duplicate only if its first and last sequence match one of the producer's last five
+		// batches (KIP-98). Reading the target's log shows those sequences, unless another worker has produced in the
+		// meantime.
 		m.noResend, m.readLog = true, !m.logDenied && m.cfg.Ownership == Exclusive
 	}
 	m.noteRejection(now, err)
@@ -85,20 +87,22 @@ const ExpiryCheckAfter = 30 * time.Second
 // it returns false, the machine has entered Querying. timestamp is the batch's maximum timestamp in ms, fetched is when
 // the batch was fetched, and incomplete has the meaning of View.Incomplete.
 //
-// A broker that does not know a producer ID accepts any sequence, including a duplicate (KIP-360). That happens without
-// an error when the ID has expired or the topic was recreated, so the lane must query the target first whenever either
-// is possible.
+// A broker that does not know a producer ID accepts any sequence, including a duplicate (KIP-360). The broker forgets
+// the producer ID, without returning an error, when the ID expires or the topic is recreated. Whenever either may have
+// happened, the lane must query the target before it sends.
 func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.Time, incomplete bool) bool {
 	idle := m.cfg.RecheckAfter
 	switch {
 	case m.contact.Before(m.lateUntil) && m.MayExpire(now, timestamp):
-		m.queryAt = m.lateUntil // a delayed copy of this batch may be stored first, and the producer ID may then expire
+		// Wait, because the broker may still store a delayed copy of this batch. If the producer ID then expired, the
+		// broker would store the batch twice.
+		m.queryAt = m.lateUntil
 		m.Restart(now)
 	case m.silentSince(now, m.contact), m.MayExpire(now, m.timestamp) && elapsed(now, m.contact) > ExpiryCheckAfter:
 		m.Restart(now)
 	case idle > 0 && !incomplete && fetched.Sub(m.contact) > idle && fetched.Sub(m.entered) > idle:
-		// The idle time is measured up to the fetch of the batch, not up to now. A batch therefore causes at most one
-		// check of the target, however long it waits in the queue.
+		// The idle time ends when the batch was fetched; time in the queue does not count. A batch therefore causes at
+		// most one check of the target, however long it waits in the queue.
 		m.Restart(now)
 		m.routine = true
 	default:
@@ -107,9 +111,10 @@ func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.T
 	return false
 }
 
-// MayExpire reports whether the target may expire the producer ID at any moment if its last batch has this timestamp, in
-// ms. Brokers compare the record timestamp with their clock (ProducerStateManager.isProducerExpired), so this is true
-// while old records are copied (ADR 10). An unknown timestamp counts as old.
+// MayExpire reports whether the target may expire the producer ID at any moment. The argument is the timestamp of the
+// producer's last batch, in ms. Brokers compare that timestamp with their clock
+// (ProducerStateManager.isProducerExpired), so the result is true while old records are copied (ADR 10). An unknown
+// timestamp counts as old.
 func (m *Machine) MayExpire(now time.Time, timestamp int64) bool {
 	return m.cfg.CreateTime && m.cfg.IDExpiration > 0 && now.Sub(time.UnixMilli(timestamp)) > m.cfg.IDExpiration/2
 }
@@ -169,9 +174,9 @@ func (r *rejection) verify(result *offsets.QueryResult) {
 
 // needsNewEpoch reports whether the broker will never accept the next sequence in the current producer epoch.
 //
-// OUT_OF_ORDER_SEQUENCE_NUMBER does not prove that. The leader may also have a batch that is not replicated yet, which
-// a read of the log does not show. That error is treated as permanent only after it has lasted longer than a follower
-// can lag.
+// OUT_OF_ORDER_SEQUENCE_NUMBER does not prove that the broker has forgotten the producer ID. The leader may instead
+// have a batch that is not replicated yet, which a read of the log does not show. The error is therefore treated as
+// permanent only after it has lasted longer than a follower can lag.
 func (m *Machine) needsNewEpoch() bool {
 	r := &m.errs.rejected
 	return r.verified && r.sequence == m.expected && (r.unknownID || r.lasted >= m.cfg.DataLossGracePeriod/2)

@@ -103,7 +103,9 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	}
 	sameEpoch := r.Known && r.Epoch == c.ProducerEpoch
 	if v.Incomplete && !sameEpoch {
-		v.discard() // records were freed because the target had them, but it no longer reports them
+		// The lane freed some records because an earlier query found them on the target. The target no longer reports
+		// those records, so they must be fetched again.
+		v.discard()
 	}
 	switch {
 	case r.TopicID != c.TargetTopicID && !r.TopicID.IsZero() && !c.TargetTopicID.IsZero():
@@ -129,9 +131,9 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	return Decision{}
 }
 
-// storedBeforeCheckpoint reports whether the target's last batch has a sequence after the checkpoint, but an offset
-// before the checkpoint's target offset. This happens if the batch was written to a recreated topic, and the worker
-// stopped before it saw the response.
+// storedBeforeCheckpoint reports whether the target's last batch contradicts the checkpoint. By its sequence number,
+// the batch is newer than the checkpoint. By its target offset, the batch is older. This happens if the batch was
+// written to a recreated topic, and the worker stopped before it saw the response.
 func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
 	if !c.Opened || r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
 		return false
@@ -175,10 +177,10 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 
 // beginReconcile enters the state Reconciling, unless the target's log must be read first.
 //
-// A leader that does not know the producer ID accepts any sequence. If only the current leader has the ID's batches and
-// then fails, the new leader would accept the next batch, and the skipped records would be lost. A read of the log ends
-// at the high watermark, so it proves that those batches are replicated. It also shows the boundaries of the last
-// batch.
+// The log is read to prove that the records to skip are replicated: a read ends at the high watermark. Without that
+// proof, the current leader might be the only replica with batches of this producer ID. If that leader failed, the new
+// leader would not know the producer ID and would accept any sequence. The skipped records would then be lost without
+// an error. The read also shows the first and last sequence of the target's last batch.
 func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	switch {
 	case r.FromLogOnly, !m.noResend && m.knownToAllReplicas(now, c): // the result already comes from the log, or no read of the log is needed
@@ -194,7 +196,8 @@ func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offset
 	return Decision{Action: Reconcile}
 }
 
-// sequenceNotFound handles a producer epoch that is neither in the broker's state nor in the log after the checkpoint.
+// sequenceNotFound handles a query that found no batch of the checkpoint's producer epoch. Neither the broker's
+// producer state nor the target's log after the checkpoint has such a batch.
 func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	switch {
 	case r.End < c.TargetOffset:

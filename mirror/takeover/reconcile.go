@@ -26,7 +26,8 @@ type lastBatch struct {
 // and so is replicated.
 func (b *lastBatch) visible() bool { return b.result.Read && b.result.First >= 0 }
 
-// LastBatchStart returns the base sequence with which the target's last batch can be resent, or -1 if there is none.
+// LastBatchStart returns the base sequence of the target's last batch. It returns -1 if that sequence is unknown, or if
+// the batch cannot be resent safely.
 func (m *Machine) LastBatchStart() int32 {
 	if m.last.expired || !m.last.result.Read {
 		return -1
@@ -43,7 +44,7 @@ func (m *Machine) CanResend() bool { return !m.noResend }
 // Batch is a queued batch with at least one record.
 type Batch struct {
 	Data       batch.Batch
-	First, End int32 // its sequences are from First up to, not including, End
+	First, End int32 // the batch's sequence numbers: First is inclusive, End is exclusive
 }
 
 // Step is the lane's next action while it skips the source records that the target already has.
@@ -82,8 +83,8 @@ func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 	return AcceptLog
 }
 
-// RequireLog returns Wait if a read of the target's log has found the last batch, or if no read can ever find it.
-// Otherwise it schedules another read or halts the partition.
+// RequireLog checks that the producer's last batch was found in the target's log. It returns the action Wait if the
+// batch was found, or can never be found. Otherwise it schedules another read of the log or halts the partition.
 func (m *Machine) RequireLog(now time.Time, c *offsets.Checkpoint) Decision {
 	switch {
 	case m.logDenied, m.last.visible():
@@ -115,9 +116,10 @@ const (
 // log. Usually that batch is not replicated yet, and the log is read again. It returns Wait if retention has probably
 // deleted the batch.
 //
-// If nothing after the checkpoint was deleted and the batch still does not appear, the partition halts. Either
-// replication is stalled, or the batch is before the checkpoint's target offset because the checkpoint reuses a
-// producer epoch. In the second case, relying on the target's last sequence would skip records that were never copied.
+// If retention has deleted nothing after the checkpoint and the batch still does not appear, the partition halts. There
+// are two possible causes. Replication on the target may be stalled. Or the checkpoint reuses an old producer epoch,
+// and the batch is older than the checkpoint. In the second case, relying on the target's last sequence would skip
+// records that were never copied.
 func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision {
 	t := &m.errs
 	t.logReads++
@@ -138,7 +140,8 @@ func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision 
 	return d
 }
 
-// SourceExhausted records that the lane has read the source up to its end, and that the target has more records.
+// SourceExhausted notes that the lane has reached the end of the source before finding all records that the target
+// already has.
 func (m *Machine) SourceExhausted(now time.Time, end route.Offset) {
 	if t := &m.errs; t.shortSince.IsZero() || t.shortAt != end {
 		t.shortSince, t.shortAt = now, end

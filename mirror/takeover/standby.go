@@ -25,11 +25,11 @@ const (
 const (
 	// StandbyInterval is how often a standby queries the target for its last sequence.
 	StandbyInterval = 10 * time.Millisecond
-	// CaughtUpFor is how long a standby is still reported as caught up after it last was. Without this delay the status
-	// would flap, because each new batch puts the standby briefly behind.
+	// CaughtUpFor is how long a standby is still reported as caught up after it starts to lag. Without this delay the
+	// status would flap, because each new batch makes the standby lag briefly.
 	CaughtUpFor = 5 * time.Second
-	// reloadInterval is how often a standby loads the active worker's checkpoint, so that it has a recent offset from
-	// which to fetch again if necessary.
+	// reloadInterval is how often a standby loads the active worker's checkpoint. If the standby has to fetch its
+	// records again, it can then start at a recent offset.
 	reloadInterval = 5 * time.Second
 )
 
@@ -47,7 +47,7 @@ type standby struct {
 	joined   bool      // this worker has made its single attempt to produce alongside the previous owner; never reset
 	sequence int32     // the sequence after the target's last record, from the latest query
 	since    time.Time // when the target first reported that sequence; zero before the first query result
-	caughtUp time.Time // when the standby had last fetched all records that the previous query found on the target; zero = never
+	caughtUp time.Time // when the standby was last caught up with the target; zero = never
 	reloaded time.Time // when ReloadCheckpoint was last requested
 }
 
@@ -98,9 +98,9 @@ func (m *Machine) keepsFollowing(now time.Time, v *View) bool {
 		s.sequence, s.since, delay = m.expected, now, StandbyInterval
 	}
 	s.role = following
-	// The other worker is considered stopped once the target's sequence is unchanged for long enough. That time
-	// includes the query's round trip, because the other worker's batches have a similar latency. It is longer if the
-	// producer ID may expire, because the broker could then store a batch from both a slow worker and this one.
+	// The other worker is considered stopped once the target's last sequence is unchanged for long enough. The wait
+	// includes the query's round-trip time, because the other worker's batches have a similar latency. The wait is
+	// longer if the producer ID may expire, because the broker could then store the same batch from both workers.
 	quiet, mayExpire := StandbyInterval+2*now.Sub(m.queryStarted), m.MayExpire(now, m.timestamp)
 	if mayExpire {
 		quiet = max(quiet, m.cfg.LateWriteWindow)

@@ -39,7 +39,7 @@ func child(mode, dir string) error {
 	return fmt.Errorf("unknown child mode %q", mode)
 }
 
-// childSave saves in a loop and prints the offset of each completed save.
+// childSave runs in the child process. It saves checkpoints in a loop and prints the offset of each completed save.
 func childSave(dir string) error {
 	ctx := context.Background()
 	s, err := Open(dir)

@@ -90,9 +90,9 @@ func (s *Store) fetch(ctx context.Context, parts []route.Partition) (map[route.P
 	return entries, nil
 }
 
-// readPartition reads the two znodes of a partition. They are written together but read one after the other, so a
-// concurrent write can make them appear inconsistent. A mismatch is therefore accepted only if a second read returns
-// the same versions.
+// readPartition reads the offset znode and the checkpoint znode of a partition. They are written together but read one
+// after the other, so a concurrent write can make their offsets appear different. If the offsets differ, readPartition
+// reads both znodes again, and trusts the result only if their versions have not changed.
 func (s *Store) readPartition(ctx context.Context, p route.Partition) (entry, error) {
 	var before [2]int32
 	for again := false; ; again = true {

@@ -26,7 +26,7 @@ type Store struct {
 	paths   layout
 	cache   cache
 	parents parents
-	trimmed sync.Once // makes only the first call of trim list all events
+	trimmed sync.Once // ensures that all event znodes are listed only once, when old events are first deleted
 
 	rootMissing atomic.Bool // the missing chroot has been logged
 

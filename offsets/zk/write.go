@@ -213,7 +213,7 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 // transact returns no error and evicts the whole batch from the cache, because when one entry is stale the others
 // usually are too.
 func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) error {
-	ops := slices.Clone(extra) // these come first, because they may create the parent znode
+	ops := slices.Clone(extra) // the extra operations come first, because they may create the parent znode
 	for _, w := range batch {
 		ops = append(ops, s.operations(w)...)
 	}

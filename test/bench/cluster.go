@@ -96,8 +96,8 @@ func (e testSize) about() string {
 		e.rate, e.partitions, noise, e.topics, scalePartitions)
 }
 
-// repeatedly returns a scenario that kills, stops and restarts a worker and kills the leader controller, the given
-// number of times.
+// repeatedly returns a scenario that repeats four faults the given number of times: killing a worker, stopping a
+// worker, restarting a worker, and killing the leader controller.
 func repeatedly(rounds int) func(context.Context, *faultTest) error {
 	return func(ctx context.Context, d *faultTest) error {
 		for round := range rounds {

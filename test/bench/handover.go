@@ -10,7 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// handoverGoal is the number of milliseconds by which a partition's pause during a handover may exceed the longest
+// handoverGoal is the extra pause, in milliseconds, that a handover may add to a partition. The baseline is the longest
 // pause measured without a handover.
 const handoverGoal = 50
 
@@ -75,8 +75,8 @@ func (l *testEnv) eachRound(incident func(*faultTest, context.Context, int) erro
 	}
 }
 
-// measurePause compares the longest pause of any partition during a disruption with the longest pause in an equally
-// long period before the disruption.
+// measurePause measures the longest pause of any partition during a disruption. It compares that pause with the longest
+// pause in an equally long period before the disruption.
 func (d *faultTest) measurePause(ctx context.Context, event string, lasts time.Duration, incident func() error) error {
 	calm := time.Now()
 	if err := pause(ctx, lasts); err != nil {

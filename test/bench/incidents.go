@@ -139,8 +139,8 @@ func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incide
 	return t, nil
 }
 
-// gaps measures how long the partitions paused between the fault (at) and now. The fault-free period that serves as the
-// baseline starts at the time calm.
+// gaps measures how long the partitions have paused since a fault. The argument at is the time of the fault. The
+// argument calm is the start of the fault-free period that serves as the baseline.
 func (d *faultTest) gaps(before, after map[int]string, calm, at, now time.Time) impact {
 	var t impact
 	usual := 0.0
@@ -228,9 +228,9 @@ func (d *faultTest) terminate(ctx context.Context, id string) error {
 	return nil
 }
 
-// join starts a worker and waits until it owns partitions. How many it should get depends on the current traffic of
-// each partition. A partition move counts as unnecessary if it is between two other workers, or if it gives the new
-// worker more partitions than the others have.
+// join starts a worker and waits until it owns partitions. The number of partitions that the worker should get depends
+// on their current traffic. A partition move counts as unnecessary if it is between two other workers, or if it gives
+// the new worker more partitions than the others have.
 func (d *faultTest) join(ctx context.Context, id string) error {
 	start := func() error { return d.deployment.start(kindWorker, id, defaultMemory) }
 	var owners map[int]string

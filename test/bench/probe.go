@@ -131,8 +131,8 @@ func (p *probe) advancedSince(at time.Time) (bool, error) {
 	return true, errors.Join(p.errs...)
 }
 
-// gap returns the longest period between the times from and to in which a target partition received no records, and
-// when that period ended. Time before from is not counted.
+// gap returns the longest period in which a target partition received no records, and when that period ended. Only the
+// interval between the two given times is considered.
 func (p *probe) gap(partition int, from, to time.Time) (longest time.Duration, end time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

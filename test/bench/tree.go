@@ -128,7 +128,7 @@ func (t *tree) stamps(paths []string) (nodes, error) {
 	return found, nil
 }
 
-// changedIn counts the topics whose znodes were written or deleted between the snapshot n and the later snapshot.
+// changedIn counts the topics whose znodes were written or deleted between two snapshots.
 func (n nodes) changedIn(later nodes) int {
 	topics := map[string]bool{}
 	for at, s := range n {
@@ -139,7 +139,7 @@ func (n nodes) changedIn(later nodes) int {
 	return len(topics)
 }
 
-// writtenIn counts the znodes that were written between the snapshot n and the later snapshot.
+// writtenIn counts the znodes that were written between two snapshots.
 func (n nodes) writtenIn(later nodes) int {
 	count := 0
 	for at, s := range later {

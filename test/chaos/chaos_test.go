@@ -77,7 +77,7 @@ func TestChaos(t *testing.T) {
 }
 
 // play injects each fault at its scheduled time, or later if the previous fault of the same component is still in
-// effect. No fault starts after the time until. Otherwise, on a slow machine, the broker faults would continue long
+// effect. No fault starts after the given deadline. Otherwise, on a slow machine, the broker faults would continue long
 // after all other faults.
 func (s *environment) play(ctx context.Context, schedule []action, until time.Duration) error {
 	sequences := map[string][]action{}

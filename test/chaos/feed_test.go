@@ -47,7 +47,7 @@ func (f *feed) start(ctx context.Context) {
 			if err := f.run(ctx); err != nil && !f.txn {
 				f.fail(err)
 				return
-			} // a transaction may fail with its coordinator; the next client with the same transactional ID aborts it
+			} // if the coordinator fails, the next client with the same transactional ID aborts the open transaction
 		}
 	}()
 }

@@ -100,16 +100,16 @@ type eventReport struct {
 	spilled, full int // number of spill_started and disk_full events
 }
 
-// check compares the records that a source partition acknowledged with the record numbers on the target, and returns
-// the first few differences.
+// check compares the records that were produced to a source partition with the records on the target. It identifies
+// records by their numbers, and returns the first few differences.
 //
-// A record may be missing if an event reports its offset as skipped, or if it was at the end of a topic that was then
-// deleted. A record that is reported as skipped may be present only if a duplicates_possible event covers it. That
-// happens when the source deletes records that a killed owner had in flight, because the next owner cannot determine
-// whether they were written.
+// A record may be missing from the target if an event reports its offset as skipped, or if it was at the end of a
+// source topic that was then deleted. A record that is reported as skipped may still be on the target, but only if a
+// duplicates_possible event includes its offset. That happens when a worker is killed with records in flight and the
+// source then deletes those records. The next worker cannot determine whether they were written.
 func (d *eventReport) check(topic string, p int32, given []entry, copied []int) (problems []string) {
 	const few = 5
-	indexOf := make(map[int]int, len(given)) // maps a record number to its index in given
+	indexOf := make(map[int]int, len(given)) // maps a record number to its index in the list of source records
 	for i, e := range given {
 		indexOf[e.number] = i
 	}

@@ -208,7 +208,7 @@ func TestLimitsAndPausesSurviveRestarts(t *testing.T) {
 	const limit, records = 100, 20_000
 	d.request(t, http.MethodPut, "/limits", fmt.Sprintf(`{"records_per_second":%d}`, limit))
 	d.load(t, 0, records)
-	slow := func() { // waits until the measured rate is near the limit
+	slow := func() { // waits until the measured record rate is near the rate limit
 		t.Helper()
 		for deadline := time.Now().Add(startTimeout); ; {
 			started := time.Now()

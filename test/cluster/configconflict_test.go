@@ -11,7 +11,7 @@ import (
 )
 
 // TestControllerShowsAConfigConflict checks that a worker's config_conflict event reaches the controller even if the
-// topic is idle. An idle topic has no checkpoint commit with which the event could be stored.
+// topic is idle. Events are normally stored when checkpoints are committed, and an idle topic commits none.
 func TestControllerShowsAConfigConflict(t *testing.T) {
 	t.Parallel()
 	d := newSmallCluster(t, "conflicting", 2_000_000)
@@ -24,7 +24,8 @@ func TestControllerShowsAConfigConflict(t *testing.T) {
 		_, listed := get(t, d.controller.base+"/api/v1/events?type=config_conflict")
 		return slices.Equal(states, []string{"degraded", "degraded"}) && strings.Count(listed, "retention.ms=") == 1
 	}, startTimeout, 50*time.Millisecond)
-	require.Eventually(t, func() bool { // on a busy machine, the timeout can expire before the offsets are read
+	// Retry, because on a busy machine the request can time out before the controller has read the offsets.
+	require.Eventually(t, func() bool {
 		code, body := get(t, d.controller.base+"/api/v1/wait?lag=0&timeout=500ms&topic="+topic)
 		require.NotEqual(t, http.StatusOK, code, body)
 		return strings.Contains(body, "retention.ms")

@@ -75,7 +75,7 @@ func (l *lab) startProgressMonitor(t *testing.T, topic string, partitions, rate 
 	return p, end
 }
 
-// longest returns the longest interval between from and to in which any one partition received no records.
+// longest returns the longest period in which any one partition received no records, between the two given times.
 func (p *progressMonitor) longest(from, to time.Time) (longest time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,7 +32,9 @@ func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
 	}
 	for _, l := range []*lab{a, b} {
 		l.kafka.CreateTopic(t, topic, partitions, nil)
-		write(l) // the workers do not share one producer ID if the target already has records
+		// Write to the target first, so that each worker uses its own producer ID. The workers share a producer ID only
+		// if the target is empty.
+		write(l)
 	}
 	forward := a.startDroppingRoute(t, b, topic)
 	// Delete the consumer group that stores the route's loop marker. This simulates the worst case of a delayed write

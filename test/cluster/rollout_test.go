@@ -42,8 +42,8 @@ func TestRollingRestartEndsBalanced(t *testing.T) {
 		w.ready(t)
 	}
 	awaitBalance()
-	// Every partition moves once when its worker stops. The first worker's partitions move a second time, and at the
-	// end some partitions move to the last restarted worker.
+	// Every partition moves once when its worker stops. The first worker's partitions move a second time. At the end,
+	// some partitions also move to the worker that was restarted last.
 	moves := countMoves(t, b) - before
 	require.Positive(t, moves)
 	require.LessOrEqual(t, moves, partitions+2*share)

@@ -69,8 +69,9 @@ func produceBatch(t *testing.T, k *kafkatest.Cluster, topic string, partition in
 	require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// TestHighlyCompressedBatchesStayWithinTheMemoryLimit measures the peak resident memory of a process that filters batches of 240 MB, which take
-// a few kilobytes on disk, and that translates offsets in such batches for many clients at once.
+// TestHighlyCompressedBatchesStayWithinTheMemoryLimit measures peak resident memory with batches that take a few
+// kilobytes on disk and 240 MB when decompressed. The process filters these batches, and translates offsets in them for
+// many clients at once.
 func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

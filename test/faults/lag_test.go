@@ -149,8 +149,8 @@ func takeSnapshot(t *testing.T, k *kafkatest.Cluster, topic, to string) brokerSn
 }
 
 // TestC31LagMatchesBrokerOffsets samples the reported lag at random times, while the mirror falls behind and while it
-// catches up. Each value must lie between the brokers' values from one poll interval earlier and from just after the
-// sample. Source and target offsets are equal in this test.
+// catches up. The test also computes the lag from the brokers' offsets, one poll interval before each sample and just
+// after it. The reported lag must lie between those two values. Source and target offsets are equal in this test.
 func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

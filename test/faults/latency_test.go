@@ -20,7 +20,7 @@ func TestC27ThroughputWithHighLatency(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const oneWay = 50 * time.Millisecond
 	k.Broker(0).Proxy().SetDelay(oneWay)
-	// Minimum throughput as a fraction of that of the mirror without added latency, by partition count.
+	// The minimum throughput for each partition count, as a fraction of the throughput without added latency.
 	least := map[int]float64{1: 0.8, 32: 0.9}
 	if !testkit.Long() {
 		// Lower limits, because the measurement is short and the broker's JVM runs with limited JIT compilation.

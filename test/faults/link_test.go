@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// sides returns two pairs of source and target bootstrap addresses. In one pair only the source is reached through the
-// fault-injecting proxy, and in the other only the target.
+// sides returns two pairs of source and target bootstrap addresses. One pair reaches the source through the
+// fault-injecting proxy and the target directly. The other pair does the reverse.
 func sides(k *kafkatest.Cluster) map[string]struct{ src, dst []string } {
 	return map[string]struct{ src, dst []string }{
 		"source": {k.ProxyBootstrap(), k.Bootstrap()},

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The mirror is killed with mirrored records past its checkpoint, and the source deletes some of those records before
-// the restart. The mirror must not mistake newer records for the deleted ones and skip them.
+// The mirror is killed after it has copied records beyond its checkpoint. The source deletes some of those records
+// before the restart. The mirror must not mistake newer records for the deleted records and skip them.
 func TestSourceDeletesBeyondTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -100,7 +100,8 @@ func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
 
 	m.start(t)
 	m.awaitRange(t, "target_changed", recreated, 0, 99)
-	// The kill comes after the mirror has decided to resend, and either before or just after it stores that checkpoint.
+	// Kill the mirror after it has decided to resend the lost records. It may or may not have stored the new checkpoint
+	// yet.
 	m.kill(t)
 	m.start(t)
 	for topic, want := range map[string][2]int64{tail: {100, 159}, holed: {62, 82}, purged: {100, 159}} {

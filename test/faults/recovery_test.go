@@ -125,8 +125,8 @@ func TestFilterChangedAfterKill(t *testing.T) {
 		seen[r.number] = true
 		require.True(t, i == 0 || copied[i-1].number < r.number, "record %d comes after record %d", r.number, copied[max(0, i-1)].number)
 	}
-	// Infer from each record which filter was active. A missing or an extra record would count as two more filter
-	// changes.
+	// Infer from each record which filter was active, and count how often the filter changes. A missing or an extra
+	// record would look like two additional changes.
 	changes, first := 0, true
 	for number := range w.next {
 		key := w.keys[number%3]
@@ -143,9 +143,9 @@ func TestFilterChangedAfterKill(t *testing.T) {
 	t.Logf("%d records, %d mirrored, %d filter changes", w.next, len(copied), changes)
 }
 
-// TestSourceIsCompactedBeforeTheRestart kills the mirror when all mirrored records are past its checkpoint. The log
-// cleaner removes most of them from the source before the restart. A mirror that only counted the remaining source
-// records would mistake new records for records that it had already mirrored.
+// TestSourceIsCompactedBeforeTheRestart kills the mirror before it has committed any of the mirrored records. The log
+// cleaner removes most of those records from the source before the restart. A mirror that only counted the remaining
+// source records would mistake new records for records that it had already mirrored.
 func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 	t.Parallel()
 	// Each iteration can take a minute, because the mirror waits in case a new source leader is still catching up.

@@ -43,9 +43,9 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	m.caughtUp(t, compacted)
 	m.caughtUp(t, forever)
 
-	// Wait until the broker has applied retention to the two mirrored topics. A third topic, which uses the broker's
-	// default retention, is filled and emptied twice. The retention check that empties it the second time started after
-	// the first check had visited every log.
+	// Wait until the broker has applied retention to the two mirrored topics. To detect that, fill a third topic twice
+	// and wait each time until the broker's default retention empties it. After the second time, at least one retention
+	// check has completed for all logs.
 	dst.CreateTopic(t, control, 1, map[string]string{"message.timestamp.before.max.ms": "9223372036854775807"})
 	admin := kadm.NewClient(dst.Client(t))
 	for round := int64(1); round <= 2; round++ {

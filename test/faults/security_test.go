@@ -274,7 +274,8 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 	})
 	t.Run("C28 packets to the source are dropped", func(t *testing.T) {
 		g.Broker(0).Proxy().Blackhole()
-		m.awaitHealth(t, 30*time.Second, http.StatusServiceUnavailable, "degraded", "broker 0") // source and target are the same broker, so either may be reported
+		// The source and the target are the same broker, so the error may name either cluster.
+		m.awaitHealth(t, 30*time.Second, http.StatusServiceUnavailable, "degraded", "broker 0")
 		require.NoError(t, g.Broker(0).Proxy().Heal())
 		m.awaitHealth(t, 30*time.Second, http.StatusOK)
 	})

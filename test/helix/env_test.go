@@ -204,8 +204,8 @@ func (l *testEnv) settled(want string) {
 
 // failAndReset makes a blocked transition to ONLINE of a topicA partition fail, and then resets the partition.
 //
-// Helix 1.4 soon drops a replica in ERROR even if the ideal state includes it, including on Java participants. The
-// controller is therefore paused until the reset.
+// Helix 1.4 soon drops a replica in ERROR, even if the replica is still in the ideal state. That also happens with Java
+// participants. The controller is therefore paused until the replica is reset.
 func (l *testEnv) failAndReset(instance, partition string, fail, succeed func(partition, from, to string), reset func()) {
 	l.Helper()
 	if !l.old() {

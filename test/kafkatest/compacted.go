@@ -12,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// dropEmpty removes a partition from the map ends if compaction has removed all of its remaining unread records. A
-// consumer cannot distinguish this from a slow broker, so dropEmpty queries the partition leaders directly.
+// dropEmpty stops the wait for partitions whose unread records have all been removed by compaction. It deletes them
+// from the map of end offsets. A consumer cannot distinguish such a partition from a slow broker, so dropEmpty queries
+// the partition leaders directly.
 func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends map[int32]int64) error {
 	// Use the last Fetch version with topic names, so that topic IDs are not needed.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.MaxVersions(kversion.V2_8_0()))
@@ -44,7 +45,7 @@ func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends
 	return nil
 }
 
-// hasRecordsFrom reports whether the leader has any record between the offset from and the last stable offset.
+// hasRecordsFrom reports whether the leader has any record between the given offset and the last stable offset.
 func hasRecordsFrom(ctx context.Context, leader *kgo.Broker, topic string, p int32, from int64) (bool, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxWaitMillis, req.MaxBytes, req.IsolationLevel, req.SessionEpoch = 1, 100, 1<<20, 1, -1

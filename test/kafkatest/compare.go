@@ -95,7 +95,8 @@ func (d *Diff) partition(p int32, src, dst []recordHash) {
 	default:
 		d.note("partition %d: record at target offset %d differs from source offset %d", p, dst[0].offset, src[0].offset)
 	}
-	// For each hash, the ascending indexes of the source records not yet found on the target.
+	// Maps each record hash to the indexes of the source records that have not been found on the target yet, in
+	// ascending order.
 	unmatched := make(map[uint64][]int, len(src))
 	for i, r := range src {
 		unmatched[r.sum] = append(unmatched[r.sum], i)

@@ -20,8 +20,9 @@ func (p *Proxy) LimitVersions(newest map[int16]int16) {
 	p.newest = newest
 }
 
-// advertiseInsteadOf makes the proxy replace the broker's port with its own in responses, so that clients keep using
-// the proxy although the broker has no listener for it. It works for plaintext connections only.
+// advertiseInsteadOf makes the proxy replace the broker's port with the proxy's port in responses. Clients then keep
+// using the proxy, although the broker does not advertise the proxy's address. This works for plaintext connections
+// only.
 func (p *Proxy) advertiseInsteadOf(port int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -52,8 +52,7 @@ func Differences(path string) ([]*Difference, error) {
 	return out, lines.Err()
 }
 
-// Unused returns the line numbers of the entries in the list of allowed differences that were never needed to make a
-// response match its recording.
+// Unused returns the line numbers of the allowed differences that never occurred in a response.
 func Unused(all []*Difference) (unused []int) {
 	for _, d := range all {
 		if !d.used {

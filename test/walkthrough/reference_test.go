@@ -55,7 +55,8 @@ func TestReferenceExamples(t *testing.T) { // not parallel: it changes the envir
 	s.do(t, s.tagged(t, "check", 1)[0])
 
 	wait, mirrors := s.tagged(t, "wait", 1)[0], s.tagged(t, "standalone", 1)[0]
-	for i, c := range mirrors[:2] { // each uses its own target, because the last example needs an empty target
+	// Each example uses its own target cluster, because the last example needs an empty target.
+	for i, c := range mirrors[:2] {
 		c.words = append(c.words, "--listen", listen)
 		run := s.start(t, "mirror-"+strconv.Itoa(i), c, "kafka-b:9092", inMemory(t, "b"))
 		s.do(t, wait)

@@ -73,9 +73,9 @@ func (j job) args() []string {
 	return args
 }
 
-// plan returns the `go test` commands for one tier (default or integration). Tests that call neither
-// testkit.Integration nor testkit.Alone are selected by skipping those that do, so every test, example and fuzz seed
-// runs in exactly one command of exactly one tier.
+// plan returns the `go test` commands for one tier (default or integration). Tests that call testkit.Integration or
+// testkit.Alone are selected by name. The command for the remaining tests skips those names. Every test, example and
+// fuzz seed therefore runs in exactly one command of exactly one tier.
 func plan(packages []testPackage, integration bool) (together, alone []job) {
 	// A package that is not listed has index -1, which sorts last as a uint.
 	rank := func(p testPackage) uint { return uint(slices.Index(slowPackages(), p.path)) }

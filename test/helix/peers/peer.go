@@ -31,7 +31,7 @@ type Peer struct {
 
 	mu          sync.Mutex
 	requests    int                      // guarded by mu; number of requests sent
-	waiting     map[string]chan response // guarded by mu; by request ID; each channel buffers one response
+	waiting     map[string]chan response // pending requests by ID, each with a channel for its response; guarded by mu
 	transitions []Transition             // guarded by mu; in the order received
 }
 
@@ -100,7 +100,7 @@ func open(ctx context.Context, dir, version, addr string, session time.Duration)
 	if p.conn, err = accept(ctx, listener); err != nil {
 		return nil, errors.Join(fmt.Errorf("wait for helix peer: %w\n%s", err, p.Tail()), p.Kill())
 	}
-	go p.read() // exits when the connection closes; Close waits for it
+	go p.read() // the goroutine exits when the connection closes, and Close waits for that
 	return p, nil
 }
 
