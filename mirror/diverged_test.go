@@ -10,9 +10,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The target had four records after the checkpoint when the process crashed. Before the restart, the source lost two of
-// them in an unclean election, and the new leader appended other records at their offsets. No offset is missing, but
-// skipping four records would skip two that were never copied.
+// The process crashed after it had copied four records past the checkpoint. Before the restart, an unclean leader
+// election removed two of these records from the source, and the new leader wrote different records at the same
+// offsets. Skipping four source records as already copied would lose the two new records.
 func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 	t.Parallel()
 	grown := []batchSpec{

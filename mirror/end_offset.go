@@ -7,9 +7,9 @@ import "github.com/causeway-mirror/causeway/internal/route"
 // ListOffsets. That offset is used only to report lag. It does not prove that the partition can be fetched, so it does
 // not clear the halted state, and does not show that a new owner of the partition is ready.
 
-// NeedsEndOffset reports whether fetch responses are not keeping the source's end offset up to date. The caller should
-// then get the offset with ListOffsets and pass it to SetListedEnd. Only lanes that are in the active set, paused or
-// suspended need to be checked.
+// NeedsEndOffset reports whether the source's end offset may be stale, because no fetch response is updating it. The
+// caller should then get the offset with ListOffsets and pass it to SetListedEnd. Only lanes that are in the active
+// set, paused or suspended need to be checked.
 func (l *Lane) NeedsEndOffset() bool {
 	now := l.stream.now()
 	l.mu.Lock()
@@ -17,9 +17,9 @@ func (l *Lane) NeedsEndOffset() bool {
 	return !l.pos.stopped && (l.in.withheld || l.capacityLocked(now) == 0 || l.in.retried || l.listedEndUnconfirmedLocked())
 }
 
-// listedEndUnconfirmedLocked reports whether the end offset from ListOffsets is higher than the one in the latest fetch
-// response. While it is higher, ListOffsets is repeated. Otherwise lag would be reported forever after a truncation of
-// the source log.
+// listedEndUnconfirmedLocked reports whether ListOffsets returned a higher end offset than the latest fetch response.
+// In that case the ListOffsets request is repeated periodically. Without the repetition, a truncated source log would
+// show lag forever.
 func (l *Lane) listedEndUnconfirmedLocked() bool { return l.pos.listed > l.endLocked() }
 
 // SetListedEnd stores the source's end offset from a ListOffsets response: the last stable offset, or the high

@@ -157,7 +157,7 @@ func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
 	}
 }
 
-// Whichever records the source deletes before they are copied, every missing record is reported by an event.
+// If the source deletes records before they are copied, an event must report every missing record.
 func TestTargetHoldsEveryRecordOnceExceptDeletedOnes(t *testing.T) {
 	t.Parallel()
 	seeds := seedCount(100, 5000)

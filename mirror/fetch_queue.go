@@ -171,8 +171,8 @@ func (l *Lane) isLoopedLocked(b batch.Batch) bool {
 
 // awaitLoopFilterLocked reports whether some batches have producer IDs that must first be looked up to detect a
 // replication loop. If so, the lane discards the batches that are not prepared for sending yet, and fetches them again
-// after the lookup. It also increments the fetch generation, from which a caller such as package spill can see that the
-// batches were not accepted.
+// after the lookup. It also increments the fetch generation. The new generation tells a caller, such as package spill,
+// that the batches were not accepted.
 func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool {
 	if l.plan.LoopFilter == nil {
 		return false

@@ -13,9 +13,9 @@ import (
 type Flow struct {
 	// Acked is the checkpoint. The target has acknowledged all earlier records.
 	Acked route.Position
-	// Found is the source offset up to which the target reports that it has the records. It can be higher than Acked
-	// after a restart or a failure, because the checkpoint does not advance until the source has been read up to the
-	// target's last record.
+	// Found is a source offset. According to the target broker, all records before this offset have already been
+	// copied. Found is normally equal to the checkpoint (Acked). It can be higher after a restart or a failure, while
+	// the worker reads the already copied records from the source again.
 	Found route.Offset
 	// Stored is the source offset of the committed checkpoint, from which a restart would resume.
 	Stored route.Offset
@@ -67,9 +67,10 @@ func (l *Lane) Flow() Flow {
 	return f
 }
 
-// CommitThrough commits the partition's checkpoint now. The argument at is a source offset up to which the target has
-// acknowledged the records. CommitThrough returns an error if the commit fails, or if the committed offset is still
-// below at because another worker's checkpoint took precedence.
+// CommitThrough commits the partition's checkpoint now, and checks that the committed source offset has reached the
+// given offset. The target must already have acknowledged all records before the given offset. CommitThrough returns an
+// error if the commit fails. It also returns an error if the committed offset is still lower, because another worker's
+// checkpoint took precedence.
 func (l *Lane) CommitThrough(ctx context.Context, at route.Offset) error {
 	if err := l.stream.commitLane(ctx, l); err != nil {
 		return err

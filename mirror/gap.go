@@ -54,10 +54,12 @@ func (l *Lane) haltAtGapLocked(x route.LogOffsets) {
 	l.reportHaltLocked(f)
 }
 
-// skipGapLocked skips a range of deleted source records, once it is known which of the earlier records the target has.
+// skipGapLocked skips a range of records that the source has deleted. It does nothing until the lane knows which
+// records the target already has.
 //
-// If the target has records after the checkpoint, a read of the target's log must show that they are replicated. They
-// cannot be verified by resending a batch with acks=all, because the source no longer has the records.
+// The target may already have some of the deleted source records. The lane must then read the target's log to verify
+// that those records are replicated. The usual verification, resending a batch with acks=all, is impossible because the
+// source no longer has the records.
 func (l *Lane) skipGapLocked() {
 	o, c := &l.out, &l.pos.checkpoint
 	if l.in.gap == 0 || l.pos.bump.Cause != 0 || l.in.handled != l.in.position || o.inFlight.len() > 0 {
@@ -94,12 +96,13 @@ func gapNote(from, to route.Offset) string {
 	return fmt.Sprintf("offsets %d to %d were skipped: %s", from, to-1, events.SourceTruncated)
 }
 
-// reportGapLocked emits the events for a range of deleted source records that is skipped. stored is the number of
-// records that the target has from the start of that range on.
+// reportGapLocked emits the events for skipping a range of deleted source records. The argument stored is the number of
+// records that were already copied to the target, counted from the start of the range.
 //
-// Call it only when all records before the range are on the target. If several events report ranges that end at the
-// same offset, the latest event is the valid one. If another worker skips the range first, the records that this worker
-// has fetched but not yet produced are lost too.
+// Call reportGapLocked only when the target has all records before the deleted range. Two workers can report different
+// ranges with the same end offset; the latest event is then the valid one. The reason is that one worker may have
+// fetched some of the records before the source deleted them. If the other worker skips the range before those records
+// are produced, they are lost too.
 func (l *Lane) reportGapLocked(stored int64) {
 	l.emit(events.Of(l.plan.Source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
 		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
@@ -110,13 +113,14 @@ func (l *Lane) reportGapLocked(stored int64) {
 	}
 }
 
-// countOverGapLocked skips a range of deleted source records when the target has all of those records and some later
-// ones. The source still has the later records, and a new producer epoch would copy them again. The lane therefore
-// stays in the same epoch, and counts one sequence number for each deleted offset, as the worker that copied the
-// records did.
+// countOverGapLocked skips a range of deleted source records without an epoch bump. It is used when the target already
+// has all the deleted records and also some later records. A new producer epoch would copy those later records again.
+// The lane instead advances its sequence number by one for each deleted offset, to match the sequence numbers on the
+// target.
 //
-// If some of the deleted offsets were never copied (transaction markers, compacted or filtered records), the lane
-// underestimates how many of the later records the target has. That can cause duplicates, but no loss.
+// Some of the deleted source offsets may never have been copied, for example transaction markers and compacted or
+// filtered records. The lane then advances its sequence number too far, and sends some records that the target already
+// has. That can cause duplicates, but no loss.
 func (l *Lane) countOverGapLocked(lost int64) {
 	o, c := &l.out, &l.pos.checkpoint
 	l.reportGapLocked(lost)
@@ -130,13 +134,13 @@ func (l *Lane) countOverGapLocked(lost int64) {
 	l.stream.urgent.Store(true)
 }
 
-// checkEpochStartLocked emits an event if other records were stored on the target between an epoch bump and the first
-// batch of the new producer epoch. Such records come from another producer, or from a worker that still used the old
-// epoch and had fetched the source records before they were deleted.
+// checkEpochStartLocked warns about possible duplicates after an epoch bump. It emits an event if the first batch of
+// the new producer epoch got a higher target offset than expected. The records in between come from another producer,
+// or from a worker that still used the old epoch.
 //
-// The check applies in two cases, which every worker can recognize from the checkpoint. If the epoch began after
-// deleted source records, the checkpoint's leader epoch is unknown. If the previous epoch left unacknowledged records,
-// AckedAt is zero.
+// The check for duplicates runs after two kinds of epoch bump, and the checkpoint shows which kind occurred. After a
+// bump that skipped deleted source records, the checkpoint's leader epoch is unknown. After a bump that left
+// unacknowledged records, the checkpoint's AckedAt is zero.
 func (l *Lane) checkEpochStartLocked(e *entry, base route.Offset) {
 	c := &l.pos.checkpoint
 	if l.plan.Shared || l.plan.LoopFilter != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {

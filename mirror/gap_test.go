@@ -112,9 +112,8 @@ func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	r.restartAfterGap(104, 120)
 }
 
-// Records were written to the target between the last response of the old producer epoch and the first response of the
-// new epoch. If they came from a worker that had fetched the deleted source records and later ones, those later records
-// are stored twice.
+// Extra records were written to the target between the last batch of the old producer epoch and the first batch of the
+// new epoch. They may come from a second worker that still used the old epoch. Some records may then be stored twice.
 func TestWritesDuringAGapEpochBumpAreReported(t *testing.T) {
 	t.Parallel()
 	for base, reported := range map[route.Offset]int{2: 0, 5: 1} {
@@ -171,8 +170,9 @@ func TestGapIsReportedOnce(t *testing.T) {
 	}
 }
 
-// Regression test: during a target outage, the lane freed batches that came just before a range of deleted source
-// records. The source then deleted the records of those batches too, and their loss was not reported.
+// Regression test: during a target outage, the lane freed its unsent batches. The source had already deleted the
+// records that followed those batches. The source then deleted the freed records too, and this second loss was not
+// reported.
 func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -197,9 +197,9 @@ func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	require.Equal(t, 2, r.countEvents(events.SourceTruncated))
 }
 
-// Regression test: two workers reported deleted source records. The worker with more records on disk reported a smaller
-// range, but the other worker skipped ahead before those records were sent. The event with the smaller range came last,
-// and hid part of the loss.
+// Regression test: two workers reported the same deletion of source records. Worker A had spilled some of the records
+// to disk, so it reported a smaller loss. Worker B skipped the whole range before A could send those records. The event
+// from A came last, and hid part of the loss.
 func TestRangeSkippedWaitsForEarlierRecords(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

@@ -248,8 +248,8 @@ func (h *preparer) ready(e entry) {
 	h.out = append(h.out, e)
 }
 
-// skip queues a placeholder for source offsets that have no records to send. The range starts at offset first and ends
-// where the entry last ends.
+// skip queues a placeholder for a range of source offsets that has no records to send. The range starts at the given
+// offset and extends to the end of the given entry.
 func (h *preparer) skip(first route.Offset, last *entry) {
 	if n := len(h.out); n > 0 && h.out[n-1].records == 0 {
 		h.out[n-1].next, h.out[n-1].epoch = last.next, last.epoch
@@ -274,7 +274,7 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	if len(pieces) == 0 {
 		h.skip(es[0].first, last)
 	}
-	done := last.next // the source offset up to which the input has been re-encoded
+	done := last.next // all records before this source offset have been re-encoded
 	if len(pieces) > 0 {
 		done = min(done, pieces[len(pieces)-1].Next)
 	}

@@ -34,15 +34,16 @@ type Plan struct {
 	SourceMarks func() route.LogMarks
 	// Shared is true if other source partitions may be copied to the same target partition.
 	Shared bool
-	// LoopFilter identifies the batches that another route copied from this lane's target, which the lane skips. It is
-	// nil if there is no such route. If it is set, other producers are expected on the target.
+	// LoopFilter identifies the batches that the reverse route has written to the source. The lane skips those batches.
+	// LoopFilter is nil if there is no reverse route. If it is set, other producers are expected on the target.
 	LoopFilter LoopFilter
 	// On holds the error policies.
 	On Policies
-	// Skipped describes the epoch bump that caused this restart of the partition, if records were skipped immediately
-	// before the checkpoint (RecordSkipped or RecordsDeleted). It is used for the status reason and the metrics.
+	// Skipped is set if the partition was restarted in a new producer epoch in order to skip records (RecordSkipped or
+	// RecordsDeleted). It describes that epoch bump, for the status reason and the metrics.
 	Skipped EpochBump
-	// Merge is the size in bytes up to which small batches are merged while the lane is lagging; 0 = never.
+	// Merge is the maximum size in bytes of a merged batch. Small batches are merged only while the partition is
+	// lagging. 0 disables merging.
 	Merge int
 	// Ownership specifies whether a second worker is expected to copy the partition at the same time.
 	Ownership takeover.Ownership
@@ -252,8 +253,8 @@ func (l *Lane) cleanLocked() bool {
 	return l.inSyncLocked() && l.out.inFlight.len() == 0 && l.out.sent == l.out.queue.head
 }
 
-// InSyncWithTarget reports whether the lane knows the target's last sequence number. If so, the only records on the
-// target after the checkpoint are those that this lane has sent.
+// InSyncWithTarget reports whether the lane knows the target's last sequence number. In that case, every record that
+// the target has after the checkpoint was sent by this lane.
 func (l *Lane) InSyncWithTarget() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -28,9 +28,10 @@ func (es *leaderEpochs) add(epoch int32, start route.Offset) {
 	}
 }
 
-// divergence returns the first offset at which the source's log may differ from the records that were already fetched,
-// or false if that offset is unknown. epoch and end are the diverging epoch and its end offset from the fetch response
-// (KIP-320). The result is lower than end if a later leader epoch began before end in the fetched records.
+// divergence returns the offset where the source log may start to differ from the records that were already fetched. It
+// returns false if that offset is unknown. The arguments are the diverging epoch and its end offset from the fetch
+// response (KIP-320). If the fetched records switched to a later leader epoch before that end offset, the result is the
+// offset of the switch.
 func (es *leaderEpochs) divergence(epoch int32, end route.Offset) (route.Offset, bool) {
 	for _, e := range *es {
 		if e.epoch > epoch {

@@ -12,8 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Reading a long target log takes many queries. Those queries must not count towards the limit on attempts to find the
-// producer's last batch, because that batch may still be replicated at any moment.
+// Reading a long target log takes many queries. The lane makes only a limited number of attempts to find the producer's
+// last batch. The queries of one long read must not use up those attempts, because the batch may still be waiting for
+// replication.
 func TestLongLogReadDoesNotCountTowardsTheReadLimit(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
@@ -58,9 +59,9 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	require.Equal(t, Uncounted, r.lane.PendingEpochBump().Cause, "the records cannot be compared, so a new epoch must begin")
 }
 
-// After a checkpoint restore and an offset reset, an earlier release reused a producer epoch that the target had
-// already seen. The target's last batch of that epoch is before the checkpoint's target offset, so its sequences must
-// not be used to skip records.
+// An earlier release could reuse a producer epoch after a checkpoint restore and an offset reset. The target then has
+// old batches with the current epoch, at offsets before the checkpoint. The lane must not use the sequence numbers of
+// those old batches to skip source records.
 func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)

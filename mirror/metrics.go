@@ -66,9 +66,9 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane, w
 	}
 }
 
-// register calls the function add with the counters of a topic, and add must register the lane with its stream. The
-// lock is held during the call, so that a concurrent call to forget cannot delete the counters before the lane is
-// registered.
+// register passes the counters of a topic to the callback add, which must register the lane with its stream. The
+// metrics lock is held during the callback. Otherwise a concurrent removal of the topic could delete the counters
+// before the lane is registered.
 func (m *metrics) register(topic string, add func(*counts)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -63,7 +63,7 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	if v.rejections {
 		w.target.rejects = func(n int) bool { return n%23 == 4 || n%31 > 28 }
 	}
-	if rng.IntN(2) == 0 && !v.truncates { // with a filter, it would be unknown how many of the deleted source records the target has
+	if rng.IntN(2) == 0 && !v.truncates { // a filter would make it impossible to count how many deleted source records were already copied
 		w.filter = func(r *batch.Record) (batch.Verdict, error) {
 			if numberOf(t, r)%5 == 3 {
 				return batch.Drop, nil
@@ -426,10 +426,10 @@ func (w *world) expire() {
 	}
 }
 
-// expireDuringTakeover makes the brokers expire the producer IDs whose last records have old timestamps, while the
-// worker is finding the target's last sequence. The expiry can fall between a batch from a closed connection and its
-// retry. No ID expires while batches are pipelined, because an expiry right after a rejected batch is a known cause of
-// loss (ADR 10).
+// expireDuringTakeover simulates producer ID expiry while a worker is querying the target's last sequence number. Only
+// producer IDs whose last records have old timestamps expire. The expiry can fall between a batch from a closed
+// connection and its retry. No ID expires while batches are pipelined, because an expiry right after a rejected batch
+// is a known cause of loss (ADR 10).
 func (w *world) expireDuringTakeover() {
 	if w.owners[0].lane.takeover.State() == takeover.Replicating || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
 		return

@@ -110,8 +110,9 @@ func TestOldRecordsInTheLogAreNotResent(t *testing.T) {
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
 
-// In the middle of a pipeline, the broker rejects a batch and expires the producer ID, so it accepts the next batch.
-// The sequences do not reveal the missing records.
+// Several batches are in flight. The broker rejects one batch and then expires the producer ID, so it accepts the next
+// batch despite the gap in the sequence numbers. The last sequence number on the target does not show that records are
+// missing.
 func TestMissingRecordsAfterProducerIDExpiryAreReported(t *testing.T) {
 	t.Parallel()
 	for name, more := range map[string]bool{"found by the next batch": true, "found in the log": false} {

@@ -127,7 +127,7 @@ const (
 	Resent                          // the target has lost acknowledged records; resume at the first lost record
 
 	// ProducerIDForgotten means that the target broker has lost its state for the producer ID and accepts only sequence
-	// 0. The target has no records after the checkpoint, whose source offset is EpochBump.At.
+	// 0. The target has no records after the checkpoint. EpochBump.At is the checkpoint's source offset.
 	ProducerIDForgotten
 	// RecreatedWithoutID means that the source topic was recreated on a cluster without topic IDs. Only the fetcher can
 	// detect this.
@@ -141,7 +141,7 @@ type EpochBump struct {
 	// first deleted record for RecordsDeleted.
 	At          route.Offset
 	To          route.Offset // RecordsDeleted: the source's log start offset
-	End         route.Offset // RecordsDeleted: the target offset after the last copied record; 0 = use the checkpoint's
+	End         route.Offset // for RecordsDeleted, the target offset after the last copied record; 0 = use the checkpoint's target offset
 	LostOffsets int64        // RecordsDeleted: how many of the deleted offsets are not on the target
 	Kind        string       // RecordSkipped: "oversized" or "refused"
 	// Record is a batch with only the rejected record, if it must be written to the dead-letter topic.
@@ -175,8 +175,9 @@ func (l *Lane) bumpEpochLocked(a EpochBump) {
 	}
 }
 
-// divergenceError is a fetch error with the source's diverging epoch (KIP-320): the latest leader epoch that the source
-// log shares with the records already read, and the end offset of that epoch on the source.
+// divergenceError is a fetch error that reports where the source log has diverged (KIP-320). It contains a leader epoch
+// and that epoch's end offset on the source. The epoch is the last one that the source log has in common with the
+// records already fetched.
 type divergenceError interface {
 	error
 	DivergingEpoch() (epoch int32, end route.Offset)

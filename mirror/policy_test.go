@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// fakeDivergenceError is a fetch error in which a leader epoch of the source ends before the lane's position.
+// fakeDivergenceError is a fetch error that reports a diverged source log (KIP-320).
 type fakeDivergenceError struct {
 	epoch int32
 	end   route.Offset
@@ -146,9 +146,9 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 	}
 }
 
-// The logs can diverge before the end offset that the source reports for the last common leader epoch. That happens if
-// the epoch ended earlier in the records that were already fetched. Resuming at the reported offset would lose the
-// records in between.
+// The source reports the end offset of the last common leader epoch. The records that were already fetched may have
+// switched to a newer epoch before that offset. The logs then diverge at the switch, and resuming at the reported
+// offset would lose records.
 func TestLaneResumesAtTheDivergingOffset(t *testing.T) {
 	t.Parallel()
 	read := []batchSpec{{base: 10, numbers: []int{10, 11}, epoch: 3}, {base: 12, numbers: []int{12, 13}, epoch: 5}, {base: 14, numbers: []int{14}, epoch: 7}}

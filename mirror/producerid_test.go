@@ -20,7 +20,7 @@ func afterTwoRecords() offsets.Checkpoint {
 }
 
 // logEndsWith returns the result of reading the log of a broker that has no producer state. The log's last batch has
-// one record, whose sequence and value are both the given sequence.
+// one record. The argument is used as both the sequence number and the value of that record.
 func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
 	h := logShows(sequence, int(sequence))
 	h.FromLogOnly, h.After, h.End = true, after, after

@@ -46,8 +46,8 @@ func release(e *entry, budget *slab.Budget) {
 }
 
 // detach copies entries out of their shared fetch buffers. One fetch response of many megabytes can hold a little data
-// for each of a hundred lanes, and a single waiting lane would keep all of it in memory. None of the entries may be in
-// flight.
+// for each of a hundred lanes, and a single waiting lane would keep the whole response in memory. None of the entries
+// may be in flight.
 func detach(es []entry) {
 	for len(es) > 0 {
 		from, n, size := es[0].slab, 1, len(es[0].batch)

@@ -194,7 +194,7 @@ func (l *Lane) updateLimiters(limits *limits) {
 
 // rateAllowsLocked reports whether the rate limits allow a fetch, and returns its maximum size in bytes.
 func (l *Lane) rateAllowsLocked(now time.Time) (due bool, most int64) {
-	bytesPerRecord := 0.0 // while the record size is unknown, a record limit results in the minimum fetch size
+	bytesPerRecord := 0.0 // until the average record size is known, a limit on records per second allows only the minimum fetch size
 	if l.meter.records > 0 {
 		bytesPerRecord = float64(l.meter.bytes) / float64(l.meter.records)
 	}

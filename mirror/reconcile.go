@@ -16,8 +16,9 @@ import (
 // noEntry is a queue index that means "none".
 const noEntry = math.MaxUint64
 
-// findTargetEndLocked returns two queue indexes: the newest batch whose records are all on the target, and the first
-// batch with a record that the target lacks.
+// findTargetEndLocked finds the point in the send queue where the already copied records end. It returns two queue
+// indexes. The first is the last batch that the target has completely. The second is the next batch, which the target
+// lacks or has only in part.
 func (l *Lane) findTargetEndLocked() (last, next uint64) {
 	q := &l.out.queue
 	last = noEntry
@@ -73,9 +74,9 @@ func (l *Lane) confirmLocked(i uint64) {
 	}
 }
 
-// dropStoredLocked frees the queued batches before index last, which the target already has. It keeps those that are
-// needed to resend the target's last batch. The checkpoint does not move, so the batches can be fetched again if the
-// sequence that the target reported turns out to be wrong.
+// dropStoredLocked frees queued batches that the target already has. It frees only batches before the given index, and
+// keeps the records that are needed to resend the target's last batch. The checkpoint does not move, so the freed
+// batches can be fetched again if the target reported a wrong sequence number.
 func (l *Lane) dropStoredLocked(last uint64) {
 	q, start := &l.out.queue, l.takeover.LastBatchStart()
 	for q.head < last && (start < 0 || offsets.Ahead(q.at(q.head).end(), start) >= 0) {
@@ -87,10 +88,11 @@ func (l *Lane) dropStoredLocked(last uint64) {
 	}
 }
 
-// acceptLogLocked moves the checkpoint past the entry at index last, based on a read of the target's log instead of an
-// acknowledgement. No acknowledgement can be obtained: the broker has forgotten the producer ID, so it would store a
-// resent batch again, and the next source record may never come. This is safe because records below the high watermark
-// are as replicated as records that are acknowledged with acks=all. The next batch is still sent alone with acks=all.
+// acceptLogLocked advances the checkpoint past the given queue entry without an acknowledgement, because a read of the
+// target's log has found the records. It is used when the broker has expired the producer ID. Resending a batch to get
+// an acknowledgement would then create duplicates, and a new source record may never arrive. Advancing is safe because
+// the records are below the high watermark, so they are fully replicated. The next batch is still sent alone with
+// acks=all.
 func (l *Lane) acceptLogLocked(last uint64) {
 	q, c := &l.out.queue, &l.pos.checkpoint
 	e, end := q.at(last), l.takeover.LastBatchEnd()
@@ -109,8 +111,9 @@ func (l *Lane) acceptLogLocked(last uint64) {
 	l.wakeFetcherLocked(l.stream.now())
 }
 
-// rebuildLastLocked rebuilds the target's last batch with the boundaries that an earlier worker used, so that the
-// broker recognizes it as a duplicate when it is resent. That batch ends with the entry at index last.
+// rebuildLastLocked rebuilds the last batch that an earlier worker wrote to the target. The rebuilt batch has the same
+// first and last sequence numbers, so the broker recognizes it as a duplicate when it is resent. The argument is the
+// queue index of the entry that contains the batch's last record.
 func (l *Lane) rebuildLastLocked(last uint64) {
 	q, start := &l.out.queue, l.takeover.LastBatchStart()
 	first := last
@@ -166,13 +169,14 @@ func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 	return true
 }
 
-// verifyCountLocked reports whether the source records that are about to be skipped are the same records that the
-// target has after the checkpoint. If it returns false, it has already started the next action, such as a read of the
-// target's log or an epoch bump. The arguments are the results of findTargetEndLocked.
+// verifyCountLocked checks that it is safe to skip source records as already copied. The target has some records after
+// the checkpoint, and the skipped source records must be those same records. If verifyCountLocked returns false, it has
+// already started the next action, such as a read of the target's log or an epoch bump. The arguments are the results
+// of findTargetEndLocked.
 //
-// Skipping records by their number is correct only if the source still has the same records. Compaction may have
-// removed some between a crash and the restart, or an unclean election may have truncated the log. New records would
-// then be skipped in their place, and be lost.
+// After a restart, the lane counts the target's records after the checkpoint and skips the same number of source
+// records. That is correct only if the source still has the records that were copied. Compaction or an unclean leader
+// election may have removed some of them. The lane would then skip newer records that were never copied.
 func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	m, q, c := &l.takeover, &l.out.queue, &l.pos.checkpoint
 	if last != noEntry && !q.at(last).sent.IsZero() {
@@ -188,10 +192,10 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	if dense && e.epoch == c.LeaderEpoch && c.Opened {
 		return true // no offset is missing and the leader epoch is unchanged, so no record was removed or replaced
 	}
-	// The source records must be compared with the target's records, for one of three reasons. Some offsets are
-	// missing, as in a compacted, transactional or filtered topic. Or the records have a different leader epoch than
-	// the checkpoint. Or no batch of this producer epoch has been acknowledged, so it is not certain that the epoch
-	// began at this checkpoint.
+	// Counting records is not reliable here, so compare the source records with the target's records. There are three
+	// possible reasons. The source has gaps in its offsets, as in a compacted, transactional or filtered topic. Or the
+	// source's leader epoch has changed since the checkpoint. Or no batch of this producer epoch has been acknowledged,
+	// so the epoch may not have started at this checkpoint.
 	if !l.requireLogLocked() {
 		return false
 	}
@@ -233,8 +237,9 @@ func (l *Lane) sourceDivergedLocked(at route.Offset, err error) {
 	l.haltDivergedLocked(f)
 }
 
-// recountLocked searches the queue, up to index last, for the source record that equals the target's last record, and
-// corrects the checkpoint's sequence to match. If there is no unique match, it requests a new producer epoch.
+// recountLocked corrects the checkpoint's sequence number. It takes the target's last record and searches the queued
+// source records for an equal record. The search ends at the given queue index. If there is no unique match,
+// recountLocked requests a new producer epoch.
 func (l *Lane) recountLocked(last uint64) {
 	shift, ok := l.takeover.Recount(l.stream.now(), l.out.batches(l.out.queue.head, last))
 	if !ok {
@@ -254,9 +259,10 @@ func (l *Lane) abandonCountLocked(reason string) {
 	l.resetLocked()
 }
 
-// shortfallLocked returns how many more records the target has after the checkpoint than the source has. It returns 0
-// until the source has been read to its known end offset. Compaction or an unclean election on the source causes such a
-// difference. The lane cannot just keep reading, because it would skip that many new records as already copied.
+// shortfallLocked compares the number of records after the checkpoint on the target and on the source. It returns how
+// many more the target has, or 0 if the source has not been read to its end yet. The target can have more after
+// compaction or an unclean leader election on the source. The lane must not just wait for new source records, because
+// it would skip them as already copied.
 func (l *Lane) shortfallLocked() int64 {
 	in, end := &l.in, l.endLocked()
 	if l.takeover.State() != takeover.Reconciling || in.err != nil || in.gap > 0 || in.handled != in.position || end < 0 || in.position < end {

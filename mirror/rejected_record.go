@@ -23,7 +23,7 @@ import (
 
 // rejectedRange is the batch or record that the target has rejected. The zero value means that there is none.
 type rejectedRange struct {
-	first, next route.Offset // source offsets from first up to, not including, next
+	first, next route.Offset // the source offset range [first, next)
 	single      bool         // the range is the single record at first
 	epoch       int32        // the source's leader epoch of the last record before next
 	kind        string       // "oversized" or "refused"; see Policies.forRejection
@@ -49,8 +49,8 @@ func (a *rejectedRange) clamp(at route.Offset) route.Offset {
 	return at
 }
 
-// affects reports whether an entry must be rewritten, because its batch includes the rejected record or because its
-// records must be sent one by one.
+// affects reports whether an entry must be re-encoded because the target rejected a batch. That is the case if the
+// entry contains the rejected record, or if its records must be sent one by one.
 func (a *rejectedRange) affects(e *entry) bool {
 	if a.single {
 		return len(e.batch) > 0 && e.batch.NextOffset() > e.next

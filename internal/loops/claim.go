@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// claim records that a route copies a source topic with a producer ID. Loop markers are stored as committed offsets,
-// which have no compare-and-set, so the workers of a cluster can overwrite each other's loop markers. Each producer ID
-// is therefore also stored as a separate loop marker in its own consumer group.
+// claim is a stored record of one producer ID that a route uses to copy a source topic. Loop markers are stored as
+// committed offsets, which have no compare-and-set, so the workers of a cluster can overwrite each other's loop
+// markers. Each producer ID is therefore also stored as a separate loop marker in its own consumer group.
 //
-// The content of a claim depends only on its consumer group and target topic, and a claim is never deleted. A delayed
+// A stored producer ID record (claim) is never deleted, and every worker writes the same content for it. A delayed
 // write therefore cannot remove a producer ID.
 type claim struct {
 	route  string
@@ -34,8 +34,8 @@ func (c claim) group() string {
 	return name
 }
 
-// text encodes the producer ID record as a loop marker without timestamps. Every worker therefore writes the same text,
-// and loop detection ignores it as expired.
+// text encodes a producer ID record as a loop marker without timestamps. Without timestamps, every worker writes the
+// same text, and loop detection treats the loop marker as expired and ignores it.
 func (c claim) text() string {
 	return encode(Marker{Version: version, Hops: []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}}})
 }
@@ -47,10 +47,10 @@ func (c claim) store(ctx context.Context, target MarkerStore) error {
 	return nil
 }
 
-// Claim stores a producer ID on the target, so that the reverse route can recognize its batches. It replaces Announce
-// in a process that writes a source topic's records but is not a worker, such as the controller when it replays dead
-// letters. Claim takes the source cluster and the target topic from the route's loop markers, and returns
-// ErrUnannounced if no loop marker lists the topic.
+// Claim stores a producer ID on the target, so that the reverse route can recognize the batches with that ID. Workers
+// call Announce instead. Claim is for other processes that write a source topic's records, such as the controller when
+// it replays dead letters. Claim takes the source cluster and the target topic from the route's loop markers. It
+// returns ErrUnannounced if no loop marker lists the topic.
 func Claim(ctx context.Context, target MarkerStore, route, topic string, id int64) error {
 	texts, err := target.GroupMetadata(ctx, Group(route))
 	if err != nil {
@@ -75,8 +75,9 @@ func Claim(ctx context.Context, target MarkerStore, route, topic string, id int6
 	return nil
 }
 
-// isUnrequestedClaim reports whether a consumer group only records a producer ID that no filter is currently looking
-// up. Such groups are not read, because there can be one for each partition.
+// isUnrequestedClaim reports whether a consumer group can be skipped when loop markers are read. Some groups exist only
+// to store one producer ID, and there can be one such group for each partition. Such a group is read only while a
+// filter is looking up its producer ID.
 func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool {
 	_, suffix, _ := strings.Cut(group, claimSeparator)
 	number, _, _ := strings.Cut(suffix, "@")

@@ -62,7 +62,7 @@ func (w clusters) reverse(t *testing.T) (*mirror, *hookedStore) {
 }
 
 // One worker is paused between reading and writing the loop marker, while another worker stores a producer ID. Neither
-// worker calls Review afterwards, which could repair the loop marker.
+// worker calls Review afterwards, because Review could repair the loop marker and hide a lost update.
 func TestRacingWorkersLoseNoID(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

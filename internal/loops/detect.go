@@ -45,13 +45,13 @@ func (e *LoopError) describePath(origin Hop, routes []string) string {
 
 // Detect returns an error if the candidate must not be copied, and nil otherwise.
 //
-// A loop is a chain of routes that leads back to its first topic, or to another topic of the same cluster that these
-// routes would copy again. Two routes in opposite directions are not a loop if both drop the batches that the other
-// has copied.
+// A replication loop is a chain of routes that copies records back into the topic that they came from. It is also a
+// loop if the records return to another topic of the same cluster, and the same routes would copy that topic again. Two
+// routes in opposite directions are not a loop if each route drops the batches that the other has copied.
 //
-// Only the route of a loop that started last rejects the topic. Routes that cannot read the loop markers on their
-// source are not counted, because they do not see the loop and would continue to copy. Every route that runs Detect
-// reaches the same decision.
+// When several routes form a loop, only the most recently started route rejects the topic. Routes that cannot read the
+// loop markers on their source are not counted, because they do not see the loop and would continue to copy. Every
+// route that runs Detect reaches the same decision.
 func Detect(c Candidate) *LoopError {
 	return c.walk(c.Upstream, nil)
 }
@@ -75,8 +75,9 @@ func (c *Candidate) walk(hops, path []Hop) *LoopError {
 	return nil
 }
 
-// dropped reports whether the next route downstream drops all batches that the route of h has copied, because it would
-// copy them back to their source. The next route is the last element of path, or the candidate if path is empty.
+// dropped reports whether the next route in the chain drops all batches that the route of h has copied. The next route
+// does so if it leads back to the source of h and both routes use `loops: drop`. The next route is the last element of
+// path, or the candidate if path is empty.
 func (c *Candidate) dropped(h Hop, path []Hop) bool {
 	next, to := &c.Hop, c.Target
 	if n := len(path); n == 1 {
@@ -109,7 +110,8 @@ func (c *Candidate) closesLoop(path []Hop) bool {
 	return !known || c.Selection.Matches(topic)
 }
 
-// isNewest reports whether the candidate's route started later than every route on the path that can detect the loop.
+// isNewest reports whether the candidate's route is the most recently started route of the loop. Routes that cannot
+// detect the loop are not considered.
 func (c *Candidate) isNewest(path []Hop) bool {
 	for i := range path {
 		h := &path[i]

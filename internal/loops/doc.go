@@ -1,17 +1,17 @@
 // Package loops detects replication loops, in which routes would copy the same records forever.
 //
 // For every topic that it writes, a route stores a loop marker on the target cluster. The loop marker is the metadata
-// of a committed offset in the consumer group [Group]. It names the source of the topic and includes the loop markers
-// of that source topic. The loop markers of a cluster thus show every chain of routes by which its topics were copied
-// there, and a loop of any length is visible from each of its clusters.
+// of a committed offset in the consumer group [Group]. It names the source topic and includes the loop markers of that
+// source topic. A loop marker thus lists all routes that the topic's records have passed through. A loop of any length
+// can therefore be detected on each cluster in the loop.
 //
-// Exactly one route of a loop rejects the topic: the newest of the routes that can read the loop markers on their
-// source (see Detect). The other routes, and the other topics of that route, are not affected.
+// When several routes form a loop, only the newest route rejects the topic. Routes that cannot read the loop markers on
+// their source are not considered (see Detect). The other routes, and the other topics of that route, are not affected.
 // docs/adr/012-loop-markers.md explains the design.
 //
-// With `loops: drop`, a route omits the batches that another route has copied from its target, and recognizes them by
-// producer ID. Each producer ID is also stored in its own consumer group (claim.go), so that no worker can overwrite
-// an ID that another worker has stored.
+// With `loops: drop`, a route from cluster A to cluster B skips the batches that another route has copied from B to A.
+// It recognizes those batches by their producer ID. Each producer ID is also stored in its own consumer group
+// (claim.go), so that no worker can overwrite an ID that another worker has stored.
 //
 // Marker, Hop and Detect do no I/O. Watch reads and writes through a MarkerStore and starts no goroutines. The package
 // must not import the data path, wire, or any package that depends on them.

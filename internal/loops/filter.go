@@ -11,12 +11,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// Filter identifies the batches of one source topic that another route has copied from this route's target topic. It
-// needs only the producer ID in the batch header.
+// Filter identifies the batches in a source topic that were written by the reverse route, which copies from this
+// route's target back to its source. Filter needs only the producer ID in the batch header.
 //
-// A route stores a producer ID on its target cluster, and waits for the acknowledgement, before it produces with that
-// ID. A lookup that starts after a batch was fetched therefore always finds the ID of such a route, and its result is
-// final. Routes do not need to notify each other of new IDs.
+// Before a route produces with a new producer ID, it stores the ID in a loop marker on its target cluster and waits for
+// the acknowledgement. So when a batch of that route is fetched, the batch's producer ID is already stored. One lookup
+// of each producer ID is therefore enough, and routes do not need to notify each other of new IDs.
 type Filter struct {
 	wake chan<- struct{} // wakes Watch.RunLookups
 
@@ -68,12 +68,13 @@ func (s *Filter) pendingIDs() map[int64]bool {
 	return maps.Clone(s.pending)
 }
 
-// update records the producer IDs of the other routes. requested has the IDs that were waiting for a lookup before the
-// loop markers were read. Any of those IDs that no route uses belongs to an application.
+// update records the producer IDs that other routes use according to their loop markers. The argument requested lists
+// the producer IDs whose lookup was requested before the loop markers were read. If no route uses a requested ID, that
+// ID belongs to an application.
 func (s *Filter) update(copies ids, requested map[int64]bool) {
 	s.mu.Lock()
 	for _, id := range copies {
-		s.mirrored[id] = true // never removed, because the batches can stay in the log after the loop marker expires
+		s.mirrored[id] = true // a route's producer ID is never removed, because its batches can outlive its loop marker
 	}
 	if len(s.ordinary)+len(requested) > maxOrdinaryIDs {
 		clear(s.ordinary)
@@ -130,10 +131,9 @@ func (w *Watch) pendingLookups() map[string]map[int64]bool {
 	return requested
 }
 
-// updateFilters passes to each filter the producer IDs of the routes that copy in the opposite direction, from the
-// target topic to the source topic. requested has the IDs that were waiting for a lookup before the loop markers were
-// read. The IDs of a route without `loops: drop` are included too; in that case, one of the two routes rejects the
-// topic.
+// updateFilters gives each filter the producer IDs of the reverse routes, which copy from the target topic to the
+// source topic. The argument requested lists the producer IDs whose lookup was requested before the loop markers were
+// read. Reverse routes without `loops: drop` are included too; in that case, one of the two routes rejects the topic.
 func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
 	for topic, s := range w.filters {
 		c := w.topics[topic]
@@ -225,9 +225,9 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the marker's size limit", ErrUnannounced, topic, len(wanted))
 }
 
-// shrinkMarker returns a smaller loop marker for a target topic whose full marker is too large. It omits the producer
-// IDs whose batches this route drops. If the result would still lack one of this route's own producer IDs, it returns
-// the stored marker unchanged, because the reverse route would otherwise copy this route's batches back.
+// shrinkMarker returns a smaller loop marker for a target topic whose full marker is too large. It omits the list of
+// dropped producer IDs (DroppedIDs). The route's own producer IDs must stay in the marker, or the reverse route would
+// copy this route's batches back. If they do not all fit, shrinkMarker returns the stored marker unchanged.
 func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated bool) {
 	for i := range hops {
 		hops[i].DroppedIDs = nil

@@ -80,7 +80,7 @@ type Hop struct {
 	// Producers are the known producer IDs with which the route writes or has written the topic. With `loops: drop`,
 	// the list is complete.
 	Producers []int64 `json:"producers,omitempty"`
-	// Drop is set if the route omits the batches that another route has copied from this route's target.
+	// Drop is set if the route uses `loops: drop`, and so skips the batches that the reverse route has written.
 	Drop bool `json:"drop,omitempty"`
 	// DroppedIDs are the producer IDs whose batches the route omits. They are stored here because the other route's
 	// loop marker can expire while its batches are still in the log.

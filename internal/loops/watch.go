@@ -71,7 +71,8 @@ type Config struct {
 	// Standalone is set if the route has no other workers. The loop markers of topics that are no longer mirrored are
 	// then deleted, and producer IDs are not also stored in separate consumer groups.
 	Standalone bool
-	// Drop omits the batches that another route has copied from this route's target, instead of rejecting the topic.
+	// Drop makes the route skip the batches that the reverse route has written, instead of rejecting the topic as a
+	// replication loop.
 	Drop bool
 }
 
@@ -233,9 +234,8 @@ func (w *Watch) Rejected() map[string]*LoopError {
 	return maps.Clone(w.rejected)
 }
 
-// Producers returns the producer IDs with which this route has written a source topic, according to the topic's loop
-// marker as it was last read. The list is empty if the loop marker has expired or could not be read. Producers does no
-// I/O.
+// Producers returns the producer IDs that this route has used to copy a source topic. The IDs come from the cached loop
+// marker of the topic. The list is empty if the loop marker has expired or could not be read. Producers does no I/O.
 func (w *Watch) Producers(topic string) []int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -421,8 +421,8 @@ func (w *Watch) evaluate() {
 	w.mu.Unlock()
 }
 
-// restoreFromMarker merges the topic's stored loop marker entry, which an earlier process may have written, into c. The
-// earlier start time is kept unless `loops: drop` has been turned on or off.
+// restoreFromMarker restores a topic's producer IDs and start time from its stored loop marker, which an earlier
+// process may have written. The start time is not restored if `loops: drop` has been turned on or off since then.
 func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 	for _, h := range w.stored[c.target].Hops {
 		if !w.isOwnHop(h, topic) {

@@ -187,8 +187,9 @@ func (f *Frames) Forward(to *Frames, prefix []byte, left int) error {
 	}
 }
 
-// ReadFrame reads the rest of a frame, whose size in bytes is left, and returns a new slice with prefix followed by
-// those bytes. The buffer grows as data arrives, so a peer cannot force a large allocation by declaring a large size.
+// ReadFrame reads the rest of a frame. The argument left is the number of unread bytes. The result is a new slice that
+// contains prefix followed by those bytes. The buffer grows as data arrives, so a peer cannot force a large allocation
+// by declaring a large size.
 func (f *Frames) ReadFrame(prefix []byte, left int) ([]byte, error) {
 	size := len(prefix) + left
 	frame := append(make([]byte, 0, min(size, max(chunk, len(prefix)))), prefix...)

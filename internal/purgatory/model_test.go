@@ -161,7 +161,7 @@ func TestEachOperationEndsExactlyOnce(t *testing.T) {
 	}
 	p := newPurgatory()
 	probes := make([][]probe, adders)
-	var added [adders]atomic.Int64 // per adding goroutine: how many of its operations may be made ready
+	var added [adders]atomic.Int64 // for each goroutine that adds operations, the number of its operations that may be made ready
 	var wg, cancellers sync.WaitGroup
 	for a := range adders {
 		probes[a] = make([]probe, each)

@@ -5,7 +5,7 @@ import "strings"
 // ErrorClass determines how a partition handles an error: whether it waits, retries or halts.
 type ErrorClass int8
 
-// The error classes. The fetcher and the producer each map Kafka error codes to them.
+// The error classes. The fetcher and the producer each map Kafka error codes to these classes.
 const (
 	// Moved means that another broker is now the partition's leader. The worker waits for new metadata, and then checks
 	// again which sequence numbers the target already has (a takeover).

@@ -33,9 +33,9 @@ func (s *Slab) Retain(n int) {
 	}
 }
 
-// Copy copies parts, which point into s, to a new slab and updates parts to point to the copies. It returns the new
-// slab with one reference. That slab is charged to the budget even if the budget is full, because the caller is about
-// to release a larger one.
+// Copy copies byte slices out of s into a new slab, and updates parts to point to the copies. It returns the new slab
+// with one reference. The new slab is charged to the memory budget even if the budget is full, because the caller is
+// about to release a larger slab.
 func Copy[B ~[]byte](s *Slab, parts []B) *Slab {
 	n := 0
 	for _, p := range parts {

@@ -15,8 +15,9 @@
 //     exact offsets and handles it like any other gap in the source log.
 //   - A full disk causes backpressure: nothing is fetched until there is free space.
 //
-// By default only the lane buffers batches in memory, and the queue writes everything to disk. With MemoryFirst, the
-// queue fills its own memory before it writes. "On disk" above then includes that memory until the Partition is closed.
+// By default, the spill queue writes every batch to disk immediately. With MemoryFirst, the queue keeps batches in
+// memory until its memory is full. In the guarantees above, "on disk" then includes the queue's memory, until the
+// Partition is closed.
 //
 // Manager.Run starts all goroutines: one that syncs files, a timer, and a few I/O workers that all partitions share.
 //

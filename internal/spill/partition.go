@@ -108,7 +108,7 @@ const (
 	kinds   = 2 // number of bits that hold one of the values above
 )
 
-// maxUnwritten is the maximum number of bytes per partition that are fetched but not yet written to disk.
+// maxUnwritten limits the bytes of one partition that are fetched but not yet written to disk.
 const maxUnwritten = 4 << 20
 
 // NewPartition creates the spill state of a source partition. origin identifies the source log; spill files from a
@@ -236,11 +236,11 @@ func (l *Partition) lastEpoch() int32 {
 	return epoch
 }
 
-// gapBytes is the size of an item that represents offsets that the source has deleted.
+// gapBytes is the size of a queue item that marks a range of offsets as deleted by the source.
 const gapBytes = 1
 
-// emptyBytes is the size of an item that represents offsets with nothing to forward. Its data is the leader epoch of
-// the last offset. A batch is always larger.
+// emptyBytes is the size of a queue item that marks a range of offsets as having no records to forward. Such an item
+// contains only the leader epoch of its last offset. An item with a batch is always larger.
 const emptyBytes = 4
 
 func epochOf(data []byte) int32 {
@@ -310,9 +310,10 @@ func (l *Partition) Want() (at route.Position, generation uint32, maxBytes int32
 
 // heldLocked reports whether fetching to disk must pause.
 //
-// Fetching also pauses if a source error has halted the lane after it read all spilled batches. The halt ends only with
-// a fetch response that arrives after the lane retries. A fetch session sends only one response for an idle partition
-// (KIP-227), so an earlier fetch must not consume that response.
+// Fetching also pauses if a source error has halted the partition and all spilled batches have been read. To recover,
+// the partition needs a fetch response after its next retry. For an idle partition, a fetch session sends only one
+// response (KIP-227). If spilling kept fetching, it would receive that response before the retry, and the partition
+// would stay halted.
 func (l *Partition) heldLocked() bool {
 	if l.lane == nil {
 		return l.held
@@ -417,9 +418,9 @@ func (l *Partition) Extent(x route.LogOffsets) {
 	}
 }
 
-// Fail implements fetcher.Lane. If the lane is still reading earlier batches from disk, the failed fetch is retried
-// until the lane reaches the failed offset, and the lane then handles the error. If the source has deleted the
-// requested offsets, the gap is recorded on disk, and fetching continues after the gap.
+// Fail implements fetcher.Lane. It handles a failed fetch. While the lane is still reading earlier batches from disk,
+// the fetch is retried. The lane receives the error only when it reaches the offset that failed. If the source has
+// deleted the requested offsets, the gap is recorded on disk, and fetching continues after the gap.
 func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -448,7 +449,7 @@ func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 		l.wake()
 	case kind == forHole && f.LogOffsets.Start > l.hole:
 		g := *f
-		g.LogOffsets.Start = l.hole // limit the reported gap, because the later offsets are on disk
+		g.LogOffsets.Start = l.hole // report only the offsets that are missing on disk as deleted
 		l.lane.Fail(generation, &g)
 	default:
 		l.failLaneLocked(generation, f, kind == forLane && changed)

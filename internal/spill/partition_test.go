@@ -252,9 +252,9 @@ func TestSourceDeletesRecordsBeforeTheyAreSpilled(t *testing.T) {
 	}
 }
 
-// Regression test: a lane rewound while it was fetching, from the source, offsets that were missing on disk. Before an
-// I/O goroutine had noticed the rewind, the lane received OFFSET_OUT_OF_RANGE for the earlier offsets, and skipped
-// records that were on disk.
+// Regression test: some offsets were missing on disk, so a lane was fetching them from the source. The lane then
+// rewound to earlier offsets, which were on disk but deleted from the source. Before an I/O goroutine noticed the
+// rewind, the lane received OFFSET_OUT_OF_RANGE and skipped those records.
 func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -281,7 +281,7 @@ func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	}
 }
 
-// holeEnd returns the offset up to which the lane fetches from the source.
+// holeEnd returns the end of the offset range that is missing on disk and must be fetched from the source.
 func (l *Partition) holeEnd() route.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -332,9 +332,9 @@ func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 	}
 }
 
-// Regression test: corrupt items are subtracted from the queue's item count when they are first found. If they were the
-// last spilled items, reading the queue again after a rewind never reached them, so they were not fetched from the
-// source.
+// Regression test: the last items in the spill files were corrupt. The first read subtracted them from the queue's item
+// count. After a rewind, the second read stopped before the corrupt items, so their records were never fetched again
+// from the source.
 func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -355,8 +355,9 @@ func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	require.Empty(t, r.lane.errs)
 }
 
-// Regression test: a lane restarts when it learns that the source log has changed. Spilled batches that it had not sent
-// yet were then either set aside, although no other copy existed, or delivered again instead of the new log.
+// Regression test: a lane restarts when it learns that the source log has changed. The restart mishandled spilled
+// batches that were not sent yet. Either their files were set aside although no other copy existed, or the batches were
+// delivered again in place of the new log's records.
 func TestChangedSourceIsReportedAfterTheSpillIsAcknowledged(t *testing.T) {
 	t.Parallel()
 	for name, capacity := range map[string]int{"direct again": 100, "disk alone": 0} {
@@ -403,8 +404,8 @@ func TestSpillIsSetAsideAfterTheSourceDiverges(t *testing.T) {
 	require.Len(t, r.eventsOf(events.SpillSetAside), 1)
 }
 
-// Regression test: a halted partition stayed halted. A fetch for spilling had received the only response of the fetch
-// session before the lane retried.
+// Regression test: a halted partition never recovered. The fetch session sent only one response for the idle partition.
+// Spilling received that response before the partition's retry, so the retry got no response.
 func TestNoSpillFetchWhileTheLaneIsHaltedAtTheSpillEnd(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })

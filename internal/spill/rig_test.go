@@ -50,7 +50,7 @@ type fakeLane struct {
 	capacity    int32 // 0 while the target is unavailable
 	stopAndWait bool  // accept no more batches until the earlier ones are acknowledged
 	acked       route.Position
-	found       route.Offset // offset up to which the target has the records, even if they are not acknowledged
+	found       route.Offset // the target has all records before this source offset, acknowledged or not
 	stored      route.Offset
 	stalled     time.Time
 	faulted     bool
@@ -308,9 +308,9 @@ func (r *rig) spill(batches int) {
 	r.start = r.end
 }
 
-// drain lets the target accept batches again, until it has acknowledged the whole source log. Waiting for the lane's
-// position is not enough: an I/O goroutine can deliver the last batches right after a call of ack, and they stay on
-// disk until the next call.
+// drain lets the target accept batches again, and waits until the target has acknowledged the whole source log. It is
+// not enough to wait until the lane has received all batches. The last batches can arrive just after a simulated
+// acknowledgement, and they stay on disk until the next acknowledgement.
 func (r *rig) drain() {
 	r.t.Helper()
 	r.lane.targetUp()

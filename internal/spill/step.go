@@ -411,8 +411,8 @@ func (l *Partition) sourceOffsets() route.LogOffsets {
 	return l.extent
 }
 
-// markHole makes the lane fetch the offsets from at to next from the source. They are corrupt on disk, or were deleted
-// by the source before they were spilled.
+// markHole makes the lane fetch the offset range [at, next) from the source instead of the disk. The records in that
+// range are corrupt on disk, or the source deleted them before they were spilled.
 func (l *Partition) markHole(next, at route.Offset) {
 	if next <= at {
 		return

@@ -57,9 +57,9 @@ func Deleting(conflicts []Conflict) []Conflict {
 	return slices.DeleteFunc(slices.Clone(conflicts), func(c Conflict) bool { return c.Effect != DeletesEarlier })
 }
 
-// Conflicts lists the target topic configs that make the target delete data earlier than the source topics do, or
-// reject their records. Keys that the policy excludes are never reported. A key that the policy overrides is reported
-// only if the target's value is also stricter than the override.
+// Conflicts lists the dangerous configs of a target topic. A config is dangerous if it makes the target delete data
+// earlier than the source, or reject records that the source accepts. Keys that the policy excludes are never reported.
+// A key that the policy overrides is reported only if the target's value is also stricter than the override.
 func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 	c := comparison{policy: p, want: merge(sources, target.Partitions), have: target.Configs}
 	c.compareCleanup()

@@ -85,9 +85,9 @@ func (p Policy) NeedsSource() bool {
 	return slices.ContainsFunc(copiedKeys(), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
 }
 
-// RetainedSince returns a timestamp in milliseconds. The target's time-based retention must keep all mirrored records
-// of the source topic from that timestamp on. The timestamp is 0 if all records must be kept. The result "known" is
-// false if the policy or the configs allow the target to delete all records.
+// RetainedSince returns the oldest record timestamp, in milliseconds, that the target's time-based retention must keep.
+// The timestamp is 0 if all records must be kept. The boolean result is false if the policy or the configs allow the
+// target to delete all records.
 func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestamp int64, known bool) {
 	policy, override := source[CleanupPolicy], p.Overrides[CleanupPolicy]
 	switch {
@@ -105,9 +105,9 @@ func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestam
 	return max(0, now.UnixMilli()-min(retention, limitOrUnlimited(p.Overrides, RetentionMs))), known
 }
 
-// DeadLetter returns the Policy and the Source from which the configs of a dead-letter topic are derived. A dead letter
-// can be the only remaining copy of a record, so the topic has no retention limit and no compaction. Overrides of the
-// configs that Keys lists, which include retention and cleanup.policy, are ignored.
+// DeadLetter returns the Policy and the Source that determine the configs of a dead-letter topic. A dead letter can be
+// the only remaining copy of a record, so the topic has no retention limit and no compaction. Overrides of the configs
+// that Keys lists, which include retention and cleanup.policy, are ignored.
 func (p Policy) DeadLetter() (Policy, Source) {
 	overrides := maps.Clone(p.Overrides)
 	maps.DeleteFunc(overrides, func(key, _ string) bool { return slices.Contains(Keys(), key) })

@@ -206,7 +206,7 @@ func (s *Session) createChroot(ctx context.Context) error {
 	return nil
 }
 
-// ExistsIfDenied takes the error of a request to create path, and turns ErrDenied into ErrExists if the znode exists.
+// ExistsIfDenied corrects the error of a create request. It turns ErrDenied into ErrExists if the znode exists.
 // ZooKeeper checks the parent's ACL first, so it denies the request if an administrator has created the znode under a
 // read-only parent.
 func (s *Session) ExistsIfDenied(ctx context.Context, path string, err error) error {

@@ -161,8 +161,9 @@ func (s *Session) ConnectionError() error { return s.dialer.lastError() }
 // there was no reconnect between them.
 func (s *Session) ConnectionCount() int64 { return s.connections.Load() }
 
-// Silence returns the time since the start of the last request that got a response. The session cannot have expired
-// while this is shorter than Timeout, because the server restarted its timer when that request arrived.
+// Silence returns how long ZooKeeper has not responded. The time is measured from the start of the last request that
+// got a response. The session cannot have expired while this time is shorter than Timeout, because the server restarted
+// its session timer when that request arrived.
 func (s *Session) Silence() time.Duration {
 	return time.Since(s.started) - time.Duration(s.lastResponse.Load())
 }

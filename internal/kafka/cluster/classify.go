@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Class is a category of errors. It determines whether a retry can help.
+// Class is a category of errors. The class of an error determines whether a retry can help.
 type Class int8
 
 // The classes. The zero value is Other.

@@ -26,8 +26,8 @@ func (a *Admin) Groups(ctx context.Context, prefix string) ([]string, error) {
 	})
 }
 
-// GroupMetadata returns the metadata string of the group's committed offset for partition 0 of each topic, by topic.
-// Topics without metadata are omitted.
+// GroupMetadata returns the metadata strings of a group's committed offsets, by topic. It reads only partition 0 of
+// each topic. Topics without metadata are omitted.
 func (a *Admin) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[string]string, error) {
 		metadata := map[string]string{}

@@ -8,9 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// Some settings are not of type Secret but can still hold a secret: the query string of a token endpoint URL, a SASL
-// extension, or a private key among inline certificates. The methods in this file mask these settings when a Config is
-// printed or marshalled. The masked types have no methods, which prevents endless recursion.
+// Some settings are not of type Secret but can still hold a secret. Examples are the query string of a token endpoint
+// URL, a SASL extension, or a private key among inline certificates. The methods in this file mask these settings when
+// a Config is printed or marshalled. The masked types have no methods, which prevents endless recursion.
 type (
 	maskedSASL  SASL
 	maskedStore Store

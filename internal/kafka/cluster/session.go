@@ -80,8 +80,8 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 	return failed, nil
 }
 
-// hasPartitions polls until the topic has at least count partitions. It returns false if the time limit in the "within"
-// argument expires first.
+// hasPartitions polls until the topic has at least the given number of partitions. It returns false if the time limit
+// expires first.
 func (s *session) hasPartitions(ctx context.Context, topic string, count int32, within time.Duration) bool {
 	for deadline := time.Now().Add(within); ; {
 		described, err := s.admin.DescribeTopics([]string{topic})

@@ -155,7 +155,7 @@ func (v *validator) store(s Store, key string) {
 	v.exclusive(s.Password != "" && s.PasswordFile != "", key+".password", key+".password_file")
 }
 
-// sasl checks that the mechanism has the settings that it needs, and none that it would ignore.
+// sasl checks that all settings required by the SASL mechanism are present, and that no unused SASL setting is present.
 func (v *validator) sasl(s SASL) {
 	tokenSources := 0
 	for _, set := range []bool{s.Token != "", s.TokenFile != "", s.TokenEndpoint != "", s.Unsecured != nil} {
@@ -203,8 +203,8 @@ func (v *validator) oauth(s SASL) {
 	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or a client secret file")
 }
 
-// secret checks a required secret. The secret is either set inline, or stored in a file that is named by the same key
-// with the suffix _file.
+// secret checks a required secret. The secret is either set inline or stored in a file. The key for the file is the
+// secret's key with the suffix _file.
 func (v *validator) secret(key string, value Secret, path, hint string) {
 	v.exclusive(value != "" && path != "", key, key+"_file")
 	v.reject(value == "" && path == "", key, "", "is missing", hint)

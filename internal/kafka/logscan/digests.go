@@ -8,9 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// DigestsAfter returns, in order, the digests of the target records that were written after a checkpoint with the
-// checkpoint's producer ID and epoch. n is the number of records that are known to have been written. The result whole
-// is false if some of the records have been removed from the log.
+// DigestsAfter returns the digests of the target records that follow a checkpoint, in log order. It includes only
+// records with the checkpoint's producer ID and epoch. At least n such records are known to have been written. The
+// boolean result is false if some of the records have been removed from the log.
 func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (digests []uint64, whole bool, err error) {
 	whole = l.Start <= at.TargetOffset
 	all, err := l.walk(ctx, at.TargetOffset, l.End, func(b batch.Batch) (bool, error) {
@@ -30,13 +30,14 @@ func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (
 	return digests, whole && (all || int64(len(digests)) >= n), err // compaction may leave only a batch's header
 }
 
-// MatchDigests scans forward from a position and matches the digests in order, skipping records that do not match. It
-// returns the position after the last match. found is false if the next digest does not occur within maxGap bytes.
+// MatchDigests searches the log for records with the given digests, in the given order. It starts at a position and
+// skips records that do not match. It returns the position after the last match. The boolean result is false if more
+// than maxGap bytes are read without a match.
 //
-// Matching identifies the source records that a filter kept. A filter depends only on a record's key, value and
-// headers, so it keeps either all or none of a set of equal records. The result is reliable only if the log is
-// complete, because a later record may equal a deleted record. The result found is therefore false if records have
-// been removed from the scanned range.
+// MatchDigests is used to find out which source records a filter kept. A filter depends only on a record's key, value
+// and headers, so it treats equal records in the same way. If a record was deleted from the log, a later equal record
+// could be matched by mistake. MatchDigests therefore returns false if records have been removed from the scanned
+// range.
 func (l Log) MatchDigests(ctx context.Context, from route.Position, digests []uint64, maxGap int64) (after route.Position, found bool, err error) {
 	after = from
 	if len(digests) == 0 {

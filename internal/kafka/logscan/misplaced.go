@@ -11,13 +11,15 @@ import (
 // sequenceRange is the number of producer sequences. After that, sequences wrap to 0 (KIP-98).
 const sequenceRange = 1 << 31
 
-// Misplaced looks for batches that a producer wrote after the log had lost all of the producer's earlier records. The
-// argument next is the producer's first unacknowledged record. Its offset should be at least the argument expected.
+// Misplaced detects that a log lost all records of a producer, and that the producer then wrote more batches to the
+// log. The argument next identifies the producer's first unacknowledged record. The argument expected is the lowest
+// offset that this record can have if nothing was lost.
 //
-// found is true if the producer's first batch in the log has at least the sequence number of that record, but a lower
-// offset than expected. If the log starts at offset 0 with such batches, prefix is the offset after them. Otherwise
-// prefix is 0. The caller deletes all records below prefix, so prefix is also 0 if the batches could be old batches
-// whose sequence numbers have wrapped.
+// A producer's first batch in the log is misplaced if two conditions hold: its records are unacknowledged according to
+// their sequence numbers, and its offset is lower than expected. The result found is then true. If the log starts at
+// offset 0 with misplaced batches, the result prefix is the offset after those batches; otherwise it is 0. The caller
+// deletes all records below prefix. For safety, prefix is therefore also 0 if the batches could be old batches whose
+// sequence numbers have wrapped.
 func (l Log) Misplaced(ctx context.Context, next Sent, expected route.Offset) (found bool, prefix route.Offset, err error) {
 	err = l.Each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
 		if !found && b.BaseOffset() >= expected {
@@ -30,10 +32,10 @@ func (l Log) Misplaced(ctx context.Context, next Sent, expected route.Offset) (f
 		if b.ProducerEpoch() != next.Epoch || ahead < 0 {
 			return false, nil
 		}
-		// Sequence numbers wrap, so an old batch that is more than 2³⁰ records before the first unacknowledged record
-		// also appears to follow that record. Assume that this batch is such an old batch. spare is then the number of
-		// offsets between the batch and the expected offset, minus the number of records that the producer wrote in
-		// between.
+		// Sequence numbers wrap around, so a batch that is more than 2³⁰ records old can look like a new batch. Check
+		// whether this batch could be such an old batch. Count the offsets between the batch and the expected offset,
+		// and subtract the number of records that the producer would have written in between. The difference is stored
+		// in spare.
 		spare := int64(expected-b.BaseOffset()) - (sequenceRange - ahead)
 		if spare >= 0 && spare%sequenceRange == 0 {
 			return false, nil // the offset matches an old batch whose sequence number has wrapped

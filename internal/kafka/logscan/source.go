@@ -37,8 +37,8 @@ func (s *Source) forwarded(ctx context.Context, from, to route.Offset, visit fun
 	})
 }
 
-// nth returns the offset and the digest of the nth mirrored record of a batch. Counting starts with 0 at the given
-// offset.
+// nth returns the offset and the digest of mirrored record number n in a batch. Records before the given offset are not
+// counted, and the first counted record has number 0.
 func (s *Source) nth(b batch.Batch, from route.Offset, n int64) (at route.Offset, digest uint64, err error) {
 	err = s.decode(b, func(r *batch.Record) {
 		if r.Offset < from {
@@ -92,12 +92,12 @@ func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Off
 
 // Back is the result of [Source.Back].
 type Back struct {
-	First   route.Offset // offset of the first of the n records; the given end offset if n is 0
+	First   route.Offset // offset reached by going back n records; the given end offset if n is 0
 	Before  uint64       // digest of the forwarded record before First; 0 if there is none
 	Missing int64        // how many of the n records are no longer in the log; if positive, First is the log start offset
 }
 
-// Back finds the offset of the first of the last n mirrored records before the given end offset.
+// Back goes back n mirrored records from the given end offset, and returns the offset that it reaches.
 func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, error) {
 	if s.End < end {
 		return Back{}, fmt.Errorf("%s ends at offset %d, before the expected offset %d", s.partition, s.End, end) //nolint:err113 // never matched

@@ -12,8 +12,8 @@ import (
 // Unlimited is the byte limit to pass if a search may read the whole log.
 const Unlimited = 1 << 62
 
-// contextOffsets is how many offsets before the target's last batch are also read. Their records are used to verify
-// that a matching source record is the original.
+// contextOffsets is the number of additional offsets to read before the target's last batch. These earlier records help
+// to verify that the right source record was matched with the target's last record.
 const contextOffsets = 1000
 
 // Tail describes the last record of a target partition, so that Source.Locate can find it in the source.
@@ -33,8 +33,8 @@ type Tail struct {
 	timestampsVary bool
 }
 
-// Tail finds the last record for whose producer ID accept returns true. It reads the log backward and stops after about
-// limit bytes.
+// Tail finds the last record that was written by an accepted producer. The function accept selects the producer IDs.
+// Tail reads the log backward and stops after about limit bytes.
 func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
 	first, last := route.NoOffset, route.NoOffset // offset range of the last batch with an accepted producer ID
 	err := l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
@@ -74,12 +74,14 @@ func (t *Tail) add(b batch.Batch, r *batch.Record) {
 	t.Offset, t.Timestamp, t.digest = r.Offset, timestamp, r.Digest()
 }
 
-// confirmedBy reports whether a source record that equals the target's last record is the original of that record.
-// previous is the digest of the preceding source record, or 0 if there is none.
+// confirmedBy checks a source record that has the same contents as the target's last record. It reports whether the
+// target's record was really copied from this source record. The argument previous is the digest of the preceding
+// source record, or 0 if there is none.
 //
-// Retention or compaction may have removed the original and left a newer record with the same key and value. Resuming
-// after the newer record would skip all records before it. An equal timestamp rules this out, unless timestamps are
-// missing or constant. In that case the preceding source record must be on the target too.
+// Retention or compaction may have removed the source record that was copied, and left a newer record with the same key
+// and value. Resuming after the newer record would skip records that were never copied. Comparing timestamps normally
+// prevents this mistake. If timestamps are missing or constant, the preceding source record must also be found on the
+// target.
 func (t *Tail) confirmedBy(previous uint64) bool {
 	return t.IdentifiedByTimestamp() || previous == 0 || t.earlier[previous]
 }
@@ -93,14 +95,15 @@ func (t *Tail) IdentifiedByTimestamp() bool {
 type Match struct {
 	// Count is the number of matching source records. The search stops at the second match.
 	Count int
-	// Confirmed is true if a match is known to be the original record, and not only a record with equal contents.
+	// Confirmed is true if the target's last record is known to be a copy of the matching source record. Equal contents
+	// alone do not prove that.
 	Confirmed bool
 	// After is the source offset after the first match.
 	After route.Offset
 }
 
-// Locate finds the source records whose key, value, headers and timestamp, as they would be mirrored, equal those of
-// the target's last record. It reads at most about limit bytes.
+// Locate searches the source for the target's last record. It applies the route's filter and transform to each source
+// record, and then compares the key, value, headers and timestamp. It reads at most about limit bytes.
 func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error) {
 	var m Match
 	from, err := s.searchStart(ctx, t)
@@ -134,8 +137,8 @@ func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error)
 	return m, err
 }
 
-// searchStart returns the first source offset at which the original of the target's last record can be, or a negative
-// offset if the source cannot contain it.
+// searchStart returns the source offset where the search for the target's last record starts. The offset is negative if
+// the source cannot contain that record.
 func (s *Source) searchStart(ctx context.Context, t Tail) (route.Offset, error) {
 	if !t.IdentifiedByTimestamp() {
 		return s.Start, nil

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-const triesPerKind = 3 // try at most this many connected brokers, and as many unconnected brokers
+const triesPerKind = 3 // maximum number of brokers to try; applies separately to connected and to unconnected brokers
 
 var (
 	errUnknownBroker = errors.New("the broker is not in the cluster metadata (check that it is running)")
@@ -159,7 +159,8 @@ func (c *Client) find(ctx context.Context, id int32) (Broker, error) {
 	return Broker{}, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: id, Err: errUnknownBroker}
 }
 
-// requestAny tries brokers in turn until one returns a response for which accept returns nil.
+// requestAny sends a request to one broker after another, until the accept function approves a response by returning
+// nil.
 func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
 	var errs []error
 	for _, b := range c.candidates() {

@@ -188,7 +188,7 @@ func (c *Conn) fail(op string, err error) {
 	}
 	stage := cluster.Stage(c.stage.Load())
 	if w := c.waiting.head; stage == cluster.StageFirstRequest && (w == nil || w.key == keyProduce || w.key == keyFetch) {
-		stage = cluster.StageEstablished // the broker's address came from a Metadata response, so the credentials have worked
+		stage = cluster.StageEstablished // this broker's address came from a Metadata response, so the credentials were accepted at least once
 	}
 	err = c.client.cluster.ExplainDisconnect(stage, err)
 	c.err = &LinkError{Op: op, Cluster: c.client.cluster.Label(), Broker: c.broker, Addr: c.addr, Err: err}

@@ -16,8 +16,8 @@ const (
 
 // Fetch sends a Fetch request and reads the response into a buffer (slab) from pool. The record batches are slices of
 // that buffer, which the caller must release. reserved is the number of bytes that the caller has reserved in the
-// pool's memory budget. Fetch always takes over that reservation: it either transfers it to the buffer or returns it
-// to the budget.
+// pool's memory budget. The caller must not free the reservation. Fetch either uses the reserved bytes for the buffer
+// or returns them to the budget.
 //
 // Fetch uses the highest version from 4 to 17 that both sides support. It uses at most version 12 if a topic in the
 // request has no TopicID, and an incremental request keeps the version of its session. From version 13, the response

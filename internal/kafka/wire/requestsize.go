@@ -17,7 +17,8 @@ const MaxRequestSizeKey = "socket.request.max.bytes"
 // ProduceOverhead is an upper bound for the size of a Produce request without batches.
 func (c *Client) ProduceOverhead() int { return 24 + len(c.clientID()) }
 
-// BatchOverhead is an upper bound for what a batch for the topic adds to a Produce request, besides its own length.
+// BatchOverhead returns the maximum number of extra bytes that a Produce request needs for one batch of the topic. The
+// size of the batch itself is not included.
 func BatchOverhead(topic string) int { return 18 + len(topic) }
 
 // MaxRequestSize reads the broker's socket.request.max.bytes. It returns 0 if the broker does not report the value,

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errCancelled is returned by Conn.lock when the caller's cancel channel is closed. That method has no context whose
-// error it could return.
+// errCancelled is returned by Conn.lock when the caller's cancel channel is closed. Conn.lock takes no context, so it
+// cannot return a context error.
 var errCancelled = errors.New("cancelled")
 
 // Call sends a request in the highest version that both sides support and waits for the response. If ctx ends first,

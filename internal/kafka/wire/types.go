@@ -72,8 +72,8 @@ type EpochQuery struct {
 	LeaderEpoch        int32
 }
 
-// EpochEnd is the highest epoch in the leader's log that does not exceed the requested epoch, and the offset after its
-// last record.
+// EpochEnd is the OffsetsForLeaderEpoch result for one partition: a leader epoch and its end offset. If the leader's
+// log does not have the requested epoch, the result describes the closest earlier epoch.
 type EpochEnd struct {
 	LeaderEpoch int32
 	End         route.Offset

@@ -75,8 +75,8 @@ func (w *writer) produce(p *Produce, version int16, corr int32) (int64, error) {
 	return total, nil
 }
 
-// appendTopics encodes the topics of a Produce request, except for the batches. For each batch, it appends to cuts the
-// byte offset in b at which the batch belongs.
+// appendTopics encodes the topics of a Produce request, except for the batches. It records in cuts the byte position
+// where each batch must be inserted.
 func appendTopics(b []byte, cuts []int, batches []ProduceBatch, flexible bool) ([]byte, []int) {
 	topics := 0
 	for i := range batches {

@@ -311,8 +311,8 @@ func (l *log) at(p route.Offset) (segment, bool) {
 	return l.segments[0], true
 }
 
-// from returns the segment that starts at base and the one after it; either can be nil. They are read under one lock,
-// so if following is not nil, s has its final size.
+// from returns the segment with the given base offset, and the segment after it. Either result can be nil. Both are
+// read under one lock, so if the second segment exists, the first segment has its final size.
 func (l *log) from(base route.Offset) (s, following *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -340,8 +340,8 @@ func (l *log) itemsFrom(base route.Offset) int64 {
 }
 
 // markCorrupt records corruption at a byte position of a segment. Nothing more is appended to the segment, and trim
-// moves it to the set-aside directory instead of deleting it. markCorrupt returns the segment's metadata from when this
-// corruption was first detected, because data appended since then is not affected.
+// moves it to the set-aside directory instead of deleting it. markCorrupt returns the segment's metadata as it was when
+// this corruption was first detected. Data that was appended later is not affected by the corruption.
 func (l *log) markCorrupt(s segment, off int64) segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -371,7 +371,8 @@ func (l *log) extent() (first, next route.Offset) {
 	return l.segments[0].base, l.segments[len(l.segments)-1].next
 }
 
-// stats returns the number of readable items, their size in bytes, and the offset up to which the log is synced.
+// stats returns the number of readable items, their size in bytes, and the end offset of the data that is synced to
+// disk.
 func (l *log) stats() (items, bytes int64, safe route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

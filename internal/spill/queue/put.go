@@ -169,8 +169,8 @@ func (q *Queue) write(ctx context.Context, items []Item) error {
 // maxChunkBytes is the approximate size of each write when items are moved from memory to disk.
 const maxChunkBytes = 1 << 20
 
-// writeFresh writes the items that are only in memory. They stay in memory as a cache, unless an older item is only on
-// disk.
+// writeFresh writes to disk the items that are only in memory. The written items also stay in memory as a cache, unless
+// the queue has an older item that is only on disk.
 func (q *Queue) writeFresh(ctx context.Context) error {
 	for {
 		q.mu.Lock()
@@ -240,9 +240,9 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 		return fmt.Errorf("%w: the overflow_capacity limit was reached", ErrFull)
 	}
 	if _, next := q.log.extent(); next != first {
-		// The items between the end of the segment files and first were never written to disk, and have already been
-		// removed from the queue. A gap in the files would look like corruption, so commit a checkpoint, delete the old
-		// files, and start new files at first.
+		// Some items were removed from the queue without ever being written to disk. Appending to the existing segment
+		// files would therefore leave a gap in the offsets, which would look like corruption. Instead, commit a
+		// checkpoint, delete the old files, and start a new file.
 		if err := q.commitCheckpoint(ctx, committed); err != nil {
 			return err
 		}

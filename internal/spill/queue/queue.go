@@ -89,7 +89,7 @@ type Stats struct {
 	Overflowing bool         // new items go directly to disk
 	Committed   route.Offset // offset after the last item that Take.Commit removed
 	Next        route.Offset // offset after the last item
-	Safe        route.Offset // offset up to which the files are synced; route.NoOffset if nothing is
+	Safe        route.Offset // end offset of the data that is synced to disk; route.NoOffset if nothing is synced
 
 	Puts, PutItems, PutRollbacks     uint64 // committed transactions, their items, and rolled-back transactions
 	Takes, TakenItems, TakeRollbacks uint64

@@ -200,7 +200,7 @@ func (r *reader) remaining() int64 {
 	return n
 }
 
-// corruption describes a corrupt range from the reader's position up to next.
+// corruption describes a corrupt offset range that starts at the reader's position and ends at the given offset.
 func (r *reader) corruption(next route.Offset, items int64, reason error) *Corruption {
 	return &Corruption{Path: r.log.path(r.base), Bytes: r.off, First: max(r.next, r.skip), Next: next, Reason: reason.Error(), items: items}
 }

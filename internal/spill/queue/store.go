@@ -161,11 +161,12 @@ func partitionOf(name string) (route.Partition, bool) {
 
 func (s *Store) dir(p route.Partition) string { return filepath.Join(s.cfg.Dir, p.String()) }
 
-// Queue opens the queue of a partition at from, the committed checkpoint. Items on disk from that offset on are taken
-// first, and older files are deleted.
+// Queue opens the queue of a partition. The argument from is the offset of the committed checkpoint. Reading starts
+// with the items on disk at that offset. Files that contain only earlier offsets are deleted.
 //
-// origin identifies the source log by cluster and topic ID. Files with a different origin, or that start after from,
-// are set aside with a notice. It returns ErrBusy if the partition's queue is already open.
+// The argument origin identifies the source log by cluster and topic ID. Existing files are moved to the set-aside
+// directory if they have a different origin, or if they start after the checkpoint. A notice reports the move. Queue
+// returns ErrBusy if the partition's queue is already open.
 func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Queue, error) {
 	switch {
 	case p.Topic == "" || strings.ContainsAny(p.Topic, `/\`+"\x00") || p.Partition < 0:

@@ -147,7 +147,7 @@ func (t *Take) Drop() {
 	defer t.q.mu.Unlock()
 	for i := len(t.held) - 1; i >= t.q.order.cached; i-- {
 		if t.held[i].Hold == nil && t.held[i].Data == nil {
-			break // this item and all earlier ones were already dropped
+			break // the memory of this item and of all earlier items was already freed
 		}
 		if _, inMemory := t.q.order.locate(i); !inMemory {
 			t.held[i].release()
