@@ -71,8 +71,8 @@ func (c *Connector) Has(source route.Partition) bool {
 	return p != nil && !p.unassigned
 }
 
-// Suspend stops all fetching and sending, for as long as it is unknown whether this worker still owns its partitions.
-// It does not block.
+// Suspend stops all fetching and sending until Resume is called. It is used while this worker does not know whether it
+// still owns its partitions. It does not block.
 func (c *Connector) Suspend() { c.setSuspended(true) }
 
 // Resume restarts fetching and sending after Suspend. Before a partition sends, it checks again which sequence numbers
@@ -106,7 +106,8 @@ func (c *Connector) sourceTopics() map[string]bool {
 	return names
 }
 
-// topicAssignment groups the source topics of this worker by their target topics, as far as those are known.
+// topicAssignment groups the source topics of this worker by their target topics. It omits source topics whose target
+// topic is not known yet.
 func (c *Connector) topicAssignment() topics.Assignment {
 	targetOf, a := map[string]string{}, topics.Assignment{Groups: topics.Groups{}, Reports: map[string]bool{}}
 	c.mu.Lock()

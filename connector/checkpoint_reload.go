@@ -14,15 +14,16 @@ import (
 const (
 	// reloadTick is how often lanes are checked for signs that another owner has started a new producer epoch.
 	reloadTick = 200 * time.Millisecond
-	// reloadAllInterval is how often every checkpoint is reloaded. An idle partition commits nothing, so it would not
-	// notice that its checkpoint was deleted or overwritten.
+	// reloadAllInterval is how often every checkpoint is reloaded. An idle partition commits nothing, so without the
+	// reload it would not notice that its checkpoint was deleted or overwritten.
 	reloadAllInterval = 2 * time.Minute
-	// reloadsPerTick spreads the reloads of ten thousand idle partitions over time.
+	// reloadsPerTick limits how many checkpoints are reloaded at once, so that the reloads for thousands of idle
+	// partitions are spread over time.
 	reloadsPerTick = 100
 )
 
-// laneCheckpoint is a partition that is waiting for its checkpoint to be reloaded, with the in-memory checkpoint that
-// the stored one will be compared with.
+// laneCheckpoint is a partition that is waiting for its checkpoint to be reloaded. It holds the in-memory checkpoint,
+// which is compared with the reloaded checkpoint.
 type laneCheckpoint struct {
 	part *partition
 	at   offsets.Checkpoint

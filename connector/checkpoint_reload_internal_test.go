@@ -62,7 +62,8 @@ func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 }
 
 // Regression test: an operator reset a partition while a reload of its checkpoint was waiting for the store. The
-// checkpoint from before the reset was then compared with the new one, and the partition was restarted a second time.
+// checkpoint from before the reset was then compared with the checkpoint from after the reset, and the partition was
+// restarted a second time.
 func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

@@ -53,7 +53,7 @@ func (c *claims) claim(ctx context.Context, p route.Partition) error {
 			return ctx.Err()
 		case c.writer <- struct{}{}:
 		}
-		if !c.serve(ctx) { // the other callers wait too, because they would get the same error
+		if !c.serve(ctx) { // on failure, keep the lock during the backoff, because other callers would get the same store error
 			_ = pause.Wait(ctx) // the select above handles a canceled ctx
 		}
 		<-c.writer

@@ -153,7 +153,8 @@ func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 // ErrNotAssigned, or an error of a broker or the store.
 func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (translate.Translation, error) {
 	out, err := c.translate(ctx, p, at)
-	// No partition is discovered while the source is unreachable, so ErrNotAssigned could hide the real cause.
+	// No partition is discovered while the source is unreachable. Returning ErrNotAssigned would then hide the
+	// connection error.
 	if errors.Is(err, ErrNotAssigned) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()

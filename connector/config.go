@@ -52,31 +52,35 @@ type Config struct {
 	TopicConfigs topicconfig.Policy
 	// On holds the route.on policies, which define how a partition handles errors such as data loss on the target.
 	On mirror.Policies
-	// DeadLetter is the topic on the target for records that it rejects; {topic} in it stands for the source topic.
+	// DeadLetter is the name of the dead-letter topic, which stores the records that the target rejects. The
+	// placeholder {topic} is replaced with the name of the source topic.
 	DeadLetter string
 	// Merge allows merging the small batches of a lagging partition.
 	Merge bool
 	// Share is set if the route's partitions are distributed across several workers.
 	Share bool
 	// Ownership reports whether another worker may intentionally run a topic's partitions at the same time, for example
-	// as a hot standby. If it is nil, no other worker does.
+	// as a hot standby. If Ownership is nil, each partition runs on only one worker.
 	Ownership func(topic string) takeover.Ownership
-	// Selection has the patterns that select source topics, for the loop markers. It is empty if topics are added by name.
+	// Selection has the patterns that select source topics. They are published in the loop markers for replication loop
+	// detection. Selection is empty if topics are added by name.
 	Selection loops.Selection
-	// DropLoops omits batches that another route has copied from this route's target, instead of rejecting the topic.
+	// DropLoops skips the source batches that another route has copied there from this route's target. If DropLoops is
+	// false, a topic that forms a replication loop is rejected.
 	DropLoops bool
 	// LoopInterval is how often the loop markers on both clusters are read, and the target topics are checked for
 	// changes.
 	LoopInterval time.Duration
-	// LoopWait is how long a partition without a checkpoint waits for loop detection before it starts unchecked.
+	// LoopWait is how long a partition without a checkpoint waits for loop detection to finish. After that time, the
+	// partition starts without the result.
 	LoopWait time.Duration
 	// DataLossGracePeriod is how long a target must appear to have lost records before the target_lost policy applies.
 	DataLossGracePeriod time.Duration
-	// TargetRecheckAfter is the idle time after which a partition verifies that the target still has its records before
-	// it sends the next batch. It applies unless the target_lost policy is halt.
+	// TargetRecheckAfter is an idle time. A partition that has been idle for this long verifies that the target still
+	// has the copied records before it sends the next batch. The check is disabled if the target_lost policy is halt.
 	TargetRecheckAfter time.Duration
-	// TransactionStallTimeout is how long the source's last stable offset may stay unchanged below the log end offset
-	// before the partition is reported as at risk.
+	// TransactionStallTimeout is how long an open transaction may block the source's last stable offset. After that
+	// time, the partition is reported as at risk.
 	TransactionStallTimeout time.Duration
 	// Limits are the rate limits for all partitions of this worker together.
 	Limits mirror.Limits

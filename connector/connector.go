@@ -179,7 +179,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	if err := c.openSpill(); err != nil {
 		return err
 	}
-	// The data path outlives ctx, because draining needs it.
+	// Fetching and producing continue after ctx ends, because the partitions must still be drained.
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer c.waits.Close()

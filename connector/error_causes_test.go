@@ -93,7 +93,7 @@ func (o *observedConnector) logged() string {
 	return o.log.String()
 }
 
-// requireEvent waits for an event of a type and topic whose reason contains the text.
+// requireEvent waits for an event that has the given type and topic, and whose reason contains the given text.
 func (o *observedConnector) requireEvent(t *testing.T, kind events.Type, topic, text string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -103,7 +103,8 @@ func (o *observedConnector) requireEvent(t *testing.T, kind events.Type, topic, 
 	}, 20*time.Second, 10*time.Millisecond, "no %s event with %q", kind, text)
 }
 
-// requireHalted waits until partition 0 of a topic is halted, with the text in its reason and in an event.
+// requireHalted waits until partition 0 of a topic is halted. The given text must appear in the halt reason and in an
+// event.
 func (o *observedConnector) requireHalted(t *testing.T, topic, text string) {
 	t.Helper()
 	require.Eventually(t, func() bool {

@@ -143,7 +143,7 @@ func TestCompactedBatchesAreCopiedWithoutOffsetGaps(t *testing.T) {
 	k.CreateTopic(t, "thin", 1, compacted())
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "thin", Records: 3000, Keys: 700, BatchBytes: 8 << 10})
 	cl := k.Client(t, kgo.DefaultProduceTopic("thin"))
-	kept := func() int { // counts the remaining records; the extra record rolls the segment
+	kept := func() int { // count the records that remain after compaction; producing one more record rolls the log segment
 		produce(t, cl, &kgo.Record{Key: []byte("roll"), Value: []byte("x")})
 		d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), "thin", "thin")
 		return int(d.Records)

@@ -13,14 +13,15 @@ import (
 const (
 	// sourceErrorAfter is how long fetches of a partition may fail before it is degraded. A leader change takes less time.
 	sourceErrorAfter = 5 * time.Second
-	// failedStartAfter is how long a partition may fail to start before the failure counts against the route's health.
+	// failedStartAfter is how long a partition may fail to start before this is treated as a problem of the whole
+	// route.
 	failedStartAfter = 10 * time.Second
-	// slowStartAfter is how long a partition may take to start, without an error, before the delay counts against the
-	// route's health.
+	// slowStartAfter is how long a partition may take to start, without an error, before this is treated as a problem
+	// of the whole route.
 	slowStartAfter = time.Minute
-	// slowTakeoverAfter is used instead of Timers.NoProgressAfter while a partition is still finding out which records
-	// a responsive target already has. It is longer than the data loss grace period, because a partition that exceeds
-	// that period halts and emits its own event.
+	// slowTakeoverAfter replaces Timers.NoProgressAfter during a takeover, while a partition checks which records the
+	// target already has. It applies only if the target responds. It is longer than the data loss grace period, because
+	// a partition that exceeds the grace period halts and emits its own event.
 	slowTakeoverAfter = 90 * time.Second
 )
 

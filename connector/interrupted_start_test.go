@@ -17,7 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
-// interruptedStore stores only the first checkpoint of the first BeginAll, and fails every call of BeginAll.
+// interruptedStore simulates a crash during BeginAll. Every call of BeginAll fails, but the first call stores one
+// checkpoint before it fails.
 type interruptedStore struct {
 	offsets.Store
 
@@ -31,8 +32,8 @@ func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.BeginRequ
 	return errors.Join(s.Store.BeginAll(ctx, all[:1]), errors.New("cut"))
 }
 
-// With `start: latest`, the existing records of a topic that exists when the route first runs are skipped, even if the
-// process stopped after it had stored the first checkpoint of only one partition.
+// `start: latest` skips the records that a topic has when the route first runs. This must hold for all partitions, even
+// if the process stopped after it had stored the first checkpoint of only one partition.
 func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "later"))

@@ -66,8 +66,8 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	}
 	lane.Pause(c.pausedLocked(p.source))
 	c.updateSpillHoldLocked(p)
-	// The producer and the fetcher are attached with the lock held. Otherwise a concurrent drain could detach them
-	// first, and they would then stay attached forever.
+	// The producer and the fetcher are attached with the lock held. Otherwise a concurrent drain could run before they
+	// are attached, and nothing would ever detach them.
 	slot.Attach(lane)
 	if partSpill == nil {
 		c.fetch(at, identity, lane)
@@ -85,9 +85,9 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	}
 }
 
-// logIdentity returns the state with which the fetcher detects a recreated source topic that has no topic ID. It
-// returns nil if the checkpoint has a topic ID. A partition that is already spilling keeps the state that its fetcher
-// uses.
+// logIdentity returns the fetcher's state for detecting a recreated source topic on brokers without topic IDs. It
+// returns nil if the checkpoint has a topic ID. For a partition that is already spilling to disk, it returns the
+// existing state.
 func (c *Connector) logIdentity(p *partition, at offsets.Checkpoint) *fetcher.LogIdentity {
 	if !at.SourceTopicID.IsZero() {
 		return nil

@@ -96,7 +96,7 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 	forward.Add(ring)
 	awaitCopied(t, forward, ring)
 
-	// The reverse route stores a checkpoint while the loop marker of the forward route is hidden from it.
+	// Hide the loop marker of the forward route, so that the reverse route detects no loop and stores a checkpoint.
 	var hidden atomic.Bool
 	hidden.Store(true)
 	b.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {

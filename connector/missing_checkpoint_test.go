@@ -55,7 +55,8 @@ func awaitState(t *testing.T, c *connector.Connector, p route.Partition, state m
 	require.Eventually(t, func() bool { return stateOf(c, p).State == string(state) }, 60*time.Second, 5*time.Millisecond, "state of %s", p)
 }
 
-// writeTo writes the numbers from first up to but excluding end. A number has the same timestamp in every topic.
+// writeTo writes one record for each number in the range [first, end). Records with the same number have the same
+// timestamp in every topic.
 func (r *recoveryFixture) writeTo(topic string, first, end int) {
 	r.t.Helper()
 	var records []*kgo.Record
@@ -118,7 +119,8 @@ func (r *recoveryFixture) requireTarget(want []string) {
 }
 
 // Regression test: resetting a checkpoint that was restored from a backup reused a producer epoch that the target had
-// already seen. The partition then skipped as many records as had been written in that epoch.
+// already seen. The partition then mistook the old records of that epoch for new copies, and skipped that many source
+// records.
 func TestResetOfARestoredCheckpointLosesNothing(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{"200", "target"} {

@@ -34,8 +34,8 @@ const (
 	reasonLoopCheck = "waiting for loop detection, which needs the group coordinators of the source and target clusters"
 )
 
-// partition is a source partition that is assigned to this worker. Each value gets at most one lane; a restart creates
-// a new value.
+// partition is a source partition that is assigned to this worker. A partition struct is used for at most one lane
+// (send queue), so a restart creates a new struct.
 type partition struct {
 	source, target route.Partition // the target topic is empty until a start attempt has found it
 	sourceID       route.TopicID   // ID of the source topic at the latest start attempt
@@ -48,7 +48,7 @@ type partition struct {
 	since        time.Time // when the partition began waiting to start
 	reason       string    // why the partition has not started
 	haltReported bool      // a halt event was emitted, so a recovery event must follow
-	missingSince time.Time // since when the source reports its topic as unknown; otherwise zero
+	missingSince time.Time // when the source first reported the topic as unknown; zero if the topic exists
 
 	// The components that move the partition's records. If the target is unreachable, spill and identity can be set
 	// before lane.

@@ -21,8 +21,9 @@ func modulo(cfg *connector.Config, h *handler.Config) {
 	cfg.CreateTopics, h.PartitionMismatch = false, handler.Modulo
 }
 
-// Records were lost when the source topic grew beyond a target topic that must not grow. Two source partitions then
-// shared a target partition, and one Produce request had two batches for it. The broker appends only one of them.
+// Regression test: records were lost when the source topic gained partitions and the route was not allowed to add
+// partitions to the target topic. Two source partitions then shared a target partition, and one Produce request had two
+// batches for it. The broker appends only one of them.
 func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -36,8 +36,9 @@ func (p *probe) err() error {
 
 // unreachable returns the cluster ("source" or "target") that cannot be reached and the reason, or empty strings.
 //
-// A single unreachable source broker counts, because the log end offsets of its partitions are then stale. A single
-// unreachable target broker does not count; it is visible in the state and lag of its partitions.
+// One unreachable source broker makes the source count as unreachable, because the log end offsets of that broker's
+// partitions are then stale. One unreachable target broker does not make the target count as unreachable. That failure
+// is visible in the state and lag of the affected partitions.
 func (c *Connector) unreachable() (side, reason string) {
 	if err := cmp.Or(c.fetchers.Reachable(), c.sourceProbe.err()); err != nil {
 		return "source", withSide("source", err)

@@ -25,8 +25,8 @@ func eventTypes(log *events.Log, p route.Partition) (types []events.Type) {
 	return types
 }
 
-// A recreated topic with as many records as the old one was reported as caught up, because the acknowledged offset of
-// the old topic equalled the log end offset of the new one.
+// Regression test: a recreated topic was wrongly reported as caught up if it had as many records as the old topic. The
+// acknowledged offset of the old topic was then equal to the log end offset of the new topic.
 func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -26,7 +26,8 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 		h.Overrides = map[string]handler.TopicConfig{p.Topic: {Limits: handler.Limits{RecordsPerSecond: 10}}}
 	})
 	c.Add(p)
-	for round := range 2 { // at the start, and after the operator's limit is removed
+	// Check the configured rate limit twice: at the start, and after the operator's rate limit is removed.
+	for round := range 2 {
 		first := 2 * each * round
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first, Records: each, BatchBytes: 4096})
 		require.Eventually(t, func() bool { return int(stateOf(c, p).Acked) > first }, time.Minute, 20*time.Millisecond)

@@ -13,9 +13,9 @@ import (
 // laneSet maps source partitions to their lanes.
 type laneSet map[route.Partition]*mirror.Lane
 
-// checkTruncation sends ListOffsets for the partitions whose source log seems to end before their fetch position. The
-// fetch responses of an idle partition do not repeat the end offset (KIP-227), so they cannot show whether the log was
-// really truncated.
+// checkTruncation sends ListOffsets for each partition whose fetch position seems to be beyond the end of the source
+// log. The fetch responses of an idle partition do not repeat the end offset (KIP-227), so they cannot show whether the
+// log was really truncated.
 func (c *Connector) checkTruncation(ctx context.Context) {
 	lanes := laneSet{}
 	c.mu.Lock()

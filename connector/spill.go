@@ -78,8 +78,8 @@ func (c *Connector) spillOf(p *partition) *spill.Partition {
 	return p.spill
 }
 
-// closeSpill closes a partition's spill queue, and discards the state that detects a recreated source log. The files
-// stay on disk.
+// closeSpill closes a partition's spill queue, and discards the state that is used to detect a recreated source topic.
+// The files stay on disk.
 func (c *Connector) closeSpill(p *partition) {
 	c.mu.Lock()
 	partSpill := p.spill
@@ -94,8 +94,8 @@ func (c *Connector) closeSpill(p *partition) {
 	}
 }
 
-// discardSource moves the spill files of a partition that is not running to the set-aside directory, and discards the
-// state that detects a recreated source log.
+// discardSource discards the local source data of a partition that is not running. It moves the spill files to the
+// set-aside directory, and clears the state that is used to detect a recreated source topic.
 func (c *Connector) discardSource(source route.Partition, reason string) error {
 	c.mu.Lock()
 	p := c.parts[source]

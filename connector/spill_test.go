@@ -295,8 +295,8 @@ func (o *outage) awaitCopied(records int64) {
 
 func resend(cfg *connector.Config) { cfg.On.TargetLost = mirror.Resend }
 
-// A resend moved the checkpoint to the source's log start offset even if that was past the checkpoint. The spilled
-// records were then deleted without an event.
+// Regression test: a resend of lost records moved the checkpoint to the source's log start offset, even if that moved
+// the checkpoint forward. The spilled records were then deleted without an event.
 func TestRecreatedTargetReceivesSpilledRecords(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -381,7 +381,7 @@ func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			o := leftOnDisk(t, nil)
-			state, dir := t.TempDir(), t.TempDir() // the files as a kill would leave them before the next commit
+			state, dir := t.TempDir(), t.TempDir() // copy the files to simulate a kill before the next checkpoint commit
 			require.NoError(t, os.CopyFS(state, os.DirFS(o.state)))
 			require.NoError(t, os.CopyFS(dir, os.DirFS(o.dir)))
 			o.targetDown.Store(false)
@@ -444,8 +444,8 @@ func (o *outage) deny() *kfake.FaultHandle {
 	return o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
 }
 
-// Regression test: the fetch for spilling was retried first, and consumed the only response for an idle partition. The
-// partition then stayed halted until a record arrived.
+// Regression test: after an error, fetching to disk was retried before the halted partition. That fetch consumed the
+// only Fetch response for an idle partition. The partition then stayed halted until a record arrived.
 func TestIdlePartitionRecoversWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -490,7 +490,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	to, err := control.ParseOffsetSpec("60")
 	require.NoError(t, err)
 	results := make(chan error, 2)
-	for range 2 { // the rejection of one reset shows that the other is pending
+	for range 2 { // send two resets; when one fails with ErrBusy, the other is known to be pending
 		go func() { results <- c.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}) }()
 	}
 	require.ErrorIs(t, <-results, connector.ErrBusy)

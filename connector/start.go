@@ -263,8 +263,8 @@ func (a *startAttempt) targets() map[string]string {
 	return targets
 }
 
-// checkLoops requests one phase of the loop check. It removes from the attempt the topics that would be copied in a
-// loop, and the partitions that must wait for the result.
+// checkLoops requests one phase of the loop check. Topics that would be copied in a loop are removed from this start
+// attempt. So are the partitions that must wait for the result of the check.
 func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Identity) {
 	waiting := map[string][]route.Partition{}
 	for _, name := range a.c.loopCheck.Request(step, ends, a.targets()) {
@@ -325,7 +325,8 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	if err != nil {
 		return err
 	}
-	// Clear the Clean flag only after Resolve, whose events depend on whether the previous owner stopped cleanly.
+	// Clear the Clean flag only after Resolve. Resolve reads the flag to find out whether the previous owner stopped
+	// cleanly, and emits events accordingly.
 	if err := c.claims.markInUse(ctx, result.Checkpoints); err != nil {
 		return err
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// markFailed records why partitions have not started. A halt is reported by one event, and another error by one log
-// line, however often the start is retried.
+// markFailed records why partitions have not started. A halt is reported with an event, and any other error with a log
+// line. Each is reported only once, even if the start is retried.
 func (c *Connector) markFailed(parts []*partition, err error) {
 	shutdown, next := errors.Is(err, context.Canceled), starting
 	if !shutdown && (halt.Is(err) || cluster.Classify(err) == cluster.Authorization) {

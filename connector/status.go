@@ -39,8 +39,8 @@ type PartitionStatus struct {
 	Risk string
 	// HeldBack is the number of records that open transactions on the source hold back. They are not part of the lag.
 	HeldBack int64
-	// SourceTopicID is the ID of the source topic that is being read. If the partition is not running, it is the ID
-	// that the latest start attempt found.
+	// SourceTopicID is the ID of the source topic that is being read. If the partition is not running, it is the topic
+	// ID that the latest start attempt found.
 	SourceTopicID route.TopicID
 }
 

@@ -60,11 +60,12 @@ func (c *Connector) stopLooping(ctx context.Context) {
 	}
 }
 
-// finalCommitTimeout is the time for committing all partitions whose drain has timed out.
+// finalCommitTimeout is the timeout for the final checkpoint commit of all partitions that could not be drained in
+// time.
 const finalCommitTimeout = 2 * time.Second
 
-// drainDeadlines returns the contexts for waiting for batches in flight and for the commit afterwards. The drain gets
-// 80 % of the shutdown timeout, and also ends with ctx.
+// drainDeadlines returns two contexts: one to wait for the batches in flight, and one for the checkpoint commit that
+// follows. The wait gets 80 % of the shutdown timeout, and also ends with ctx.
 func (c *Connector) drainDeadlines(ctx context.Context) (drain, commit context.Context, cancel func()) {
 	timeout := c.cfg.ShutdownTimeout * 8 / 10
 	drain, cancelDrain := context.WithTimeout(ctx, timeout)

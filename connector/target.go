@@ -36,8 +36,7 @@ func (c *Connector) checkTargets(ctx context.Context) {
 	}
 }
 
-// checkTargetChanges reports changed target topics, and restarts the partitions that were started with settings that no
-// longer match.
+// checkTargetChanges reports changed target topics, and restarts the partitions whose settings are now out of date.
 func (c *Connector) checkTargetChanges(ctx context.Context, names []string, byTarget map[string][]*partition) (*wire.Metadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -92,8 +91,9 @@ func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sou
 	}
 }
 
-// outdatedLocked reports whether the settings that a partition started with no longer match its target topic. It
-// returns false for a halted partition, because a config change must not end a halt that needs an operator's decision.
+// outdatedLocked reports whether a partition's target topic has changed, so that the partition's settings are out of
+// date. It returns false for a halted partition, because a config change must not end a halt that needs an operator's
+// decision.
 func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	was := p.planned
 	if c.suspended || p.state != running || was.ID.Differs(now.ID) || p.lane.Halted() {
@@ -145,8 +145,9 @@ func (p *partition) position() targetloss.Position {
 	}
 }
 
-// checkSizeLimits handles the partitions whose target has rejected a batch as too large. If the topic's limit has changed,
-// a restart splits batches to the new limit. Otherwise a single record is too large, and the policy may raise the limit.
+// checkSizeLimits handles the partitions whose target has rejected a batch as too large. If the topic's limit has
+// changed, a restart splits batches to the new limit. Otherwise a single record is too large, and max.message.bytes is
+// raised if the route's policy allows that.
 func (c *Connector) checkSizeLimits(ctx context.Context) {
 	byTarget := map[string][]*partition{}
 	c.mu.Lock()

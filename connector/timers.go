@@ -21,15 +21,17 @@ type Timers struct {
 	// MissingTopicAfter is how long the source must report a topic as unknown before the topic counts as deleted. A
 	// broker that has just started knows no topics.
 	MissingTopicAfter time.Duration
-	// RecreatedTopicAfter is how long the source must report another topic ID before the topic counts as recreated.
+	// RecreatedTopicAfter is how long the source must report a different topic ID before the topic counts as recreated.
 	RecreatedTopicAfter time.Duration
-	// UnresponsiveAfter is how long a target broker may not respond, or reject connections, before it is unreachable.
+	// UnresponsiveAfter is how long a target broker may fail to respond or to accept connections. After that time, the
+	// broker counts as unreachable.
 	UnresponsiveAfter time.Duration
-	// NoProgressAfter is how long the requests of a running partition may fail before the failures count against the
-	// route's health.
+	// NoProgressAfter is how long the requests of a running partition may fail before this is treated as a problem of
+	// the whole route.
 	NoProgressAfter time.Duration
 	// DegradedAfter is how long a problem must last before the route is degraded. A leader election takes less time.
-	// Together with NoProgressAfter, it must stay below the 30 s within which a stalled route is reported.
+	// The sum of DegradedAfter and NoProgressAfter must stay below 30 s, because a stalled route must be reported
+	// within 30 s.
 	DegradedAfter time.Duration
 }
 

@@ -16,9 +16,9 @@ import (
 
 var errNoLocalPartition = errors.New("none of its partitions is assigned to this worker")
 
-// WaitCaughtUp lists the log end offsets of a source topic once. It then waits until the number of unacknowledged
-// records before those offsets is at most the lag argument, or until ctx ends. remainingLag is the number of such
-// records on return. In a cluster, only this worker's partitions count.
+// WaitCaughtUp lists the log end offsets of a source topic once. It then waits until the topic's lag is at most the lag
+// argument, or until ctx ends. The lag is the number of records before those offsets that the target has not
+// acknowledged. remainingLag is the lag on return. In a cluster, only this worker's partitions count.
 func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
 	meta, err := c.source.Metadata(ctx, topic)
 	if err != nil {
@@ -65,7 +65,8 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	return remainingLag, err == nil, err
 }
 
-// ackedOffsetLocked returns the acknowledged source offset of a partition in the topic with this ID, or 0.
+// ackedOffsetLocked returns the acknowledged source offset of a partition. It returns 0 if the partition is not running
+// or is reading a topic with a different topic ID.
 func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) route.Offset {
 	if p := c.parts[source]; p != nil && p.lane != nil {
 		if s := p.lane.Status(); !s.SourceTopicID.Differs(id) { // otherwise the topic was recreated, and nothing is copied yet
@@ -75,7 +76,8 @@ func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) 
 	return 0
 }
 
-// acknowledgedPositions returns the positions of those partitions whose target is not empty.
+// acknowledgedPositions returns the acknowledged source and target offsets of the partitions. It omits partitions whose
+// target partition is empty.
 func (c *Connector) acknowledgedPositions(sources map[route.Partition]int32) (positions []targetloss.Position) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,7 +89,8 @@ func (c *Connector) acknowledgedPositions(sources map[route.Partition]int32) (po
 	return slices.DeleteFunc(positions, func(p targetloss.Position) bool { return p.TargetEnd <= 0 })
 }
 
-// backlog is the records of a topic that precede fixed end offsets and are not acknowledged.
+// backlog counts the records of a topic that the target has not acknowledged yet, up to a fixed end offset in each
+// partition.
 type backlog struct {
 	c       *Connector
 	id      route.TopicID
@@ -95,7 +98,7 @@ type backlog struct {
 	slowest route.Partition // the partition whose lag exceeded the limit at the last count
 }
 
-// count returns the number of unacknowledged records, or any number above limit if there are more than that. It runs at
+// count returns the number of unacknowledged records. It stops counting as soon as the number exceeds limit. It runs at
 // every acknowledgement, and a topic may have thousands of partitions. It therefore first checks the partition that
 // exceeded the limit in the previous call.
 func (b *backlog) count(limit int64) (total int64) {

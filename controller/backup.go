@@ -86,10 +86,10 @@ func (t *Term) Save() Saved {
 	return out
 }
 
-// Restore adds everything from a backup that the cluster lacks: topics, partitions, settings, exclusions, blacklisted
-// partitions, drained workers, pins and disabled balancing. It never deletes anything. An unassigned partition goes to
-// the worker that the backup names, if that worker is usable. Restore returns *control.InvalidError if the backup is
-// invalid.
+// Restore adds the items of a backup that are missing from the cluster: topics, partitions, settings, exclusions,
+// blacklisted partitions, drained workers, pins and disabled balancing. It never deletes anything. An unassigned
+// partition goes to the worker that the backup names, if that worker is usable. Restore returns *control.InvalidError
+// if the backup is invalid.
 func (t *Term) Restore(ctx context.Context, saved Saved) error {
 	if saved.Version != SavedVersion {
 		return &control.InvalidError{Key: "v", Value: saved.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}

@@ -22,8 +22,8 @@ type Kafka interface {
 	HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error)
 	// TopicIDs returns the IDs of the named topics. An ID is zero if the brokers do not report one.
 	TopicIDs(ctx context.Context, topics ...string) (map[string]route.TopicID, error)
-	// Ends returns the offset that a mirror can currently reach in each partition: the last stable offset under
-	// read_committed, and otherwise the high watermark. It omits partitions whose offsets cannot be listed.
+	// Ends returns the end of the readable log of each partition: the last stable offset under read_committed, and
+	// otherwise the high watermark. It omits partitions whose offsets cannot be listed.
 	Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
 	// LogEnds returns the log end offsets, which include the records of open transactions. Otherwise it is like Ends.
 	LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
@@ -53,8 +53,8 @@ type Workload interface {
 type Liveness interface {
 	// Poll queries all workers now and returns within a few seconds. An error means that no worker could be queried.
 	Poll(ctx context.Context) error
-	// Silent returns the workers that have responded before but did not respond to the latest poll, each with the time
-	// of its last response. It does no I/O.
+	// Silent returns the workers that have stopped responding, each with the time of its last response. These workers
+	// responded to an earlier poll but not to the latest poll. It does no I/O.
 	Silent() map[string]time.Time
 	// Spilled returns, by worker, the partitions that had spilled records at the latest poll. These records are on the
 	// worker's disk and not yet on the target. It does no I/O.

@@ -112,7 +112,7 @@ func (t *Term) Retry(ctx context.Context, p route.Partition) error {
 	return t.command(ctx, p, control.Command{})
 }
 
-// command stores a command for the worker that runs the partition.
+// command stores an admin command. The worker that runs the partition executes it.
 func (t *Term) command(ctx context.Context, p route.Partition, c control.Command) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {

@@ -55,12 +55,12 @@ type Discovery struct {
 
 // Rebalance configures when partitions move.
 type Rebalance struct {
-	// Delay is how long a worker may be down before its partitions move, and how long after joining a new worker gets
-	// its first partitions.
+	// Delay is how long a worker may be down before its partitions move. A new worker also waits this long for its
+	// first partitions.
 	Delay time.Duration
-	// SettleTime is how long load balancing pauses after a worker has left, after each further join or departure during
-	// the same rolling restart, and after a leader election. Partitions that have no owner are still assigned during
-	// the pause.
+	// SettleTime is how long load balancing pauses after a worker has left or a leader was elected. During a rolling
+	// restart, each worker that joins or leaves restarts the pause. Partitions that have no owner are still assigned
+	// during the pause.
 	SettleTime time.Duration
 	// Period is how often the load balance is checked. If it is 0, partitions move only when workers join or leave.
 	Period time.Duration

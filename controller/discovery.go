@@ -21,8 +21,8 @@ const (
 	// The minimum and maximum delay before a failed topic discovery is retried.
 	minDiscoveryRetry = 500 * time.Millisecond
 	maxDiscoveryRetry = 10 * time.Second
-	// slowResponse is how long the first topic discovery waits for a Kafka cluster before the route's status reports
-	// that cluster as unresponsive.
+	// slowResponse is how long the first topic discovery waits for a Kafka cluster. After that time, the route's status
+	// reports the cluster as unresponsive.
 	slowResponse = 5 * time.Second
 )
 
@@ -50,7 +50,7 @@ type discoveryReport struct {
 	excluded map[string]string   // topic → why it is not mirrored
 	missing  map[string]bool     // mirrored topics that the source does not list
 	differs  map[string]int32    // topic → by how much its partition count still differs from the source's
-	sources  map[string][]string // target topic → the source topics that are selected or mirrored into it
+	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
 }
 
 // SetDiscovery replaces the topic selection and starts a topic discovery. d.Interval and d.First must keep their
@@ -278,7 +278,7 @@ func (d *Discovery) unselected(name string) string {
 
 // stopReason returns why a mirrored topic must be stopped, or "". origin records how the topic was added. An exclude
 // pattern stops any topic that it matches. A topic that no longer matches an include pattern is stopped only if
-// discovery added it, because a topic of unknown origin may have been added by hand.
+// discovery added it. A topic of unknown origin keeps running, because an operator may have added it.
 func (d *Discovery) stopReason(name, origin string) string {
 	switch {
 	case d.Exclusion == nil:

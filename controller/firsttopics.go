@@ -96,8 +96,8 @@ func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[
 }
 
 // saveAddedTopic makes route.start apply to a topic that an operator adds after the first discovery. It does nothing
-// for a topic that the topic patterns select, so that the start offset does not depend on whether discovery or the
-// operator adds the topic first.
+// for a topic that the topic patterns select. Such a topic must start at the same offset whether discovery or the
+// operator adds it first.
 func (t *Term) saveAddedTopic(ctx context.Context, name string) error {
 	_, mirrored := t.cluster.State().Topics[name]
 	selected := t.discovers() && t.discovery.config.Load().unselected(name) == ""

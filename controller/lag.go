@@ -15,13 +15,13 @@ import (
 // Sample is one measurement of a partition's lag.
 type Sample struct {
 	At        time.Time    // time of the measurement
-	End       route.Offset // offset that a mirror could reach (see Kafka.Ends); NoOffset if unknown
+	End       route.Offset // end of the readable source log (see Kafka.Ends); NoOffset if unknown
 	Committed route.Offset // source offset of the checkpoint; NoOffset if unknown
 	Records   int64        // End - Committed, at least 0; -1 if either is unknown
 	// HeldBack is the number of records after End that cannot be mirrored yet because of open transactions.
 	HeldBack int64
-	// Time is the lag as a duration: how long ago the controller first saw an end offset that the committed offset has
-	// still not reached.
+	// Time is the lag as a duration. The controller records when it first sees each source end offset. Time is the age
+	// of the oldest such end offset that is still ahead of the committed offset.
 	Time time.Duration
 	// Stalled is how long the committed offset has not advanced although the source has more records. It is 0 if the
 	// partition is advancing or has no lag.
@@ -59,7 +59,7 @@ type lagTable struct {
 	histories map[route.Partition]*lagHistory
 	ran       time.Time // when the last lag measurement finished
 	missed    int       // number of partitions whose lag the last measurement could not determine
-	outage    time.Time // the last time at which all workers were unable to reach Kafka
+	outage    time.Time // the last time when no worker could reach Kafka
 }
 
 func newLagTable(cfg Config) *lagTable {
@@ -124,8 +124,8 @@ func (l *lagTable) setHeldBack(logEnds map[route.Partition]route.Offset) {
 	}
 }
 
-// idleReloadInterval is how often the checkpoint of an idle partition without lag is read. The read is needed because
-// an operator may have reset the partition to an earlier offset.
+// idleReloadInterval is how often the controller reads the checkpoint of a partition that is idle and has no lag. The
+// read is needed because an operator may have reset the partition to an earlier offset.
 const idleReloadInterval = time.Minute
 
 // checkpointsToRead returns the partitions whose checkpoints must be read, and the cached committed offsets of all
@@ -211,8 +211,8 @@ func (l *lagTable) addSampleLocked(p route.Partition, end, committed route.Offse
 	return s
 }
 
-// remember stores the source end offsets that the committed offset has not reached yet, each with the time at which it
-// was first seen.
+// remember stores each source end offset that is still ahead of the committed offset, with the time at which the end
+// offset was first seen.
 func (tr *lagHistory) remember(end, committed route.Offset, now time.Time) {
 	tr.endSamples = slices.DeleteFunc(tr.endSamples, func(m endSample) bool { return m.end <= committed || m.end > end })
 	if end > committed && (len(tr.endSamples) == 0 || tr.endSamples[len(tr.endSamples)-1].end < end) {
@@ -301,8 +301,8 @@ func (t *Term) LagRun() (at time.Time, missed int) {
 }
 
 // Lagging returns the latest lag sample of a partition, and whether the lag exceeds the configured limits. The sample's
-// Time is the longer of two durations: how long the lag has been observed, and how long producers need to write as many
-// records as the partition is behind.
+// Time is the longer of two durations. The first is how long the lag has been observed. The second is the lag in
+// records divided by the partition's record rate.
 func (t *Term) Lagging(p route.Partition) (Sample, bool) { return t.lag.lagging(p, time.Now()) }
 
 func (l *lagTable) lagging(p route.Partition, now time.Time) (Sample, bool) {
@@ -340,8 +340,9 @@ func (t *Term) Stalled() []route.Partition {
 	return out
 }
 
-// stuck reports whether the partition should move to another worker. The partition must have been stalled for
-// Stuck.After, with no move and no Kafka outage in that time, and it must have moved fewer than Stuck.MaxMoves times.
+// stuck reports whether the partition should move to another worker. That requires a stall of at least Stuck.After. In
+// that time the partition must not have moved, and Kafka must not have been unreachable. A partition moves at most
+// Stuck.MaxMoves times.
 func (l *lagTable) stuck(p route.Partition, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -454,8 +455,8 @@ func (t *Term) topicIDs(ctx context.Context, parts []route.Partition) (map[strin
 	return t.deps.Source.TopicIDs(ctx, slices.Compact(topics)...)
 }
 
-// copiedUpTo returns the committed offset in the source topic with the given ID. It is 0 if the checkpoint belongs to
-// another topic of the same name.
+// copiedUpTo returns the committed source offset of a checkpoint. It returns 0 if the checkpoint's topic ID differs
+// from the given ID, which means that the topic was recreated.
 func copiedUpTo(c offsets.Checkpoint, id route.TopicID) route.Offset {
 	if !id.IsZero() && !c.SourceTopicID.IsZero() && c.SourceTopicID != id {
 		return 0

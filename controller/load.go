@@ -49,7 +49,8 @@ func newLoadTable(cfg Config) *loadTable {
 	return &loadTable{maxSamples: max(1, int(loadWindow/cfg.WeighInterval)), maxAge: cfg.Lag.Valid, loads: map[route.Partition]load{}}
 }
 
-// distort excludes all rates that are measured before the given time from the mean loads.
+// distort marks the rates that are measured before the given time as unreliable. They are not included in the mean
+// loads.
 func (l *loadTable) distort(until time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -233,8 +233,8 @@ func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 	return out
 }
 
-// workers returns the workers and options for package assign. Unless immediate is true, it omits a worker that owns no
-// partitions and joined less than Rebalance.Delay ago.
+// workers returns the workers and options for package assign. Unless immediate is true, it omits new workers. A worker
+// is new if it owns no partitions and joined less than Rebalance.Delay ago.
 func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, assign.Options) {
 	owners := map[string]bool{}
 	for _, topic := range s.Topics {

@@ -175,8 +175,8 @@ func steadyLoads() map[string]func(int32) float64 {
 // may be replaced. The callback left is called after the old process has left the cluster.
 type rollout struct {
 	replace func(s *simulation, i int, left func())
-	// extra is the number of moves that are expected in addition to one move of every partition. Its unit is one
-	// worker's share, which is a third of the partitions.
+	// Every partition is expected to move once. extra is the number of additional moves, in multiples of one worker's
+	// share (a third of the partitions).
 	extra int
 }
 
@@ -235,7 +235,7 @@ func checkRollout(t *testing.T, s *simulation, r rollout, failover bool) {
 			}
 		})
 	}
-	pass(45 * time.Second) // The last process started at most 12 s before this.
+	pass(45 * time.Second) // the last worker was restarted at most 12 s ago
 	s.requireBalanced(t)
 	require.LessOrEqual(t, s.takeMoves(), simulatedPartitions+r.extra*share)
 	pass(3 * time.Minute)

@@ -32,7 +32,7 @@ type schedule struct {
 
 type member struct {
 	live, usable bool
-	delayedUntil time.Time // until this time, the worker's last join or departure does not change the assignment
+	delayedUntil time.Time // the worker's last join or departure takes effect on the assignment only after this time
 }
 
 // observe returns the workers that joined and left since the last call. In the first call, live workers can receive
@@ -131,8 +131,8 @@ func (c *schedule) requestLocked(at time.Time) {
 	}
 }
 
-// due reports whether the caller must reassign partitions now. If so, it schedules the next reassignment for the time
-// at which a worker's Rebalance.Delay or the pause in balancing ends.
+// due reports whether the caller must reassign partitions now. If so, it also schedules the next reassignment. That is
+// due when a worker's Rebalance.Delay expires or when load balancing resumes.
 func (c *schedule) due(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -48,8 +48,9 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s)))
 }
 
-// unknownOrigins reports the topics that stay mirrored only because there is no record of how they were added. Without
-// this warning, removing such a topic from include would silently have no effect.
+// unknownOrigins warns about mirrored topics that the patterns do not select. They stay mirrored because it is unknown
+// whether discovery or an operator added them. Without this warning, removing such a topic from include would silently
+// have no effect.
 func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 	if d.Exclusion == nil || d.SkipReason == nil {
 		return nil
@@ -65,7 +66,8 @@ func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 	}}
 }
 
-// refreshTopics makes sure that the topics and partitions that the source has now are mirrored or reported.
+// refreshTopics brings topic discovery up to date, so that each current source topic and partition is either mirrored
+// or reported as not mirrored.
 func (t *Term) refreshTopics(ctx context.Context) error {
 	if t.cfg.Discovery.Interval > 0 {
 		return t.discover(ctx)

@@ -20,7 +20,7 @@ type epochEntry struct {
 }
 
 // compareEpochs adds the leader's check of the last fetched epoch (KIP-595), which kfake lacks. The log of partition
-// a-0 has the given epochs and ends at end.
+// a-0 has the given epochs and the given log end offset.
 func compareEpochs(kc *kfake.Cluster, end int64, epochs ...epochEntry) {
 	id := kc.TopicInfo("a").TopicID
 	kc.ControlKey(int16(kmsg.Fetch), func(kr kmsg.Request) (kmsg.Response, error, bool) {
@@ -142,7 +142,8 @@ func TestUnknownEpochIsNotDivergence(t *testing.T) {
 	require.Empty(t, l.errs)
 }
 
-// A lagging follower's log ends before the position, so it returns a diverging epoch although no records were lost.
+// A lagging follower's log ends before the fetch position, so the follower returns a diverging epoch although no
+// records were lost.
 func TestDivergenceReportedByFollowerIsIgnored(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))

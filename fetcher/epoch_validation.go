@@ -10,8 +10,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// validation records the leader and leader epoch for which a lane's position was checked for log divergence. The check
-// stays valid until the leader or the leader epoch changes, or the lane is rewound or reset.
+// validation records that a partition's fetch position was checked for log divergence. It holds the leader and the
+// leader epoch at the time of the check. The check stays valid until the leader or the leader epoch changes, or the
+// lane is rewound or reset.
 type validation struct {
 	known         bool
 	generation    uint32

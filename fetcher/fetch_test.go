@@ -155,8 +155,8 @@ func TestAuthorizationErrorParksUntilWake(t *testing.T) {
 	l.requireValues(t, values(0, 3))
 }
 
-// Regression test: if fetching of a partition was suspended after an error while a metadata lookup was scheduled for
-// it, the fetcher sent ten Metadata requests per second until Wake was called.
+// Regression test: the fetcher sent ten Metadata requests per second until Wake was called. This happened if an error
+// suspended a partition while a metadata lookup for that partition was scheduled.
 func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// LogIdentity detects a recreated source topic on brokers without topic IDs. Such a broker serves a fetch offset of the
-// old topic from the new topic without an error, and all records before that offset would be skipped.
+// LogIdentity detects a recreated source topic on brokers without topic IDs. Such a broker accepts the old topic's
+// fetch offset for the new topic without an error. The new topic's records before that offset would then be skipped.
 //
 // LogIdentity stores the end offset, CRC and timestamp (a "mark") of the first and the last batch that were fetched.
 // Whenever the topic may have been recreated, the fetcher reads these two batches again before it passes more records
@@ -34,11 +34,11 @@ type LogIdentity struct {
 	state identityState
 	// last is the most recent result of fetching the last batch again and comparing it.
 	last evidence
-	// justProbed is true from the end of a check for a recreated topic until the next records are read or fetching
-	// pauses. During that time, only an error starts another check. Otherwise, on a slow network, the checks could
-	// repeat forever and no record would be delivered.
+	// justProbed is set when a check for a recreated topic ends. It is cleared when the next records are read or
+	// fetching pauses. While it is set, only an error starts another check. Otherwise, on a slow network, the checks
+	// could repeat forever and no record would be delivered.
 	justProbed bool
-	// requested is when the partition was last included in a Fetch request for active partitions.
+	// requested is the time of the last Fetch request that included this partition as an active partition.
 	requested time.Time
 }
 
@@ -63,7 +63,7 @@ const (
 )
 
 // NewLogIdentity returns a LogIdentity that uses the batch fingerprints (marks) stored in a checkpoint. If the
-// checkpoint has none, they are taken from the source log before the first records are delivered.
+// checkpoint has no fingerprints, they are read from the source log before the first records are delivered.
 func NewLogIdentity(marks route.LogMarks) *LogIdentity { return &LogIdentity{marks: marks} }
 
 // Marks returns the fingerprints of the first and the last fetched batch, to store in the checkpoint. They do not
@@ -116,8 +116,8 @@ type probe struct {
 	position route.Offset // the lane's position
 }
 
-// nextProbe returns the fetch of a previously read batch that must be sent instead of the normal fetch at position. It
-// returns the zero value if no check for a recreated topic is needed.
+// nextProbe returns a fetch that reads an earlier batch again, to check for a recreated topic. That fetch replaces the
+// normal fetch at position. It returns the zero value if no check for a recreated topic is needed.
 func (id *LogIdentity) nextProbe(position route.Offset) probe {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -206,8 +206,8 @@ var errLastBatchDiffers = errors.New("the source log has a different batch at th
 // admit decides whether the response to a fetch at the lane's position may be passed to the lane. An error means that
 // the log has diverged. If ok is false, the fetcher must check for a recreated topic and then fetch the records again.
 //
-// Records returned by a long poll need that check, because a topic can be deleted, recreated and filled during one poll
-// without an error.
+// Records returned by a long poll need the check for a recreated topic, because a topic can be deleted, recreated and
+// filled during one poll without an error.
 func (id *LogIdentity) admit(recordsAfterLongPoll bool) (ok bool, err error) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -235,8 +235,8 @@ func markOf(b batch.Batch) route.BatchMark {
 	return route.BatchMark{Next: b.NextOffset(), CRC: b.CRC(), Timestamp: b.MaxTimestamp()}
 }
 
-// compare compares the stored fingerprint of a batch with b, the first batch in the log that ends at or after the same
-// offset.
+// compare compares the stored fingerprint of a batch with the refetched batch b. b is the first batch in the log whose
+// last offset is at least the last offset of the stored batch.
 //
 // The log cleaner removes batches and removes records from batches. It never adds a record or moves a record to another
 // batch, and it keeps the offset range of a format 2 batch. The log counts as changed only if compaction cannot explain

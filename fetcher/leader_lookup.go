@@ -131,8 +131,8 @@ func (r *router) retryLookup(m *member, err error, now time.Time) {
 // state and a minimum time has passed.
 //
 // A broker that has just started reports every topic as unknown, so a topic must be missing for GoneAfter. A different
-// topic ID is stronger evidence: at worst it is an old ID from a lagging broker. The different ID must persist only for
-// RecreatedAfter, and the caller checks the ID again before it handles the error.
+// topic ID is stronger evidence: at worst it is an old ID from a lagging broker. A different topic ID must therefore
+// persist only for RecreatedAfter. The caller checks the topic ID again before it handles the error.
 func (r *router) handleMissing(m *member, err error, now time.Time) {
 	if owner := m.owner.Load(); owner != nil {
 		if !errors.Is(err, kerr.InconsistentTopicID) && !r.f.health.isDown(owner) {

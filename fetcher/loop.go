@@ -246,9 +246,9 @@ func (l *loop) setPaused(s *slot, paused bool) {
 	}
 }
 
-// queryLanes calls Want on the lanes to get their positions and free capacity. The loop for active partitions calls
-// every lane, because their free capacity changes constantly. The loop for idle partitions may have 10,000 lanes, so it
-// calls only the lanes that may have changed.
+// queryLanes calls the method Want on the lanes to get their positions and free capacity. The loop for active
+// partitions calls every lane, because their free capacity changes constantly. The loop for idle partitions may have
+// 10,000 lanes, so it calls only the lanes that may have changed.
 func (l *loop) queryLanes(now time.Time) {
 	if l.hot {
 		for _, s := range l.slots {
@@ -293,9 +293,9 @@ func (l *loop) queryLane(s *slot) {
 	l.changed = append(l.changed, s)
 }
 
-// cool offers a partition that has had no data for ColdAfter to the loop for idle partitions. A lagging partition is
-// not idle: it gets no data only because other partitions fill the responses. A lagging partition is moved only if the
-// whole loop has received no data for ten times ColdAfter.
+// cool starts moving a partition to the fetch loop for idle partitions if it has had no data for ColdAfter. A lagging
+// partition is not idle: it gets no data only because other partitions fill the responses. A lagging partition is moved
+// only if the whole loop has received no data for ten times ColdAfter.
 func (l *loop) cool(s *slot, now time.Time) {
 	idle := now.Sub(s.lastData)
 	if s.m == nil || s.cooling || idle < l.f.cfg.ColdAfter {
@@ -307,10 +307,11 @@ func (l *loop) cool(s *slot, now time.Time) {
 	s.cooling = s.m.offer(l, l.pair.cold)
 }
 
-// lagging reports whether the log has fetchable records that the lane can accept.
+// lagging reports whether the source log has records that are not fetched yet, and the partition's send queue has room
+// for them.
 func (s *slot) lagging() bool { return !s.paused && s.want.at.Offset < s.limit }
 
-// limit returns the offset up to which records can be fetched: the last stable offset or the high watermark.
+// limit returns the end of the readable log: the last stable offset or the high watermark.
 func (l *loop) limit(x route.LogOffsets) route.Offset {
 	if l.f.cfg.ReadCommitted {
 		return x.LastStable

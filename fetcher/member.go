@@ -30,17 +30,18 @@ type member struct {
 	hasResponse atomic.Bool
 	retryStatus atomic.Pointer[RetryStatus]
 
-	call         sync.Mutex // held during calls to the lane, so that Remove can wait for them
-	removed      bool
-	parked       bool           // not fetched until Wake or a retry by the router
-	next         *loop          // the fetch loop that the partition is about to move to
-	withoutEpoch route.Position // a position to fetch without its leader epoch, because the leader does not know that epoch
+	call    sync.Mutex // held during calls to the lane, so that Remove can wait for them
+	removed bool
+	parked  bool  // not fetched until Wake or a retry by the router
+	next    *loop // the fetch loop that the partition is about to move to
+	// A fetch at this position omits the last fetched epoch, because the leader does not know that epoch.
+	withoutEpoch route.Position
 	validation   validation
 
 	routing routing // accessed only by the router
 }
 
-// placement is the fetcher that a partition is assigned to, and the metadata that it is based on.
+// placement holds the fetcher that a partition is assigned to, and the metadata that was used to choose this fetcher.
 type placement struct {
 	pair   *pair
 	leader int32
@@ -93,8 +94,9 @@ func (m *member) take(l *loop) bool {
 	return true
 }
 
-// steal moves a partition, after Wake, from the loop for idle partitions to l, the same fetcher's loop for active
-// partitions. If the partition has moved to another fetcher, steal forwards the wake-up there and returns false.
+// steal is called after Wake. It moves a partition from the fetch loop for idle partitions to l, which is the same
+// fetcher's loop for active partitions. If the partition has moved to another fetcher, steal forwards the wake-up there
+// and returns false.
 func (m *member) steal(l *loop) bool {
 	m.call.Lock()
 	owner := m.owner.Load()
@@ -323,7 +325,7 @@ func (m *member) unpark() bool {
 	return was
 }
 
-// recordFailure records a retriable error after which the partition's metadata is looked up again.
+// recordFailure records a retriable error. The partition's metadata is looked up again after such an error.
 func (m *member) recordFailure(code string) {
 	m.identity.interrupt()
 	m.failures.Add(1)

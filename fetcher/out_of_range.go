@@ -15,9 +15,9 @@ const (
 	earliest = -2
 )
 
-// epochTries is the number of OFFSET_OUT_OF_RANGE errors for a valid offset after which the fetcher stops sending the
-// last fetched epoch. A leader returns that error if all leader epochs in its log are lower than the last fetched
-// epoch, for example after a restore from a backup.
+// epochTries limits how often a valid offset may fail with OFFSET_OUT_OF_RANGE. After that many errors, the fetcher
+// stops sending the last fetched epoch. A leader returns that error if all leader epochs in its log are lower than the
+// last fetched epoch, for example after a restore from a backup.
 const epochTries = 3
 
 // outOfRange is a partition for which the leader returned OFFSET_OUT_OF_RANGE.

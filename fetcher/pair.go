@@ -88,8 +88,8 @@ type slot struct {
 	want       entry // the partition's values for the next Fetch request
 	listed     bool  // the fetch session contains the partition, with the values in the sent field
 	sent       entry
-	// limit is the offset up to which records can be fetched. It is kept after the partition has left the loop, because
-	// a fetch session does not repeat unchanged offsets.
+	// limit is the end of the readable log: the last stable offset or the high watermark. It is kept after the
+	// partition has left the loop, because a fetch session does not repeat unchanged offsets.
 	limit route.Offset
 
 	extent    route.LogOffsets

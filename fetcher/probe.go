@@ -21,8 +21,8 @@ func recreatedError() *route.PartitionError {
 	return &route.PartitionError{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, LogOffsets: noLogOffsets}
 }
 
-// planProbe replaces the position in w with the offset of a previously read batch, if the partition must be checked for
-// a recreated topic.
+// planProbe decides whether the partition must be checked for a recreated topic. If so, it sets the fetch offset in w
+// to the offset of a previously read batch.
 func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 	s.probe = probe{}
 	id := s.m.identity

@@ -183,7 +183,7 @@ func (l *loop) diverged(s *slot, e *DivergedError, x route.LogOffsets) {
 	case s.m.placement.Load().leader != l.pair.broker:
 		l.reroute(s, codeDiverged) // a follower may lag, so only the leader's response counts (KIP-392)
 	case e.End >= s.sent.at.Offset:
-		// No fetched record was lost. The broker only has no entry for the leader epoch, which happens when a replica
+		// No fetched record was lost. The broker just has no entry for the leader epoch. That happens when a replica
 		// was built from a compacted log that no longer had records of that epoch. Fetch again without the last fetched
 		// epoch.
 		s.m.omitEpoch(s.sent.at)

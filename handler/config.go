@@ -15,8 +15,9 @@ import (
 const (
 	// Halt rejects a target topic that has fewer partitions than the source topic.
 	Halt = "halt"
-	// Modulo copies partition p to p modulo the target's partition count, as uReplicator does. Records of several
-	// source partitions are then interleaved in one target partition, but each source partition keeps its order.
+	// Modulo copies source partition p to target partition p % n, where n is the target's partition count. uReplicator
+	// does the same. Records of several source partitions are then interleaved in one target partition, but each source
+	// partition keeps its order.
 	Modulo = "modulo"
 )
 

@@ -113,8 +113,8 @@ func (h *Handler) TargetName(topic string) string {
 }
 
 // Sources returns the source topic names that map to a target topic, whether or not those topics exist or are mirrored.
-// mapped has the names with an explicit mapping. renamed has the name that the rename pattern maps to the target topic,
-// if there is one.
+// The result mapped lists the source topics that are explicitly mapped to the target topic. The result renamed is the
+// source topic that the rename pattern maps to it, if any.
 func (h *Handler) Sources(target string) (mapped, renamed []string) {
 	m := h.rules.Load().mapping
 	if source, ok := m.reverseRename(target); ok && m.table[source] == "" {

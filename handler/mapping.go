@@ -53,7 +53,7 @@ type mapping struct {
 	origin  map[string]string   // source topic → the config key of its entry
 	rename  string              // the rename pattern with the cluster names substituted
 	prefix  string              // the part of rename before the first {topic}
-	sources map[string][]string // target → the source topics that table maps to it
+	sources map[string][]string // for each target topic, the source topics that are explicitly mapped to it
 }
 
 func newMapping(cfg Config, source, target string) (*mapping, error) {

@@ -122,7 +122,8 @@ func signal(ch chan<- struct{}) {
 }
 
 // Exempt returns the checkpoints of the partitions that may start before their topic's loop check has finished. The
-// partitions are given by source topic. If their checkpoints cannot be loaded, they wait like new partitions.
+// argument lists the partitions by source topic. If the checkpoints cannot be loaded, the partitions wait for the loop
+// check, as new partitions do.
 func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partition) map[route.Partition]offsets.Checkpoint {
 	if c.cfg.Drop || len(waiting) == 0 {
 		return nil
@@ -149,8 +150,8 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 }
 
 // Announce publishes a topic's producer IDs, so that routes that read the target topic can recognize mirrored batches.
-// Call it before anything is sent with these IDs. newIDs means that one of the IDs was just allocated. The error is a
-// *halt.Error if the topic must not start.
+// Call it before anything is sent with these producer IDs. newIDs means that one of the IDs was just allocated. The
+// error is a *halt.Error if the topic must not start.
 func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newIDs bool) error {
 	err := c.deps.Watch.Announce(ctx, topic, ids...)
 	if _, rejected := errors.AsType[*loops.LoopError](err); rejected || errors.Is(err, loops.ErrUnannounced) {
@@ -249,8 +250,9 @@ func (c *Checker) review(ctx context.Context) {
 	c.storeRejected(ctx, checked)
 }
 
-// withProducerID allocates the route's producer ID if there is none yet, so that a topic's first loop marker has the ID
-// before the first record is written. If the checkpoints are lost later, the ID identifies the route's records.
+// withProducerID allocates the route's producer ID if there is none yet. A topic's first loop marker then contains the
+// producer ID before the first record is written. If the checkpoints are lost later, the producer ID identifies the
+// route's records on the target.
 func (c *Checker) withProducerID(ctx context.Context, ends loops.Identity) loops.Identity {
 	if ends.Producer >= 0 {
 		return ends

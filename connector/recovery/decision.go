@@ -42,7 +42,7 @@ func (d *decision) history() *history {
 	return d.histories[d.source]
 }
 
-// markReplaced records that a topic was recreated, once the checkpoint is stored.
+// markReplaced records that a topic was recreated. This takes effect only after the new checkpoint is stored.
 func (d *decision) markReplaced(old route.TopicID) {
 	d.onStored = append(d.onStored, func() {
 		d.mu.Lock()
@@ -51,17 +51,19 @@ func (d *decision) markReplaced(old route.TopicID) {
 	})
 }
 
-// event returns an event about the stored checkpoint's source offset.
+// event returns an event whose offset range is the source offset of the stored checkpoint.
 func (d *decision) event(kind events.Type, severity events.Severity, message, reason string) events.Event {
 	return events.Of(d.source, kind, severity, message).Range(d.at.SourceOffset, d.at.SourceOffset).Because(reason)
 }
 
-// inFlightEvent reports that the target may have records after the checkpoint, which a new epoch cannot deduplicate.
+// inFlightEvent warns that the target may already have records that follow the checkpoint. The broker cannot
+// deduplicate those records in a new producer epoch.
 func (d *decision) inFlightEvent(reason string) events.Event {
 	return d.event(events.DuplicatesPossible, events.Warning, "records that were in flight after the checkpoint may be stored twice", reason)
 }
 
-// recopyEvent reports that the records from d.next up to the stored checkpoint are copied a second time.
+// recopyEvent warns that some records are copied a second time, because the new checkpoint (d.next) is earlier than the
+// stored checkpoint.
 func (d *decision) recopyEvent(reason string) events.Event {
 	return d.event(events.DuplicatesPossible, events.Warning, "records that were already copied are copied again", reason).
 		Range(d.next.SourceOffset, d.at.SourceOffset-1)
@@ -104,8 +106,8 @@ func (d *decision) haltWithEvent(key string, kind events.Type, message string, c
 	return halt.Wrap(cause)
 }
 
-// epochKey returns the stored producer ID and epoch as a string, for the keys that deduplicate events. The same offset
-// can cause another event in a later epoch, for example after a reset.
+// epochKey returns the stored producer ID and epoch as a string, for use in the keys that deduplicate events. The same
+// offset can cause another event in a later epoch, for example after a reset.
 func (d *decision) epochKey() string {
 	return fmt.Sprintf("%d/%d", d.at.ProducerID, d.at.ProducerEpoch)
 }

@@ -12,7 +12,7 @@
 //
 // Sequence numbers count records from the checkpoint, so every rule that moves a checkpoint starts a new producer epoch
 // (epoch.go). An event that explains skipped or resent records is stored before the checkpoint. After a crash between
-// the two, the next owner repeats the decision, so a gap is never unreported.
+// these two writes, the next owner repeats the decision, so a gap is never unreported.
 //
 // The only goroutines are those of log searches (search.go). Resolver.Wait waits for them.
 package recovery

@@ -12,7 +12,8 @@ import (
 
 // A new producer epoch must be one that the target partition has never seen. Adding 1 to the stored epoch is not
 // enough, because a checkpoint from a backup can be several epochs old. If an epoch were reused, the worker would
-// mistake the records that were written in it earlier for its own, and skip that many source records.
+// mistake the old records of that epoch for records that it has just copied. It would then skip that many source
+// records.
 //
 // The producer ID is kept wherever possible, because a higher epoch of the same ID fences the workers that still use
 // the old checkpoint (KIP-98). A new producer ID would not fence them.
@@ -40,7 +41,7 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 }
 
 // overrideEpoch is like bumpEpoch, but does not halt if the stored checkpoint is out of date. It is used when the new
-// source offset does not depend on that checkpoint, as in a reset.
+// source offset does not depend on the stored checkpoint, for example after an offset reset.
 func (d *decision) overrideEpoch(ctx context.Context) error {
 	if err := d.chooseEpoch(ctx); err != nil {
 		return err
@@ -63,12 +64,13 @@ func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 		return nil
 	}
 	d.next.ProducerID, err = d.allocateProducerID(ctx)
-	d.next.ProducerEpoch = 1 // not 0: epoch 0 marks a first start, where existing records on the target are not reported
+	// Epoch 0 is reserved for a partition's first start, which does not report existing records on the target.
+	d.next.ProducerEpoch = 1
 	return err
 }
 
-// newestEpoch returns the newest epoch of a checkpoint's producer ID that the target partition has seen, or -1 if there
-// is none. known is false if the epoch cannot be determined from the target.
+// newestEpoch looks up a checkpoint's producer ID on the target partition and returns its newest producer epoch, or -1
+// if there is none. known is false if the epoch cannot be determined from the target.
 func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoch int16, known bool, err error) {
 	state, err := d.producerState(ctx, of.ProducerID)
 	if !cannotDescribe(err) {

@@ -67,7 +67,9 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	for _, b := range firsts {
 		a.stored[b.Next.Partition] = b.Next
 	}
-	if len(written) > 0 { // findLostCheckpoints can miss an earlier copy, for example one that retention has deleted
+	// Warn of duplicates, because records of this route may have gone undetected, for example if retention has deleted
+	// them.
+	if len(written) > 0 {
 		a.deps.Events.Emit(events.Event{
 			Type: events.DuplicatesPossible, Severity: events.Warning, Topic: a.pair.Mapping.Source,
 			Message: "partitions are starting without a checkpoint on a non-empty target; no records of this route were found there",
@@ -77,8 +79,8 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	return nil
 }
 
-// locateNewPartitions finds the start offsets of the new partitions and the log end offsets of their targets. It
-// succeeds for all partitions or for none. Once one partition has a checkpoint, the others could be mistaken for
+// locateNewPartitions finds the start offsets of the new partitions and the log end offsets of their target partitions.
+// It succeeds for all partitions or for none. Once one partition has a checkpoint, the others could be mistaken for
 // partitions that were added later (see startOffsets), and would start at a different position.
 func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartition, err error) {
 	parts := a.newPartitions()
@@ -151,7 +153,7 @@ func (a *attempt) allSourcePartitions() []route.Partition {
 	return all
 }
 
-// firstProducerID returns the producer ID for a new partition whose target has the log end offset targetEnd.
+// firstProducerID returns the producer ID for a new partition. targetEnd is the log end offset of the target partition.
 //
 // The route's shared producer ID is used only for a target partition that was never written to. Any other partition may
 // still have producer state for that ID, from before a checkpoint was deleted. The broker would then reject sequence 0
@@ -163,7 +165,7 @@ func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, target
 	case targetEnd == 0:
 		r, err := a.ProducerID(ctx)
 		return r.ProducerID, err
-	case a.topicProducerID == nil: // one ID is enough for all partitions of this attempt
+	case a.topicProducerID == nil: // all partitions of this topic that start together share one new producer ID
 		id, err := a.allocateProducerID(ctx)
 		if err != nil {
 			return id, err

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A record that is appended between two requests is newer than the start time, and must not be skipped.
+// A record that is appended between the two ListOffsets requests is newer than the start time, and must not be skipped.
 func TestStartAtATimeSkipsNoRecordThatIsAppendedMeanwhile(t *testing.T) {
 	t.Parallel()
 	p, old := route.Partition{Topic: "t"}, route.Partition{Topic: "t", Partition: 1}
@@ -46,7 +46,8 @@ func TestStartAtATimeSkipsNoRecordThatIsAppendedMeanwhile(t *testing.T) {
 	require.Equal(t, route.Offset(end), found[old].Offset, "no record is that recent, so the end offset is used")
 }
 
-// A broker may omit the cluster ID. The stored ID must stay, or a wrong bootstrap address would no longer be noticed.
+// A broker may omit the cluster ID. The stored cluster ID must then be kept, or a wrong bootstrap address would no
+// longer be noticed.
 func TestResponseWithoutAClusterIDKeepsTheStoredID(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

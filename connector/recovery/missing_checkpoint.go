@@ -48,7 +48,9 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 		case p.targetEnd > 0: // start all log searches first, so that they run concurrently
 			searched = append(searched, p)
 			a.startSearch(ctx, p.Partition, searchEvidence, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
-				return s.evidence(ctx, !p.skips) // if start skips records, matching records may come from a previous mirroring tool
+				// If route.start skips records, do not compare record contents: equal records may come from a previous
+				// mirroring tool.
+				return s.evidence(ctx, !p.skips)
 			})
 		}
 	}
@@ -61,8 +63,8 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 			lost(p, result.evidence)
 		}
 	}
-	// A partition that was idle has no records on the target that would reveal a lost checkpoint. Starting it as a new
-	// partition would still skip the records that arrived after the checkpoint was lost.
+	// If nothing was copied for a partition, the target cannot show that its checkpoint was lost. Treating it as a new
+	// partition could still skip the records that arrived after the loss.
 	for _, p := range parts {
 		if !p.skips || a.missing[p.Source] != nil {
 			continue
@@ -97,8 +99,9 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	return d.overrideEpoch(ctx)
 }
 
-// seekAfterTarget moves d.next to the source record after the last record of the target partition. It returns
-// errSearching while the logs are being read, and a *NoMatchError if the source has no single matching record.
+// seekAfterTarget finds the source record that matches the last record of the target partition, and moves d.next to the
+// following source offset. It returns errSearching while the logs are being read. It returns a *NoMatchError unless
+// exactly one source position matches.
 func (d *decision) seekAfterTarget(ctx context.Context) error {
 	d.startResumeSearch(ctx, d.part, d.at.ProducerID)
 	result, err := d.awaitSearch(ctx, d.part.searches[searchResume])
@@ -111,15 +114,16 @@ func (d *decision) seekAfterTarget(ctx context.Context) error {
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
 		return nil
 	}
-	// A newer epoch of the lost checkpoint's producer ID fences every worker and every backup that still has that checkpoint.
+	// Reuse the producer ID of the lost checkpoint with a newer epoch. This fences any worker that still uses the lost
+	// checkpoint, including a checkpoint restored from a backup.
 	d.next.ProducerID = result.tail.ProducerID
 	seen, _, err := d.newestEpoch(ctx, d.next)
 	d.next.ProducerEpoch = max(result.tail.ProducerEpoch, seen)
 	return err
 }
 
-// startResumeSearch starts the background search for the source offset that follows the target's last record.
-// producerID is the producer ID of the stored checkpoint, or -1.
+// startResumeSearch starts a background search of the source log for the last record of the target partition. Copying
+// resumes after that record. producerID is the producer ID of the stored checkpoint, or -1.
 func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerID int64) {
 	a.startSearch(ctx, p, searchResume, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
 		if producerID >= 0 {
@@ -129,7 +133,8 @@ func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerI
 	})
 }
 
-// NoMatchError reports that the last record of a target partition does not identify one position in the source.
+// NoMatchError reports that the last record of a target partition cannot be matched to exactly one position in the
+// source partition.
 type NoMatchError struct {
 	Source, Target route.Partition
 	Reason         string

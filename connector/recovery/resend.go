@@ -15,8 +15,9 @@ import (
 
 // resend moves d.next back to the first record that the target has lost (route.on.target_lost: resend).
 //
-// The number of lost records is the difference between the checkpoint's sequence number and that of the route's last
-// batch on the target. firstLost counts back that many records in the source log.
+// The checkpoint has the sequence number that the target should have reached. The route's last batch on the target has
+// the sequence number that it really reached. The difference is the number of lost records. firstLost counts back that
+// many records in the source log.
 func (d *decision) resend(ctx context.Context, reason string) error {
 	misplaced, err := d.removeMisplaced(ctx)
 	if err != nil {
@@ -33,7 +34,7 @@ func (d *decision) resend(ctx context.Context, reason string) error {
 	if err != nil {
 		return fmt.Errorf("target: %w", err)
 	}
-	// The key omits the target's log end offset, because other producers may move it all the time.
+	// This cache key omits the target's log end offset, because other producers may change that offset constantly.
 	key := fmt.Sprintf("loss in %s before %d, after sequence %d of epoch %d", d.epochKey(), d.at.SourceOffset, last.Sequence, last.Epoch)
 	h := d.history()
 	if h.unresolvedLoss == key {
@@ -62,9 +63,9 @@ func (d *decision) resend(ctx context.Context, reason string) error {
 	return d.flushEvents(ctx)
 }
 
-// rewind moves d.next back to an offset, but never forward. If the source's log start offset is now after the
-// checkpoint, the records in between were never copied. They may be in the spill files; otherwise the lane reports the
-// gap.
+// rewind moves d.next back to an offset, but never forward. The source may have deleted records that follow the
+// checkpoint and were never copied. Those records are sent from the spill files if possible. Otherwise the partition
+// reports them as lost.
 func (d *decision) rewind(offset route.Offset) {
 	if d.at.SourceOffset >= 0 { // a negative offset means that the start offset was not known yet
 		offset = min(offset, d.at.SourceOffset)
@@ -106,11 +107,11 @@ func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error
 }
 
 // firstLost returns the source offset of the first of n lost records. If the source has deleted that record, the result
-// is at most its offset.
+// may be an earlier offset.
 //
 // firstLost counts back n records from the checkpoint. Compaction or a skipped record makes that count wrong, and too
-// many or too few records would be resent. The source record before the lost ones is therefore compared with the
-// target's last record, and a mismatch halts the partition.
+// many or too few records would be resent. To verify the count, firstLost compares two records: the source record just
+// before the first lost record, and the target's last record. A mismatch halts the partition.
 func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (route.Offset, error) {
 	source, err := d.openSource(ctx, d.source)
 	if err != nil || !last.Known { // the target has no record of this route
@@ -121,7 +122,8 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 		return 0, fmt.Errorf("source: %w", err)
 	}
 	confirmed := last.Digest != 0 && back.Before == last.Digest
-	if back.Before == 0 && last.Digest != 0 { // the source should have deleted the target's last record; verify that it has
+	// The count implies that the source has deleted the original of the target's last record; verify this.
+	if back.Before == 0 && last.Digest != 0 {
 		has, err := source.Has(ctx, last.Digest, source.Start, d.at.SourceOffset)
 		if err != nil {
 			return 0, fmt.Errorf("source: %w", err)
@@ -144,7 +146,8 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 // The resend continues even if the deletion fails. The caller reports duplicates_possible in both cases, because a
 // consumer may have read the records.
 func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
-	if d.at.Sequence == 0 { // inconclusive: the copies of other topics also start at sequence 0 with this producer ID
+	// Sequence 0 proves nothing, because the route's other topics also start at sequence 0 with this producer ID.
+	if d.at.Sequence == 0 {
 		return false, nil
 	}
 	log, err := d.openTarget(ctx)
@@ -154,7 +157,7 @@ func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 	next := logscan.Sent{ID: d.at.ProducerID, Epoch: d.at.ProducerEpoch, Sequence: d.at.Sequence}
 	found, prefix, err := log.Misplaced(ctx, next, d.at.TargetOffset)
 	switch {
-	case denied(err): // a resend to a topic with a new ID works without the Read ACL
+	case denied(err): // the target log cannot be read without the Read ACL; resend without checking for misplaced batches
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("target: %w", err)
@@ -179,7 +182,7 @@ func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 }
 
 // resendAll moves d.next back to the source's log start offset. It is used when the target has lost all acknowledged
-// records, and held only batches that were appended after the loss.
+// records, and only newer batches were appended after the loss.
 func (d *decision) resendAll(ctx context.Context, reason string) error {
 	if err := d.rewindToLogStart(ctx); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 type Reset struct {
 	To control.OffsetSpec
 	// From is the partition's producer epoch when an earlier attempt of the same reset began. If the partition is in
-	// another epoch now, that attempt has succeeded.
+	// another epoch now, the earlier attempt has succeeded.
 	From *control.Epoch
 	// SaveFrom, if set, persists From before anything is changed, so that an interrupted reset is not applied twice. An
 	// error from it cancels the reset.
@@ -26,8 +26,8 @@ type Reset struct {
 type ResetRequest struct {
 	Reset
 
-	// Result receives nil when the new checkpoint is stored, an error for which ResetRejected returns true, or the
-	// error of SaveFrom. Other errors are retried. The channel needs a buffer of 1.
+	// Result receives nil when the new checkpoint is stored. It receives an error if the reset is rejected (see
+	// ResetRejected) or if SaveFrom fails. Other errors are retried. The channel needs a buffer of 1.
 	Result chan error
 }
 
@@ -139,13 +139,14 @@ func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error 
 	}
 	switch {
 	case was < 0: // nothing was copied yet, and the start offset was not known
-	case to.IsTarget(): // the target has exactly the records before the new offset
+	case to.IsTarget(): // a reset to the end of the target's copy neither skips nor repeats records
 	case now > was:
 		reports = append(reports, d.event(events.RangeSkipped, events.Error,
 			"an operator reset the checkpoint past records that were not copied", reason).Range(was, now-1))
 	case now < was:
 		reports = append(reports, d.recopyEvent(reason))
-	case !d.at.Clean || d.at.TargetOffset != d.next.TargetOffset: // a checkpoint from a backup can be clean and out of date
+	// A checkpoint from a backup can be out of date even if its Clean flag is set.
+	case !d.at.Clean || d.at.TargetOffset != d.next.TargetOffset:
 		reports = append(reports, d.inFlightEvent(reason))
 	}
 	d.emitOnce(fmt.Sprintf("reset in %s from %d to %d", d.epochKey(), was, now), reports...)

@@ -26,12 +26,13 @@ import (
 type Config struct {
 	Worker        string
 	SourceCluster string // the cluster name, for the headers of dead letters
-	// StartAt is the ListOffsets timestamp at which partitions start if they exist when the route first runs.
+	// StartAt is the start position, as a ListOffsets timestamp. It applies to the partitions that exist when the route
+	// first runs.
 	StartAt int64
 	// StartAtTarget lets a partition without a checkpoint resume after the last record of its target partition.
 	StartAtTarget bool
 	ReadCommitted bool
-	DropLoops     bool // the route omits batches that another route has copied to the source
+	DropLoops     bool // the route skips source batches that another route has copied there
 	On            mirror.Policies
 	DeadLetter    string // the pattern for deadletter.Topic
 	// SearchValidity is the minimum time for which the result of a log search is reused. SearchRetry is the time after
@@ -80,7 +81,7 @@ type Result struct {
 	Failures []Failure
 	// ProducerIDs are the producer IDs of the checkpoints, before and after Resolve.
 	ProducerIDs []int64
-	// NewProducerID is set if a producer ID was allocated that the topic's loop marker does not have yet.
+	// NewProducerID is set if a new producer ID was allocated and must still be added to the topic's loop marker.
 	NewProducerID bool
 }
 
@@ -107,8 +108,8 @@ type Resolver struct {
 type history struct {
 	eventKey   string // identifies the events that were emitted last, so that they are not repeated
 	deadLetter string // identifies the last record that was written to the dead-letter topic
-	// unresolvedLoss identifies a data loss on the target for which the first lost record could not be found, so that
-	// the expensive search is not repeated.
+	// unresolvedLoss identifies a data loss on the target. It is set if the search for the first lost record has
+	// failed, so that this expensive search is not repeated.
 	unresolvedLoss string
 	unresolvedErr  error
 }
@@ -121,7 +122,8 @@ func New(cfg Config, deps Deps) *Resolver {
 	}
 }
 
-// Wait waits for the background log searches, which end with the contexts that were passed to Resolve.
+// Wait waits for the background log searches to exit. A search is canceled when the context that was passed to Resolve
+// ends.
 func (r *Resolver) Wait() { r.searching.Wait() }
 
 // Replaced reports whether a topic ID belongs to a topic that has since been recreated. A topic never gets an old ID
@@ -139,8 +141,8 @@ type attempt struct {
 	pair   *topics.Pair
 	parts  []*Partition // the partitions that have not failed
 	stored map[route.Partition]offsets.Checkpoint
-	// missing has the partitions whose checkpoint is lost, with the evidence. They start only after a reset, or with
-	// StartAtTarget.
+	// missing maps each partition with a lost checkpoint to the evidence for the loss. They start only after a reset,
+	// or with StartAtTarget.
 	missing map[route.Partition]error
 	result  Result
 
@@ -203,7 +205,8 @@ func (a *attempt) resolve(ctx context.Context) error {
 	return nil
 }
 
-// excludeFailed moves the partitions for which try returns an error from a.parts to the failures.
+// excludeFailed calls try for each partition. If try returns an error, the partition is removed from a.parts and
+// recorded as failed.
 func (a *attempt) excludeFailed(try func(*Partition) error) {
 	a.parts = slices.DeleteFunc(a.parts, func(p *Partition) bool {
 		err := try(p)

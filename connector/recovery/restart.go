@@ -18,7 +18,8 @@ import (
 // detects it again.
 var errKeepCheckpoint = errors.New("keep the stored checkpoint")
 
-// applyRestart moves d.next to where a partition resumes after its lane could not continue from the checkpoint.
+// applyRestart sets d.next to the offset at which a restarted partition resumes. It is used when the partition could
+// not continue from its checkpoint.
 func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) error {
 	switch restart.Cause {
 	case mirror.Diverged: // the source's log diverges from the copy at restart.At
@@ -61,9 +62,9 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 	return nil
 }
 
-// restartAtCheckpoint handles restarts for which the target is known to have all records before restart.At and none
-// after it. If the last commit failed, the stored checkpoint is before restart.At. A new producer epoch would then skip
-// or duplicate the records in between, so the partition keeps its checkpoint and repeats the takeover first.
+// restartAtCheckpoint handles a restart when the target is known to have exactly the records before the source offset
+// restart.At. If the last commit failed, the stored checkpoint is before restart.At. A new producer epoch would then
+// skip or duplicate the records in between, so the partition keeps its checkpoint and repeats the takeover first.
 func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.EpochBump) error {
 	switch {
 	case restart.At != d.at.SourceOffset:
@@ -81,7 +82,8 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 	return nil
 }
 
-// writeDeadLetter writes the rejected record to the topic, unless an earlier attempt with the same key has written it.
+// writeDeadLetter writes the rejected record to the dead-letter topic, unless an earlier attempt with the same key has
+// written it.
 func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump, topic, key, reason string) error {
 	if topic == d.target.Topic {
 		return halt.Errorf("dead_letter.topic: %s is the target topic; choose another name", topic)

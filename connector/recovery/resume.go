@@ -48,7 +48,7 @@ func (d *decision) resume(ctx context.Context) error {
 			d.next = d.at
 			return nil
 		}
-	default: // this includes a restart that another owner has already handled in a newer epoch
+	default: // no restart is pending, or another owner has already handled the restart in a newer producer epoch
 		return nil
 	}
 	if err == nil && moved {
@@ -144,8 +144,8 @@ func (d *decision) sourceRecreated(ctx context.Context) error {
 	return nil
 }
 
-// restartSource halts or moves d.next to the log start offset of a recreated source topic, in which the old offsets
-// mean nothing. key identifies this recreation.
+// restartSource handles a recreated source topic, in which the old offsets are invalid. It either halts the partition
+// or moves d.next to the log start offset. key identifies this recreation.
 func (d *decision) restartSource(ctx context.Context, key, reason string) error {
 	if d.cfg.On.Recreated == mirror.Halt {
 		return d.haltWithEvent(key, events.TopicRecreated, "the source topic was recreated",
@@ -161,8 +161,8 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 }
 
 // discardSourceWithoutID discards the spill files of a source topic that has no topic ID. It must be called before
-// storing a checkpoint that may refer to a recreated topic. Without an ID, the files of the old topic look like files
-// of the new topic, so the old records would be sent instead of the new records at the same offsets.
+// storing a checkpoint that may refer to a recreated topic. Without a topic ID, the files of the old topic look like
+// files of the new topic, so the old records would be sent instead of the new records at the same offsets.
 func (d *decision) discardSourceWithoutID(reason string) error {
 	if !d.pair.Source.ID.IsZero() {
 		return nil
@@ -221,11 +221,12 @@ func (d *decision) filterChanged(ctx context.Context) error {
 	if err != nil && !cannotDescribe(err) {
 		return err
 	}
-	appended := int64(0) // number of records after the checkpoint, according to the target's leader
+	appended := int64(0) // number of target records that follow the checkpoint, as reported by the target partition's leader
 	if state.Epoch >= 0 && state.Epoch == d.at.ProducerEpoch {
 		appended = offsets.Ahead(d.at.Sequence, state.LastSequence) + 1
 	}
-	if d.at.Clean && appended <= 0 { // Clean alone is not enough: a checkpoint from a backup can be clean and out of date
+	// The Clean flag is not enough, because a checkpoint from a backup can have the flag set and be out of date.
+	if d.at.Clean && appended <= 0 {
 		return nil
 	}
 	matched, err := d.matchByDigest(ctx, appended)
@@ -239,8 +240,8 @@ func (d *decision) filterChanged(ctx context.Context) error {
 // limit is needed because no record matches if the old transform changed the records.
 const digestSearchBytes = 64 << 20
 
-// matchByDigest finds the source records that were already copied after the checkpoint, by comparing record hashes, and
-// moves d.next past them.
+// matchByDigest compares record hashes to find the source records that follow the checkpoint but are already on the
+// target. It moves d.next past those records.
 func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched bool, err error) {
 	target, err := d.openTarget(ctx)
 	// A target that ends before the checkpoint has lost records. Keep the old target offset, so that the lane detects
@@ -267,6 +268,8 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 		return false, wrap("source", err)
 	}
 	d.next.SourceOffset, d.next.LeaderEpoch, d.next.TargetOffset = after.Offset, after.LeaderEpoch, target.End
-	d.next.AckedAt = time.Time{} // so that the new epoch's first acknowledgement is checked for late batches of the old epoch
+	// Clear this so that the first acknowledgement in the new producer epoch triggers a check for late batches of the
+	// old epoch.
+	d.next.AckedAt = time.Time{}
 	return true, nil
 }

@@ -153,7 +153,7 @@ func TestSkippedRecordIsReportedBeforeTheCheckpointIsStored(t *testing.T) {
 	require.Len(t, f.emitted(), 2, "the record was skipped without an event")
 }
 
-// Deleted records are skipped only when the checkpoint has reached them.
+// Records that the source has deleted are skipped only after the checkpoint has advanced to the first deleted offset.
 func TestNewEpochStartsAfterDeletedRecords(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

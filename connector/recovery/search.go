@@ -17,8 +17,8 @@ const (
 	// searchWait is how long a starting topic waits for its log searches. Most searches finish sooner, so the topic
 	// starts without a retry.
 	searchWait = time.Second
-	// searchBackoff limits the cost of repeated log searches: a result is reused for this multiple of the time that the
-	// search took.
+	// searchBackoff limits the cost of repeated log searches. A result is reused for searchBackoff times the duration
+	// of the search.
 	searchBackoff = 10
 )
 
@@ -26,8 +26,8 @@ const (
 var errSearching = errors.New("comparing the target partition with the source to find where to start")
 
 // searchKind is the purpose of a log search. A partition keeps its latest search of each kind, because a reset with
-// `--to target` needs both kinds. Every start attempt first searches for previously copied records, and that must not
-// replace the search for the resume offset, which may still be running.
+// `--to target` needs both kinds. Every start attempt first searches for previously copied records. That search must
+// not replace a running search for the resume offset.
 type searchKind int8
 
 const (

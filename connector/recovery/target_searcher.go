@@ -28,10 +28,10 @@ type targetSearcher struct {
 	// committed ends at the last stable offset and omits aborted records; it is searched for the records of another
 	// mirroring tool, which may have used transactions.
 	target, committed logscan.Log
-	// ours holds the producer IDs with which this route may have written the source partition's records. others holds
-	// the IDs with which the route writes other source partitions into the same target partition.
+	// ours holds the producer IDs that this route may have used for this source partition. others holds the producer
+	// IDs of other source partitions that are copied into the same target partition.
 	ours, others map[int64]bool
-	// producerLimit is how many bytes of the target are searched for the IDs in ours.
+	// producerLimit is how many bytes of the target log are searched for batches with this route's producer IDs.
 	producerLimit int64
 	// twoWay is set if another route copies the target's records to the source (loops: drop). A record that is on both
 	// clusters then does not prove that this route copied it.
@@ -78,9 +78,10 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 type knownProducers struct {
 	lost   []int64        // IDs that are in the route's loop marker on the target, but not in the store
 	stored map[int64]bool // IDs in the store: the route's own ID and the IDs in the topic's checkpoints
-	// predatesStore is set if the loop marker has a producer ID that was allocated before the current checkpoints were
-	// created. Unlike lost, it still indicates the loss after another partition's checkpoint has been recovered. A
-	// recovered checkpoint reuses the old producer ID, but is recognized because its epoch is never 0.
+	// predatesStore is set if the loop marker has a producer ID that is older than the current checkpoints. This shows
+	// that earlier checkpoints were lost. Unlike the field lost, predatesStore stays set after another partition's
+	// checkpoint has been recovered. A recovered checkpoint reuses the old producer ID, and is recognized by its
+	// producer epoch, which is never 0.
 	predatesStore bool
 }
 
@@ -122,8 +123,8 @@ func (s *targetSearcher) last(ctx context.Context) (result searchResult, err err
 }
 
 // evidence searches the target for records that this route wrote. The loop marker that lists the route's producer IDs
-// can expire or be unreadable, and the route may have been renamed. If byContent is true, it therefore also counts as
-// evidence if the target's last record exists in the source.
+// can expire or be unreadable, and the route may have been renamed. If byContent is true, the function therefore also
+// searches the source for the target's last record. A match counts as evidence of an earlier copy.
 func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchResult, error) {
 	result, err := s.last(ctx)
 	if err != nil || !result.tail.Found {
@@ -152,7 +153,8 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 	return result, nil
 }
 
-// resumePosition finds the source offset after the target's last record.
+// resumePosition finds the source record that matches the target's last record, and returns the following source
+// offset.
 func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, error) {
 	result, err := s.last(ctx)
 	if err != nil {

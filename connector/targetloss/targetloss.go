@@ -45,12 +45,13 @@ type Checker struct {
 	// Replaced reports whether a topic ID belongs to a topic that has since been recreated.
 	Replaced      func(route.TopicID) bool
 	ReadCommitted bool
-	DropLoops     bool // the route omits batches that another route has copied to the source
+	DropLoops     bool // the route skips source batches that another route has copied there
 }
 
-// Compare yields each position whose acknowledged records the target no longer has, with an error that wraps ErrLost.
-// It yields each position that cannot be verified with a different error. Problems that are visible in the metadata are
-// yielded first, before Compare waits for the partition leaders.
+// Compare checks that the target still has the acknowledged records of each position. If records are missing, it yields
+// the position with an error that wraps ErrLost. If a position cannot be checked, it yields the position with a
+// different error. Problems that are visible in the metadata are yielded first, before Compare waits for the partition
+// leaders.
 //
 // The positions must be read before the call, so that a batch that is acknowledged in the meantime is not reported as
 // lost.
@@ -95,8 +96,9 @@ func (c Checker) leader(topic wire.TopicMetadata, p Position) (int32, error) {
 	return broker, nil
 }
 
-// Confirm returns nil only if the target has all acknowledged records of the positions, or retention explains their
-// absence. The positions belong to one source topic, whose partitions have the given leaders.
+// Confirm returns nil only if the target still has all acknowledged records of the given positions, or if retention
+// explains why they are gone. All positions must belong to one source topic. The caller passes the leaders of that
+// topic's partitions.
 func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeaders map[route.Partition]int32) error {
 	if len(positions) == 0 {
 		return nil
@@ -128,7 +130,8 @@ func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeader
 // retentionClockSkew is how far the clock of a target broker may be ahead of the worker's clock.
 const retentionClockSkew = time.Minute
 
-// confirmExpired verifies that retention explains why these target partitions no longer have any acknowledged record.
+// confirmExpired handles target partitions that no longer have any acknowledged record. It verifies that retention has
+// deleted the records.
 func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceLeaders map[route.Partition]int32) error {
 	if len(emptied) == 0 || c.DropLoops { // with DropLoops, a record on the source may never have been copied
 		return nil
@@ -155,8 +158,9 @@ func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceL
 	return nil
 }
 
-// withRecordsSince returns the partitions whose source still has an acknowledged record at or after a ListOffsets
-// timestamp. It also returns the offset of the first such record in each partition.
+// withRecordsSince looks for source records that were already copied and whose timestamp is at or after the given
+// ListOffsets timestamp. It returns the partitions that still have such a record. It also returns the offset of the
+// first such record in each partition.
 func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders map[route.Partition]int32, at int64) (
 	[]Position, map[route.Partition]wire.ListedOffset, error,
 ) {
@@ -173,9 +177,9 @@ func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders
 	}), firsts, nil
 }
 
-// confirmNotCopied returns an error if the source has a record at or after an offset that was copied to the target.
-// Transaction markers, aborted records and filtered records are not copied. After a first start or a reset, no record
-// counts as copied until the target has acknowledged a batch.
+// confirmNotCopied reads the source log, starting at the given offset. It returns an error if it finds a record that
+// was copied to the target. Transaction markers, aborted records and filtered records are not copied. After a first
+// start or a reset, no record counts as copied until the target has acknowledged a batch.
 func (c Checker) confirmNotCopied(ctx context.Context, p Position, from route.Offset) error {
 	if !p.Copied {
 		stored, err := c.Store.Load(ctx, []route.Partition{p.Source})

@@ -39,7 +39,7 @@ func NewSnapshot(t wire.TopicMetadata, configs map[string]string) Snapshot {
 	return Snapshot{ID: t.ID, Partitions: int32(len(t.Partitions)), Configs: configs}
 }
 
-// KeepsTimestamps reports whether the topic stores the timestamps that records arrive with.
+// KeepsTimestamps reports whether the topic keeps the producers' timestamps (CreateTime).
 func (s Snapshot) KeepsTimestamps() bool { return s.Configs[timestampType] != "LogAppendTime" }
 
 // BatchLimit returns the size of the largest batch that the topic accepts, in bytes, or 0 if it is unknown.
@@ -124,8 +124,8 @@ func (m *Manager) updateCache(target string, now Snapshot) (changes []string, pa
 	return changes, was.Partitions
 }
 
-// grewWithSource reports whether a target topic's new partition count is explained by this route adding partitions to
-// match the source.
+// grewWithSource reports whether a target topic has more partitions only because this route added them to match the
+// source topic.
 func (m *Manager) grewWithSource(ctx context.Context, sources []string, partitions int32) bool {
 	if !m.cfg.Create {
 		return false

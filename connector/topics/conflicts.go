@@ -93,7 +93,8 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 	return next, next.reporter && next.reported != last.reported
 }
 
-// forget removes the state of the topics that were no longer assigned to this worker at the time listedAt.
+// forget removes the state of the topics that are no longer assigned to this worker. listedAt is the time at which the
+// assigned topics were listed.
 func (w *ConflictMonitor) forget(local Groups, listedAt time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -173,8 +173,8 @@ func (c Creator) recordValidation(a *attempt, key string, err error) bool {
 		a.Err = err
 		return false
 	}
-	// Do not report a rejected config whose value only disables a limit. A broker that does not know the config does
-	// not enforce that limit.
+	// A config value that only disables a limit is not reported when the target rejects it. A broker that does not know
+	// the config does not enforce the limit anyway.
 	if value := a.spec.Configs[key]; value != topicconfig.Unlimited || c.Policy.Overrides[key] != "" {
 		a.Rejected = append(a.Rejected, Rejection{Key: key, Value: value, Err: cluster.RejectionReason(err)})
 	}

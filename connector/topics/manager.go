@@ -64,8 +64,9 @@ func NewManager(cfg Config, deps Deps) *Manager {
 // SetSelection replaces Config.Selection.
 func (m *Manager) SetSelection(s *loops.Selection) { m.selection.Store(s) }
 
-// Provision creates the missing target topics with one request, and adds partitions to those that have fewer than
-// their source. It returns the errors by source topic, and whether the target's metadata has changed.
+// Provision creates the missing target topics with one request, and adds partitions to target topics that have fewer
+// partitions than their source topic. It returns the errors by source topic, and whether the target's metadata has
+// changed.
 func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Metadata) (failed map[string]error, changed bool) {
 	failed, missing := map[string]error{}, Groups{}
 	for _, p := range pairs {
@@ -173,7 +174,9 @@ func retriable(err error) bool {
 // batches. A retriable error fails the pair instead, because its partitions would use wrong settings until the next
 // periodic check.
 func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Metadata) (map[string]error, error) {
-	var existing []string // describe only existing topics: a missing topic's error would also fail topics whose configs are denied
+	// Describe only existing topics; otherwise the error for a missing topic would also apply to topics without the
+	// DescribeConfigs ACL.
+	var existing []string
 	for _, p := range pairs {
 		if p.Target = target.Topics[p.Mapping.Target]; len(p.Target.Partitions) > 0 {
 			existing = append(existing, p.Mapping.Target)

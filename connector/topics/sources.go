@@ -18,8 +18,8 @@ type sourceSet struct {
 	err    error
 }
 
-// describeSources reads the source topics of each target topic. That includes the merged topics that other workers
-// mirror, because the worker that creates a target topic must create it for all of them.
+// describeSources reads the source topics of each target topic. That includes source topics that other workers mirror
+// into the same target topic, because a new target topic must suit all of its source topics.
 func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string]sourceSet {
 	merged, names := Groups{}, []string(nil)
 	for target, local := range groups {
@@ -83,9 +83,10 @@ func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) 
 	return configs, errs
 }
 
-// RetainedSince returns the ListOffsets timestamp of the oldest records of a source topic that the target's retention
-// should still keep. known is false if the topic configs do not determine that timestamp. It is also false if the
-// source denies DescribeConfigs, which is reported separately by a config_conflict event.
+// RetainedSince returns a ListOffsets timestamp for a source topic. According to its retention configs, the target
+// should still have all records that are newer than this timestamp. known is false if the topic configs do not
+// determine that timestamp. It is also false if the source denies DescribeConfigs, which is reported separately by a
+// config_conflict event.
 func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Time) (since int64, known bool, err error) {
 	configs, errs := describeConfigs(ctx, m.deps.SourceAdmin, []string{source})
 	if rejected(errs[source]) {

@@ -36,8 +36,9 @@ func checkOpened(side string, p route.Partition, id route.TopicID, log logscan.L
 	return nil
 }
 
-// check compares the checkpoint with both logs. confirmed is false if nothing contradicts the checkpoint, but neither a
-// topic ID nor a record proves that the target log is the one that the checkpoint describes.
+// check compares the checkpoint with both logs. confirmed is true only if a topic ID or a record proves that the
+// checkpoint belongs to the current target log. If there is neither proof nor a mismatch, confirmed is false and err is
+// nil.
 func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	at := &l.from
 	if at.TargetOffset < 0 {
@@ -71,8 +72,8 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	return true, l.checkSource(ctx, last.Digest)
 }
 
-// locateCheckpoint finds the target offset of a checkpoint that has none. The target's log end offset cannot be used
-// instead, because more records may have been copied since the checkpoint.
+// locateCheckpoint finds the target offset for a checkpoint that was stored without a target offset. The target's log
+// end offset cannot be used instead, because more records may have been copied since the checkpoint.
 func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 	last := logscan.Sent{ID: l.from.ProducerID, Epoch: l.from.ProducerEpoch, Sequence: offsets.Plus(l.from.Sequence, -1)}
 	at, _, err := l.target.Find(ctx, last, l.target.End)
@@ -99,8 +100,8 @@ func (l *lookup) checkExpired(ctx context.Context) error {
 	return nil
 }
 
-// checkSource detects a recreated source topic that has no topic ID. In a recreated topic, the last record before the
-// checkpoint differs from the last record that was copied to the target.
+// checkSource detects a recreated source topic that has no topic ID. It compares two records: the last source record
+// before the checkpoint, and the last record that was copied to the target. They differ if the topic was recreated.
 func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
 	// Skip the comparison with `loops: drop` or right after a reset, because the source record before the checkpoint
 	// may never have been copied.

@@ -1,10 +1,11 @@
 // Package translate finds the target offset that corresponds to a source offset.
 //
-// A source record is found on the target by its sequence number, which is the checkpoint's sequence minus the number of
-// records from that record to the checkpoint. That number is first estimated from the difference of the offsets, which
-// is exact for a log without gaps. If the estimate is wrong, the source log is read and its records are counted. Each
-// result is verified by comparing the source record with the target record. If both methods fail, for example for a
-// record of an earlier producer epoch, the first equal record on the target is used.
+// A source record is found on the target by its sequence number. The checkpoint has a known sequence number, so the
+// translation needs only the number of records between the source record and the checkpoint. That number is first
+// estimated as the difference of the two source offsets, which is exact for a log without gaps. If the estimate is
+// wrong, the source log is read and its records are counted. Each result is verified by comparing the source record
+// with the target record. If both methods fail, for example for a record of an earlier producer epoch, the first equal
+// record on the target is used.
 package translate
 
 import (
@@ -19,16 +20,17 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Translation is the target offset at which a consumer resumes if its next source offset is Offset.
+// Translation is the result of translating a consumer's source offset (Offset). It gives the target offset at which
+// that consumer can resume.
 type Translation struct {
 	Source route.Partition
 	Offset route.Offset // on the source
 	Target route.Partition
-	// TargetOffset is chosen so that a consumer misses no copied record whose source offset is Offset or later. It is
-	// route.NoOffset if it is unknown.
+	// TargetOffset is the offset at which the consumer resumes on the target. The consumer then misses no copied record
+	// that it had not yet read on the source. TargetOffset is route.NoOffset if it is unknown.
 	TargetOffset route.Offset
-	// Exact is set if the first record from Offset on is at TargetOffset, or will be appended there next. Otherwise
-	// TargetOffset may be earlier.
+	// Exact is set if TargetOffset points exactly to the consumer's next record, which may not have been copied yet.
+	// Otherwise TargetOffset may be too low, and the consumer may read some records again.
 	Exact  bool
 	Reason string // why TargetOffset is unknown
 }
@@ -39,11 +41,11 @@ type Translator struct {
 	Handler        *handler.Handler
 	Source, Target *wire.Client
 	ReadCommitted  bool
-	DropLoops      bool // the route omits batches that another route has copied to the source
+	DropLoops      bool // the route skips source batches that another route has copied there
 }
 
-// Translate translates an offset of source, which is copied to target. If the offset cannot be translated, the result
-// includes the reason. Errors come from the brokers or the store.
+// Translate translates an offset of the source partition to an offset of the target partition. If the offset cannot be
+// translated, the result includes the reason. Errors come from the brokers or the store.
 func (t Translator) Translate(ctx context.Context, source, target route.Partition, at route.Offset) (Translation, error) {
 	out := Translation{Source: source, Offset: at, Target: target, TargetOffset: route.NoOffset}
 	err := t.fill(ctx, &out)
@@ -89,7 +91,7 @@ type lookup struct {
 	source     logscan.Source
 	target     logscan.Log
 	dropsLoops bool
-	confirmed  bool // the target is known to be the log that the checkpoint describes
+	confirmed  bool // the checkpoint is proven to belong to the current target log
 }
 
 // find sets the target offset.
@@ -124,7 +126,8 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 	return nil
 }
 
-// findBySequence finds a source record by its sequence. It returns NoOffset if the target has a different record there.
+// findBySequence finds a source record on the target by its sequence number. It returns NoOffset if the target has a
+// different record at that sequence number.
 func (l *lookup) findBySequence(ctx context.Context, first route.Offset, digest uint64) (route.Offset, error) {
 	to, err := l.sentBefore(ctx, int64(l.from.SourceOffset-first), digest)
 	if err != nil || to >= 0 {
@@ -137,7 +140,7 @@ func (l *lookup) findBySequence(ctx context.Context, first route.Offset, digest 
 	return l.sentBefore(ctx, n, digest)
 }
 
-// maxDistance is the number of records that sequences can distinguish, because they wrap around.
+// maxDistance is the largest distance, in records, that sequence numbers can express, because they wrap around.
 const maxDistance = 1 << 30
 
 // sentBefore returns the target offset of the record that was sent n records before the checkpoint. It returns NoOffset

@@ -12,7 +12,7 @@ import (
 const UnknownWeight = -1
 
 // Worker is a process that can mirror partitions. Callers must also list dead workers, because a standby worker
-// receives partitions only in place of a worker that is listed and cannot be used.
+// receives partitions only as a replacement for a listed worker that is unusable.
 type Worker struct {
 	ID       string
 	Live     bool // the worker is connected to the coordination backend
@@ -34,7 +34,8 @@ type Partition struct {
 	Weight float64       // bytes per second
 	Lag    time.Duration // estimated lag as a duration; 0 if the partition is not lagging
 	Owner  string        // empty if the partition is unassigned
-	// Pin is the worker that must own the partition whenever that worker is usable. It is empty if there is no pin.
+	// Pin names a worker that an operator has chosen for the partition. That worker owns the partition whenever it is
+	// usable. Pin is empty if the partition is not pinned.
 	Pin  string
 	Held bool // the partition stays with its owner, even if the owner is down or draining
 	// Blacklisted partitions are not mirrored and add no load. They still have an owner, because the Helix ideal state

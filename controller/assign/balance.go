@@ -76,8 +76,9 @@ func (p *pool) measure(w *worker) {
 	w.indivisible = max(fixed, largest)
 }
 
-// band returns the allowed range around the mean load. A worker whose indivisible load (its pinned partitions, or one
-// large partition) exceeds the mean cannot be balanced, so that worker and that load are excluded from the mean.
+// band returns the allowed range around the mean load. Some load cannot be moved or split: pinned partitions, or one
+// large partition. If that load alone puts a worker above the mean, the worker cannot be balanced. The worker and that
+// load are then excluded from the mean.
 func (p *pool) band() band {
 	total, capacity := 0.0, 0.0
 	byIndivisible := slices.Clone(p.active)
@@ -100,9 +101,9 @@ func (p *pool) band() band {
 	return band{level / p.Threshold, level * p.Threshold, level * max(minGain, (p.Threshold-1)*gainShare)}
 }
 
-// pick returns the index of the partition whose move brings the loads of the two workers closest to the allowed range,
-// or -1 if no move improves the balance. In a tie, it picks the move that spreads a topic most evenly across workers,
-// and then the partition with the lowest load.
+// pick chooses a partition to move between two workers, and returns its index. The best move brings both loads closest
+// to the allowed range. pick returns -1 if no move improves the balance. In a tie, it picks the move that spreads a
+// topic most evenly across workers, and then the partition with the lowest load.
 func (p *pool) pick(from, to *worker, b band) int {
 	const none = -1
 	best, least := none, math.Inf(1)

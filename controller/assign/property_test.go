@@ -211,8 +211,8 @@ func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 	})
 }
 
-// A worker's load may exceed the threshold only if no single partition move would improve the balance. The difference
-// between any worker and the least loaded worker is at most the load of the first worker's smallest partition.
+// A worker's load may exceed the threshold only if no single partition move would improve the balance. So a worker's
+// load may exceed the lowest load by no more than the load of that worker's smallest partition.
 func TestWeightsAreBalancedAsFarAsPartitionsAllow(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -280,8 +280,9 @@ func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	writeResult(w, http.StatusCreated, body, err)
 }
 
-// checkPartitionCount rejects a partition count that is higher than the source topic's partition count, if that count
-// is known. The extra partitions could not be mirrored, and the count cannot be reduced later.
+// checkPartitionCount rejects a request for more partitions than the source topic has. The check is skipped if the
+// source's partition count is unknown. The extra partitions could not be mirrored, and the count cannot be reduced
+// later.
 func checkPartitionCount(ctx context.Context, admin Admin, topic string, partitions int32) error {
 	n, err := admin.InSource(ctx, topic)
 	switch {

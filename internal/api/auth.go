@@ -65,8 +65,8 @@ func (g *guard) allows(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // dropWrongToken removes the Authorization header unless it holds this server's token. Before a request is forwarded,
-// the server verifies that the receiver already knows that token. No such check is possible for other credentials, so
-// they must not be forwarded.
+// the server verifies that the receiving process already knows the token. No such check is possible for other
+// credentials, so they must not be forwarded.
 func (g *guard) dropWrongToken(r *http.Request) {
 	if given, ok := bearerToken(r); ok {
 		if token, err := g.token(); err == nil && constantTimeEqual(given, token) {

@@ -122,8 +122,8 @@ func (h *history) add(at time.Time, topics []Topic) {
 	h.total.put(h.tick, total)
 }
 
-// setLagKnown sets the lag to NaN unless known is true. A non-zero lag in seconds is preserved, because it can be
-// measured even when the lag in records is unknown.
+// setLagKnown marks the lag as unknown (NaN) if known is false. A non-zero lag in seconds is preserved, because it can
+// be measured even when the lag in records is unknown.
 func (m *sampleValues) setLagKnown(known bool) {
 	if known {
 		return

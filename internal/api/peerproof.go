@@ -26,16 +26,17 @@ const (
 	// keyIterations is the PBKDF2 iteration count. It slows down offline guessing of the token from a captured
 	// challenge. All processes of a cluster must use the same value.
 	keyIterations = 200_000
-	// maxHealthBody is the number of bytes of a /healthz response that are read so that the connection can be reused.
+	// maxHealthBody limits how many bytes of a /healthz response are read. The body is read only so that the connection
+	// can be reused.
 	maxHealthBody = 1 << 10
 )
 
 // ErrUnverified means that the process at an address was not verified, so the API token must not be sent there.
 var ErrUnverified = errors.New("unverified address")
 
-// PeerVerifier checks that the process at an address already has the token, before the token is sent there. Addresses
-// come from ZooKeeper, where an unauthenticated party may be able to write them. The zero value is ready to use, and
-// it is safe for concurrent use.
+// PeerVerifier checks that another process already knows the API token before the token is sent to that process's
+// address. Addresses come from ZooKeeper, where an unauthenticated party may be able to write them. The zero value is
+// ready to use, and it is safe for concurrent use.
 type PeerVerifier struct {
 	last atomic.Pointer[derivedKey] // cached, because key derivation is slow and the token rarely changes
 }
@@ -45,9 +46,9 @@ type derivedKey struct {
 	key   []byte
 }
 
-// Verify returns nil if the process at the scheme and host of peer has the token and advertises exactly that address.
-// It returns an error that wraps ErrUnverified if the peer responds without a valid proof, or if requireTLS is set and
-// the address is not https. Any other error means that the peer is unreachable.
+// Verify contacts the process at the URL peer. It returns nil if that process knows the token and advertises exactly
+// this scheme and host. It returns an error that wraps ErrUnverified if the peer responds without a valid proof, or if
+// requireTLS is set and the address is not https. Any other error means that the peer is unreachable.
 func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *url.URL, token string, requireTLS bool) error {
 	address := originOf(peer)
 	if requireTLS && peer.Scheme != "https" {

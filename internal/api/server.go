@@ -94,8 +94,8 @@ type Deps struct {
 	Address string
 }
 
-// SessionHeader carries a worker's ZooKeeper session. It lets a caller detect that the process at an address is not the
-// one that registered the address.
+// SessionHeader carries a worker's ZooKeeper session. With it, a caller can detect that a different process now listens
+// at the worker's registered address.
 const SessionHeader = "Causeway-Session"
 
 // Server serves the HTTP APIs and the web UI.

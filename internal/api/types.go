@@ -15,10 +15,10 @@ type Mirror interface {
 	Snapshot() Snapshot
 	// Excluded lists the source topics that are not mirrored, each with the reason.
 	Excluded() []Excluded
-	// WaitCaughtUp blocks until the acknowledged offsets of a topic ("" means all topics) are at most lag records
-	// behind the log end offsets that the source had at the time of the call. If ctx ends first, ok is false and
-	// remaining is the current lag. An error means that the lag could not be determined, unless it is an
-	// *ObstacleError.
+	// WaitCaughtUp blocks until a topic ("" means all topics) lags by at most lag records. The lag is measured against
+	// the source's log end offsets at the time of the call. A record counts as copied when the target has acknowledged
+	// it. If ctx ends first, ok is false and remaining is the current lag. An error means that the lag could not be
+	// determined, unless it is an *ObstacleError.
 	WaitCaughtUp(ctx context.Context, topic string, lag int64) (remaining int64, ok bool, err error)
 }
 

@@ -11,17 +11,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Backoff between repeated checks when the mirror has reached the source's log end offsets but cannot be reported as
-// caught up for another reason (see Obstacle). Each check sends requests to the source cluster.
+// Backoff between repeated catch-up checks. The checks are repeated if the mirror has no lag but has another problem,
+// such as a halted partition (see Obstacle). Each check sends requests to the source cluster.
 const (
 	minRecheck = 50 * time.Millisecond
 	maxRecheck = 2 * time.Second
 )
 
-// ObstacleError is returned by Mirror.WaitCaughtUp if the mirror has reached the source's log end offsets, but another
-// problem, such as a halted partition, prevents it from being reported as caught up (see Obstacle). WaitCaughtUp has
-// skipped its remaining checks in that case, so the API calls it again, even if the problem has been resolved in the
-// meantime.
+// ObstacleError means that the mirror has reached the source's log end offsets but cannot be reported as caught up, for
+// example because a partition is halted (see Obstacle). Mirror.WaitCaughtUp returns it. WaitCaughtUp has skipped its
+// remaining checks in that case, so the API calls it again, even if the problem has been resolved in the meantime.
 type ObstacleError struct{ Reason string }
 
 func (e *ObstacleError) Error() string { return e.Reason }

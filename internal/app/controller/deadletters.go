@@ -114,9 +114,9 @@ func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadl
 	return err
 }
 
-// claimFunc returns a function that publishes the producer ID with which dead letters are replayed, so that the route
-// in the opposite direction can filter out the replayed records. It returns nil unless the setting route.loops is
-// "drop".
+// claimFunc returns a function that publishes the producer ID of a dead-letter replay. The route in the opposite
+// direction uses this producer ID to filter out the replayed records. claimFunc returns nil unless the setting
+// route.loops is "drop".
 func (o *deadLetterStore) claimFunc(target loops.MarkerStore) func(ctx context.Context, source string, id int64) error {
 	if !o.drops {
 		return nil

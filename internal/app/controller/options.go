@@ -29,8 +29,8 @@ const (
 	exampleCluster   = "testMirrorMaker"
 )
 
-// options returns the options of uReplicator's controller, with their keys in its properties file, and the options that
-// Causeway adds.
+// options returns the command-line options: those of uReplicator's controller, and those that Causeway adds.
+// uReplicator's options include their keys in its properties file.
 func options() []legacyflags.Option {
 	return []legacyflags.Option{
 		{Name: "config", Key: "", Usage: "YAML configuration file, or a properties file with defaults for the other options"},

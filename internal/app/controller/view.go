@@ -120,7 +120,7 @@ func (v *view) standbySnapshot(leader coordination.Leader, err error) api.Snapsh
 // addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
 func addMeasuredLag(lag controller.Sample, one *api.Partition) {
 	if one.State == api.StateStopped {
-		return // the source topic was deleted, so the measurement is older than the deletion
+		return // the source topic was deleted, so the last lag measurement is stale
 	}
 	one.SourceLastStable, one.Committed = lag.End, lag.Committed
 	one.SourceEnd, one.HeldBackRecords = lag.End+route.Offset(lag.HeldBack), lag.HeldBack
@@ -213,9 +213,9 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 	return present, ok && err == nil, err
 }
 
-// refresh updates the route's status before a wait for catch-up succeeds, so that the API can check it for halted
-// partitions and risks. It fails if a worker that owns a partition of the topic ("" means any topic) has stopped
-// responding, or if such a worker finds that the target has lost records.
+// refresh updates the route's status. It runs before the API reports the route as caught up, so that the API can check
+// for halted partitions and possible data loss. It fails if a worker that owns a partition of the topic ("" means any
+// topic) has stopped responding, or if such a worker finds that the target has lost records.
 func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
 	// The poll error is ignored, because only failures of the partitions' owners matter and those are checked below.
 	// For a worker that serves no API, the partition states in Helix are used.

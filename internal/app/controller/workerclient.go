@@ -28,7 +28,7 @@ const (
 
 // workerClient is the interface through which the controller queries one worker.
 type workerClient interface {
-	// Report returns the worker's current state, and the topics that it is assigned but does not mirror.
+	// Report returns the worker's current state, and the assigned topics that the worker does not mirror.
 	Report(ctx context.Context) (api.Snapshot, []api.Excluded, error)
 	// Partitions returns the worker's partitions of a topic ("" means all topics).
 	Partitions(ctx context.Context, topic string) ([]api.Partition, error)

@@ -310,9 +310,9 @@ func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool
 	})
 }
 
-// withAcked wraps the checkpoint store in standalone mode. The wrapper returns the offsets that the target has
-// acknowledged to the local worker instead of the committed offsets, so that a wait for catch-up does not last until
-// the next commit. In cluster mode, withAcked returns the store unchanged.
+// withAcked wraps the checkpoint store in standalone mode. The wrapper returns the local worker's acknowledged offsets
+// instead of the committed offsets. A wait for catch-up then does not have to wait for the next commit. In cluster
+// mode, withAcked returns the store unchanged.
 func (p *workerPool) withAcked(store controller.Checkpoints) controller.Checkpoints {
 	if p.local == nil {
 		return store
