@@ -153,7 +153,7 @@ func (c Config) Validate() error {
 		bad("isolation", c.Isolation, "must be read_committed or read_uncommitted")
 	}
 	if c.DeadLetter == "" {
-		bad("dead_letter.topic", `""`, "must name a topic, in which {topic} stands for the source topic")
+		bad("dead_letter.topic", `""`, "must name a topic; {topic} in the name is replaced with the source topic")
 	}
 	if _, err := ParseStart(c.Start); err != nil {
 		bad("start", c.Start, err.Error())

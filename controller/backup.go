@@ -111,12 +111,12 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 	}
 	if saved.BalancingOff && t.cluster.State().Balancing {
 		if err := t.cluster.SetBalancing(ctx, false); err != nil {
-			return fmt.Errorf("disable balancing as in the backup: %w", err)
+			return fmt.Errorf("disable balancing, which is disabled in the backup: %w", err)
 		}
 	}
 	for _, id := range saved.Draining {
 		if err := t.cluster.Drain(ctx, id, true); err != nil && !isNotFound(err) {
-			return fmt.Errorf("restore the draining of worker %s: %w", id, err)
+			return fmt.Errorf("restore the draining state of worker %s: %w", id, err)
 		}
 	}
 	for _, topic := range saved.Topics {
@@ -205,7 +205,7 @@ func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved S
 	for _, p := range saved.Off {
 		owner := cmp.Or(topic.Owner(p), saved.Owners[p])
 		if owner == "" {
-			return coordination.Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "cannot be blacklisted because no worker is available to own it"}
+			return coordination.Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "cannot be blacklisted, because the partition needs an owner and no worker is available"}
 		}
 		topic.Assigned[p] = map[string]string{owner: coordination.Offline}
 	}

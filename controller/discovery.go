@@ -220,7 +220,7 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 	}
 	for target, names := range report.sources {
 		if target != "" && len(names) > max(1, len(before.sources[target])) {
-			t.deps.Log.Warn("topics share a target topic: their records are mixed there and cannot be compared",
+			t.deps.Log.Warn("several source topics share a target topic: their records are mixed in it, so the copy cannot be verified",
 				"topics", strings.Join(names, ","), "target", target)
 		}
 	}

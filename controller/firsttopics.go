@@ -25,7 +25,7 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 	}
 	r, err := t.deps.Checkpoints.Route(ctx)
 	if err != nil {
-		return fmt.Errorf("read the first discovery from the offset store: %w", err)
+		return fmt.Errorf("read the result of the first topic discovery from the offset store: %w", err)
 	}
 	if !r.Discovered {
 		// Only a new route waits for its target cluster, so that a wrong address is noticed before anything is stored.
@@ -39,7 +39,7 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 			return err
 		}
 		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Checkpoints, r, first); err != nil {
-			return fmt.Errorf("store the first discovery in the offset store before adding topics: %w", err)
+			return fmt.Errorf("store the result of the first topic discovery in the offset store before adding topics: %w", err)
 		}
 	}
 	t.discovery.firstSaved.Store(true)

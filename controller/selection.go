@@ -61,8 +61,8 @@ func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 	}
 	return []selection.Problem{{
 		Entry:  selection.Entry{Key: mirroredKey, Text: names[0]},
-		Reason: fmt.Sprintf("matches no include pattern but stays mirrored, because its origin is unknown (topics affected: %d)", len(names)),
-		Hint:   "add it to route.topics.include to keep it, or to route.topics.exclude to stop it",
+		Reason: fmt.Sprintf("matches no include pattern but stays mirrored, because it may have been added manually (topics affected: %d)", len(names)),
+		Hint:   "add the topic to route.topics.include to keep mirroring it, or to route.topics.exclude to stop",
 	}}
 }
 

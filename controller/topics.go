@@ -64,7 +64,7 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 		}
 	}
 	if err := t.saveAddedTopic(ctx, name); err != nil {
-		t.deps.Log.Warn("failed to store that route.start applies to the added topic; it may be copied from its first record",
+		t.deps.Log.Warn("failed to save the start position (route.start) for the added topic; the topic may be copied from its first record",
 			"topic", name, "error", err)
 	}
 	topic := coordination.Topic{Name: name, Partitions: partitions, Origin: coordination.OriginManual}
@@ -216,7 +216,7 @@ func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error
 		}
 		topic = t.place(s, []coordination.Topic{topic})[0]
 		if owner = topic.Owner(p.Partition); owner == "" {
-			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker is available to own it"}
+			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker is available to own the partition"}
 		}
 		topic.Assigned[p.Partition] = map[string]string{owner: state}
 		return t.cluster.Write(ctx, []coordination.Topic{topic})

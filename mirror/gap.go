@@ -108,7 +108,7 @@ func (l *Lane) reportGapLocked(stored int64) {
 		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
 	if stored > 0 {
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"the source deleted records that were in flight; if that range had unused offsets, some later records are stored twice").
+			"the source deleted records that were in flight; if the deleted range had offsets without records, some later records are stored twice").
 			Range(l.in.position, l.in.gap-1))
 	}
 }
@@ -148,7 +148,7 @@ func (l *Lane) checkEpochStartLocked(e *entry, base route.Offset) {
 	}
 	if base > l.expectedOffsetLocked(e) {
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"other records were stored on the target before the first batch of a new producer epoch; if another owner of the partition wrote them, some records are stored twice").
+			"unexpected records were found on the target before the first batch of a new producer epoch; if another worker copied them, some records are stored twice").
 			Range(c.SourceOffset, c.SourceOffset))
 	}
 }

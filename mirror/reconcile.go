@@ -151,7 +151,7 @@ func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 	}})
 	e := q.at(last)
 	if err == nil && (len(pieces) != 1 || pieces[0].Batch.Records() != n) {
-		err = fmt.Errorf("the result is not one batch of %d records", n)
+		err = fmt.Errorf("rebuilding did not produce exactly one batch of %d records", n)
 	}
 	if err != nil {
 		l.haltLocked(decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: %w", e.first, err)))
@@ -211,10 +211,10 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	case result == takeover.CompareAgain:
 		l.applyLocked(m.ReadLog(now))
 	case result == takeover.Unverifiable:
-		l.abandonCountLocked("the records that the target has after the checkpoint cannot be matched with the source's records")
+		l.abandonCountLocked("the target has records after the checkpoint, and they cannot be matched with the source's records")
 	case dense: // the source was truncated and has grown again
 		l.sourceDivergedLocked(c.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed
-			"the target has %d records after source offset %d, and the last one differs from the source's record in leader epoch %d",
+			"the source and target differ: the target has %d records that were copied from source offset %d onward, and the last of these differs from the source record (leader epoch %d)",
 			m.StoredFrom(c.Sequence), c.SourceOffset, e.epoch))
 	default:
 		l.recountLocked(last)
@@ -243,7 +243,7 @@ func (l *Lane) sourceDivergedLocked(at route.Offset, err error) {
 func (l *Lane) recountLocked(last uint64) {
 	shift, ok := l.takeover.Recount(l.stream.now(), l.out.batches(l.out.queue.head, last))
 	if !ok {
-		l.abandonCountLocked("the source no longer has the records that the target has after the checkpoint")
+		l.abandonCountLocked("the target has records after the checkpoint, but the source no longer has those records")
 		return
 	}
 	l.pos.checkpoint.Sequence, l.pos.shifted = offsets.Plus(l.pos.checkpoint.Sequence, shift), true
@@ -294,7 +294,7 @@ func (l *Lane) HandleSourceEnd(end route.Offset) {
 	case missing == 0 || !l.takeover.SourceEndListed(now, end == l.in.position) || !l.requireLogLocked():
 	case int64(end-c.SourceOffset) == offsets.Ahead(c.Sequence, l.out.ready): // no offset is missing, so it was truncated
 		l.sourceDivergedLocked(end, fmt.Errorf( //nolint:err113 // only displayed
-			"the source ends at offset %d, and the target has %d records that came after it", end, missing))
+			"the source log ends at offset %d, but the target has %d more records that were copied from later source offsets", end, missing))
 	default:
 		l.recountLocked(l.out.queue.tail)
 	}

@@ -71,7 +71,7 @@ func (l *Lane) applyLocked(d takeover.Decision) {
 	if d.DuplicatesPossible && !l.pos.warned {
 		l.pos.warned = true
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"the target forgot the producer ID and deleted the records after the checkpoint; batches that were in flight may be stored twice").
+			"the producer ID has expired on the target, and the target has deleted the records after the checkpoint; batches that were in flight may be stored twice").
 			Range(c.SourceOffset, c.SourceOffset))
 	}
 	switch d.Action {
@@ -113,7 +113,7 @@ const messageTargetLost = "the target has lost records that it had acknowledged"
 func (l *Lane) targetLostLocked(d takeover.Decision) {
 	message, cause := messageTargetLost, l.plan.On.targetLostCause()
 	if d.Err.Code == takeover.CodeFenced {
-		message, cause = "another owner began a newer producer epoch on the target, and the checkpoint store does not have it", 0
+		message, cause = "another worker started a newer producer epoch on the target, and that epoch is not in the checkpoint store", 0
 	}
 	if at := l.pos.checkpoint.SourceOffset; !l.pos.changed {
 		l.pos.changed = true
@@ -166,7 +166,7 @@ const codeTargetChanged = "TARGET_CHANGED"
 func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
 	err := fmt.Errorf( //nolint:err113 // only displayed
-		"the target stored a batch at offset %d, although it had acknowledged everything before %d", base, c.TargetOffset)
+		"the target stored a new batch at offset %d, although it had already acknowledged all records before offset %d", base, c.TargetOffset)
 	l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageTargetLost).
 		Range(c.SourceOffset, c.SourceOffset).Because(err.Error()))
 	if cause := l.plan.On.targetLostCause(); cause != 0 {

@@ -155,7 +155,7 @@ func (c Checkpoint) Validate() error {
 		errs = append(errs, errors.New("checkpoint: topic is empty"))
 	}
 	if c.Foreign {
-		errs = append(errs, fmt.Errorf("checkpoint %s: cannot store a checkpoint that is marked as foreign", c.Partition))
+		errs = append(errs, fmt.Errorf("checkpoint %s: cannot store a checkpoint that is marked as foreign (its offset was written by another program)", c.Partition))
 	}
 	atLeast("partition", int64(c.Partition.Partition), 0)
 	atLeast("source_offset", int64(c.SourceOffset), -1)

@@ -62,7 +62,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 		}
 	}
 	if err := a.deps.Store.BeginAll(ctx, firsts); err != nil {
-		return fmt.Errorf("store first checkpoints of %s: %w", a.pair.Mapping.Source, err)
+		return fmt.Errorf("store the initial checkpoints of topic %s: %w", a.pair.Mapping.Source, err)
 	}
 	for _, b := range firsts {
 		a.stored[b.Next.Partition] = b.Next

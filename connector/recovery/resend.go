@@ -83,7 +83,7 @@ func (d *decision) rewindToLogStart(ctx context.Context) error {
 func (d *decision) resendEvent(reason string) events.Event {
 	message, first, last := "the records that the target has lost are copied again", d.next.SourceOffset, d.at.SourceOffset-1
 	if first > last {
-		message, last = "continued without a resend: the source has none of the records that the target may have lost", first
+		message, last = "continued without a resend: the target may have lost records, but the source no longer has any of them", first
 	}
 	return d.event(events.TargetChanged, events.Error, message, reason).Range(first, last)
 }
@@ -100,7 +100,7 @@ func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error
 	case state.LastSequence < 0 || last.Known && state.Epoch == last.Epoch && state.LastSequence == last.Sequence:
 		return nil
 	case !last.Known:
-		return halt.Errorf("%s knows the route's producer ID but has no record of it; run `causeway partitions reset`", d.target)
+		return halt.Errorf("target partition %s has producer state for the route's producer ID, but no record with that ID was found in its log; run `causeway partitions reset`", d.target)
 	}
 	return fmt.Errorf("target: %s has a record of this route with sequence %d in epoch %d that is not replicated yet",
 		d.target, state.LastSequence, state.Epoch)
@@ -131,8 +131,8 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 		confirmed = !has
 	}
 	if !confirmed {
-		return 0, halt.Errorf("cannot find the first record that the target has lost: the source record before the last %d is "+
-			"not the target's last record, because records were compacted or skipped; run `causeway partitions reset`", n)
+		return 0, halt.Errorf("cannot find the first record that the target has lost: counting back %d records on the source does not lead to "+
+			"the target's last record, because records were compacted or skipped; run `causeway partitions reset`", n)
 	}
 	return max(0, back.First-route.Offset(back.Missing)), nil
 }
@@ -174,9 +174,9 @@ func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 	}
 	logger := d.deps.Log.With("topic", d.target.Topic, "partition", d.target.Partition, "records", int64(prefix))
 	if err != nil {
-		logger.Warn("failed to delete records that reached the target before the resend; they will be stored twice", "error", err)
+		logger.Warn("failed to delete records that were written to the target after it lost data; the resend will store these records twice", "error", err)
 	} else {
-		logger.Info("deleted records that reached the target before the resend; they will be copied again in order")
+		logger.Info("deleted records that were written to the target after it lost data; they will be copied again in order")
 	}
 	return true, nil
 }

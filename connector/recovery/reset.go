@@ -153,7 +153,7 @@ func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error 
 	if err := d.flushEvents(ctx); err != nil {
 		return err
 	}
-	const discardReason = "the partition was reset, and the source has no topic ID to show that the spill is from the same topic"
+	const discardReason = "the partition was reset, and the spilled batches may be from a deleted topic of the same name (the source has no topic IDs)"
 	if err := d.discardSourceWithoutID(discardReason); err != nil {
 		return err
 	}

@@ -95,7 +95,7 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	if d.cfg.On.TargetLost == mirror.Halt {
 		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged, "the target topic's ID differs from the ID in the checkpoint",
 			fmt.Errorf("target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
-				"and %s was copied to another topic before; undo that, or copy it again: causeway partitions reset --to earliest",
+				"and %s was copied to another topic before; undo the mapping change, or copy the topic again: causeway partitions reset --to earliest",
 				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic))
 	}
 	if d.Replaced(id) {
@@ -106,7 +106,7 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	}
 	d.next.TargetTopicID = id
 	d.markReplaced(d.at.TargetTopicID)
-	reason := fmt.Sprintf("the target topic was recreated: its topic ID is %s, was %s", id, d.at.TargetTopicID)
+	reason := fmt.Sprintf("the target topic was recreated: its topic ID is %s, and the checkpoint has %s", id, d.at.TargetTopicID)
 	if d.cfg.On.TargetLost != mirror.Resend {
 		d.emitWhenStored(d.event(events.TargetChanged, events.Error,
 			"continued in the recreated target topic, which lacks the records that were copied before", reason))
@@ -122,7 +122,7 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	reports := []events.Event{d.resendEvent(reason)}
 	if d.next.TargetOffset > 0 {
 		reports = append(reports, d.event(events.DuplicatesPossible, events.Warning,
-			"the recreated target topic already had records; those that were in flight may be stored twice", reason).
+			"the recreated target topic already had records; records that were in flight may be stored twice", reason).
 			Range(d.next.SourceOffset, d.at.SourceOffset))
 	}
 	d.emitOnce(reason, reports...)
@@ -136,7 +136,7 @@ func (d *decision) sourceRecreated(ctx context.Context) error {
 	if d.Replaced(id) {
 		return staleTopicIDError("source", d.source.Topic, id)
 	}
-	reason := fmt.Sprintf("its topic ID is %s, was %s", id, d.at.SourceTopicID)
+	reason := fmt.Sprintf("its topic ID is %s, and the checkpoint has %s", id, d.at.SourceTopicID)
 	if err := d.restartSource(ctx, "source topic ID "+id.String(), reason); err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 	case err != nil:
 		return false, fmt.Errorf("target: %w", err)
 	case complete && appended > int64(len(digests)):
-		return false, fmt.Errorf("target: the records of the old epoch in %s are not all replicated yet", d.target)
+		return false, fmt.Errorf("target: the records of the previous producer epoch in %s are not all replicated yet", d.target)
 	case !complete || appended > 0 && appended != int64(len(digests)):
 		return false, nil
 	}

@@ -147,7 +147,7 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 		return result, fmt.Errorf("source: %w", err)
 	}
 	if match.Confirmed {
-		result.evidence = fmt.Sprintf("target partition %s already has a copy of its records: target offset %d equals source offset %d",
+		result.evidence = fmt.Sprintf("target partition %s already has copied records: the record at target offset %d equals the record at source offset %d",
 			s.to, result.tail.Offset, match.After-1)
 	}
 	return result, nil
@@ -175,13 +175,13 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	case err != nil:
 		return result, fmt.Errorf("source: %w", err)
 	case match.Count == 0:
-		return result, noMatch("no source record equals target offset %d; the source may have deleted it, or another producer wrote it",
+		return result, noMatch("no source record equals the record at target offset %d; the source may have deleted the original, or another producer wrote the target record",
 			result.tail.Offset)
 	case match.Count > 1:
-		return result, noMatch("the match is ambiguous, because several source records equal target offset %d; the first is at offset %d",
+		return result, noMatch("the match is ambiguous, because several source records equal the record at target offset %d; the first is at source offset %d",
 			result.tail.Offset, match.After-1)
 	case !match.Confirmed:
-		return result, noMatch("the match is ambiguous, because source offset %d equals target offset %d but the records before them differ",
+		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, but the records before them differ",
 			match.After-1, result.tail.Offset)
 	}
 	result.resume = match.After

@@ -159,5 +159,5 @@ func (m *Manager) RaiseLimit(ctx context.Context, target string, now Snapshot, s
 		return
 	}
 	m.deps.Events.Emit(events.Of(source, events.TargetChanged, events.Warning, "the target topic's max.message.bytes was raised").
-		Because(fmt.Sprintf("topic %s: %s instead of %d, for a batch of %d bytes", target, raised, limit, batchBytes)))
+		Because(fmt.Sprintf("topic %s: the limit is now %s (previously %d), so that a batch of %d bytes fits", target, raised, limit, batchBytes)))
 }

@@ -52,7 +52,7 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 			l.source.End, at.SourceOffset)
 	case l.target.End < at.TargetOffset:
 		return false, untranslatable("the target was truncated or recreated: its log ends at offset %d, "+
-			"and it had acknowledged everything before %d", l.target.End, at.TargetOffset)
+			"but it had acknowledged all records before offset %d", l.target.End, at.TargetOffset)
 	case at.TargetOffset == 0:
 		return true, nil
 	case l.target.Start >= at.TargetOffset:
@@ -114,7 +114,7 @@ func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
 	}
 	if back.Before != 0 && back.Before != copied {
 		return untranslatable("the source was recreated, truncated or compacted: "+
-			"its last record before offset %d is not the record that was copied last", l.from.SourceOffset)
+			"the last source record before offset %d differs from the last copied record", l.from.SourceOffset)
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 		out.TargetOffset, out.Exact = end, l.confirmed && at == l.from.SourceOffset
 		return nil
 	case at < l.source.Start:
-		return untranslatable("the source has deleted that offset: its log start offset is %d", l.source.Start)
+		return untranslatable("the source has deleted the record at the requested offset: its log start offset is %d", l.source.Start)
 	}
 	first, digest, err := l.source.First(ctx, out.Offset, l.from.SourceOffset)
 	if err != nil {

@@ -68,7 +68,7 @@ func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *
 	_, _ = io.CopyN(io.Discard, resp.Body, maxHealthBody)
 	_ = resp.Body.Close()
 	if !constantTimeEqual(resp.Header.Get(proofHeader), v.mac(token, proofHeader, address, nonce)) {
-		return fmt.Errorf("%w %s: the process there did not prove that it has the same token", ErrUnverified, address)
+		return fmt.Errorf("%w %s: the process at that address did not prove that it has the same API token", ErrUnverified, address)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func (e *RouteMismatchError) Error() string {
 	const maxShown = 5 // limits the message, because a changed rename pattern causes a difference for every topic
 	var shown []string
 	for _, d := range e.Differences[:min(len(e.Differences), maxShown)] {
-		shown = append(shown, fmt.Sprintf("%s is %q here, but %q in the record", d.Key, d.Own, d.Recorded))
+		shown = append(shown, fmt.Sprintf("%s is %q in this process, but %q in the stored route record", d.Key, d.Own, d.Recorded))
 	}
 	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, or give "+
 		"this route its own coordination.cluster (in standalone mode, its own state directory). To change the recorded route "+

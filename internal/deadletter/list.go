@@ -46,7 +46,7 @@ func (b *Queue) List(ctx context.Context, source, topic string) (all []Letter, e
 				return fmt.Errorf("cannot list more than %d dead letters", maxLetters) //nolint:err113 // only displayed
 			}
 			if text += len(l.reason) + len(l.target.Topic); text > maxListText {
-				return fmt.Errorf("cannot list the dead letters: their reasons have more than %d bytes", maxListText) //nolint:err113 // only displayed
+				return fmt.Errorf("cannot list the dead letters: the total size of their rejection reasons exceeds %d bytes", maxListText) //nolint:err113 // only displayed
 			}
 			all = append(all, Letter{
 				At: p, Offset: record.First, WrittenAt: time.UnixMilli(r.Timestamp).UTC(), Time: time.UnixMilli(l.timestamp).UTC(), Bytes: len(r.Key) + len(r.Value),

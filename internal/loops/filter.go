@@ -222,7 +222,7 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		before = before.with(h.Producers...)
 	}
 	c.ids = before // the new IDs will not be used
-	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the marker's size limit", ErrUnannounced, topic, len(wanted))
+	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the loop marker's size limit", ErrUnannounced, topic, len(wanted))
 }
 
 // shrinkMarker returns a smaller loop marker for a target topic whose full marker is too large. It omits the list of
@@ -253,11 +253,11 @@ func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated 
 func (w *Watch) refreshMarkers(ctx context.Context) error {
 	if w.failures[msgSourceRead] != nil {
 		if err := w.readSourceMarkers(ctx); err != nil {
-			return fmt.Errorf("loops: drop: read the markers on the source: %w", err)
+			return fmt.Errorf("loops: drop: read the loop markers on the source: %w", err)
 		}
 	}
 	if err := w.readOwnMarkers(ctx); err != nil {
-		return fmt.Errorf("loops: drop: read this route's markers on the target: %w", err)
+		return fmt.Errorf("loops: drop: read this route's loop markers on the target: %w", err)
 	}
 	return nil
 }

@@ -314,10 +314,10 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	}
 	var err error
 	if w.upstream, err = w.fetchUpstream(ctx, nil); err != nil {
-		return nil, fmt.Errorf("read the markers on the source: %w", err)
+		return nil, fmt.Errorf("read the loop markers on the source: %w", err)
 	}
 	if err = w.readOwnMarkersIfAny(ctx); err != nil {
-		return nil, fmt.Errorf("read this route's markers on the target: %w", err)
+		return nil, fmt.Errorf("read this route's loop markers on the target: %w", err)
 	}
 	w.evaluate()
 	return w.Rejected(), nil
@@ -518,10 +518,10 @@ func (w *Watch) write(ctx context.Context, markers map[string]string) error {
 // The messages of loops_unseen events. Each also identifies an operation in Watch.failures.
 const (
 	msgSourceRead  = "cannot read the loop markers on the source; this route cannot detect replication loops"
-	msgOwnRead     = "cannot read this route's loop markers on the target; after a restart it counts as the newest route of a loop"
+	msgOwnRead     = "cannot read this route's loop markers on the target; if a replication loop is found after a restart, this route is treated as the newest route in the loop"
 	msgWrite       = "cannot write this route's loop markers on the target; other routes cannot detect loops through this route"
-	msgClaim       = "cannot claim this route's producer IDs on the target; its partitions cannot start"
-	msgRenewClaims = "cannot renew this route's producer ID claims on the target; after they expire, its records may be copied back"
+	msgClaim       = "cannot reserve this route's producer IDs on the target; the route's partitions cannot start"
+	msgRenewClaims = "cannot renew the reservations of this route's producer IDs on the target; after they expire, this route's records may be copied back to the source"
 )
 
 // recordResult tracks the result of an operation and reports whether it succeeded. It emits one event when the

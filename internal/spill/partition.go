@@ -472,7 +472,7 @@ func (l *Partition) unsentLocked() bool { return l.lane.Flow().Found < l.next.Of
 // postponeLocked retries a failed fetch after Config.Retry.
 func (l *Partition) postponeLocked(f *route.PartitionError) {
 	l.retryAt, l.withheld = time.Now().Add(l.manager.cfg.Retry), true
-	l.manager.deps.Log.Warn("failed to fetch the records after the spilled ones; retrying", "topic", l.partition.Topic,
+	l.manager.deps.Log.Warn("failed to fetch the source records that follow the spilled records; retrying", "topic", l.partition.Topic,
 		"partition", l.partition.Partition, "offset", int64(l.next.Offset), "error", f)
 }
 

@@ -52,7 +52,7 @@ func (b Built) Run() int {
 	}
 	dir, err := os.MkdirTemp("", "causeway-programs-")
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "create directory of the programs:", err)
+		fmt.Fprintln(os.Stderr, "create a directory for the test binaries:", err)
 		return 1
 	}
 	defer os.RemoveAll(dir) // best effort

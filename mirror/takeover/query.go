@@ -113,7 +113,7 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 			"the target topic was recreated: its ID is %s, but the checkpoint has %s", r.TopicID, c.TargetTopicID))
 	case sameEpoch && storedBeforeCheckpoint(c, r):
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target stored a batch before offset %d, which it had acknowledged earlier", c.TargetOffset))
+			"the target stored a new batch below offset %d, although it had already acknowledged all records below that offset", c.TargetOffset))
 	case sameEpoch:
 		return m.sequenceFound(now, v, r)
 	case r.Known && r.Epoch > c.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails
@@ -146,7 +146,7 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	c, next := &v.Checkpoint, offsets.Plus(r.Last, 1)
 	if offsets.Ahead(c.Sequence, next) < 0 {
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target ends at sequence %d, but had acknowledged up to %d", next, c.Sequence))
+			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d", next, c.Sequence))
 	}
 	m.errs.lossSince = time.Time{}
 	if next != m.expected {
@@ -202,10 +202,10 @@ func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offs
 	switch {
 	case r.End < c.TargetOffset:
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target ends at offset %d, but had acknowledged up to %d", r.End, c.TargetOffset))
+			"the target ends at offset %d, but it had acknowledged all records before offset %d", r.End, c.TargetOffset))
 	case c.Opened && r.Replaced:
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target's record at offset %d is not the one that was acknowledged", c.TargetOffset-1))
+			"the target's record at offset %d differs from the record that was acknowledged at that offset", c.TargetOffset-1))
 	case c.TargetOffset < 0 && m.knownToAllReplicas(now, c):
 		return m.suspectLoss(now, CodeTargetLost, "the target no longer knows the producer ID")
 	}

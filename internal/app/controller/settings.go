@@ -82,7 +82,7 @@ func fromFile(path string) (settings, error) {
 	h, handlerErr := f.Handler()
 	s := routeSettings(&f, h)
 	if errors.Is(handlerErr, fs.ErrNotExist) {
-		s.warnings = append(s.warnings, fmt.Sprintf("%v: target topics are shown when a worker has reported them", handlerErr))
+		s.warnings = append(s.warnings, fmt.Sprintf("%v: the names of target topics are shown only after a worker has reported them", handlerErr))
 		handlerErr = nil
 	}
 	s.reload = func() (*config.File, error) {

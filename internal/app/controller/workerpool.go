@@ -304,7 +304,7 @@ func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool
 			return errors.New(f.String())
 		}
 		if known.byWorker[id] == nil {
-			return errors.New("it has just joined and has not been polled yet")
+			return errors.New("the worker has just joined and has not been polled yet")
 		}
 		return c.ConfirmTarget(ctx, topic)
 	})

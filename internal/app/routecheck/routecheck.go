@@ -157,7 +157,7 @@ func (c *Checker) check(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			return nil //nolint:nilerr // the process is stopping
 		}
-		c.Log.Warn("failed to check the route record; retrying", "record", c.Store.RouteLocation(), "error", err, "backoff", retryInterval)
+		c.Log.Warn("failed to compare the configuration with the stored route record; retrying", "record", c.Store.RouteLocation(), "error", err, "backoff", retryInterval)
 		backoff.Sleep(ctx, retryInterval)
 		c.probe(ctx, requestTimeout)
 	}
@@ -176,7 +176,7 @@ func confirm(key string, own []string, hasID bool, recorded *string) error {
 		*recorded = strings.Join(own, ",")
 	case *recorded != "" && !slices.ContainsFunc(strings.Split(*recorded, ","), isOwn):
 		return fmt.Errorf("%s: cannot read the cluster ID from %s, and the recorded route uses other addresses (%s); "+
-			"the controller joins when the ID is readable and matches", key, strings.Join(own, ","), *recorded)
+			"the controller joins when it can read the cluster ID and that ID matches the recorded route", key, strings.Join(own, ","), *recorded)
 	}
 	return nil
 }

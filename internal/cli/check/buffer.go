@@ -70,7 +70,7 @@ func evaluateBuffer(at result, size int64, trip time.Duration) result {
 	at.Reason = fmt.Sprintf("with a round-trip time of %s, one connection is limited to about %s", trip.Round(10*time.Microsecond), human.Throughput(carried))
 	if carried < slowLink {
 		at.Severity = Warning
-		at.Fix = fmt.Sprintf("set it to -1 on the brokers, or to %.0f if their operating system allows that size", math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
+		at.Fix = fmt.Sprintf("set the buffer size to -1 on the brokers, or to %.0f if their operating system allows that size", math.Ceil(fastLink*trip.Seconds()/mebibyte)*mebibyte)
 	}
 	return at
 }

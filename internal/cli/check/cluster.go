@@ -277,10 +277,10 @@ func (s *clusterInfo) checkTopicIDs(r *Report) {
 		return
 	}
 	reason := "a broker is older than Kafka 2.8: a recreated topic is detected by comparing two record batches, " +
-		"which is not possible after retention or compaction has removed both"
+		"which is not possible after retention or compaction has removed both batches"
 	if s.role == "target" {
 		reason = "a broker is older than Kafka 2.8: a recreated topic is detected by its log end offset, " +
-			"which can miss a topic that other producers have filled"
+			"so the recreation can go unnoticed if other producers have already refilled the topic"
 	}
 	r.add(result{Warning, s.role + " topic IDs", "none", reason, "upgrade the brokers, or run `causeway partitions reset` after you recreate a topic"})
 }

@@ -127,7 +127,7 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	for _, topic := range slices.Sorted(maps.Keys(filled)) {
 		p.add(result{
 			Warning, stateKey, s.Offsets.Dir, "there are no checkpoints, but the target topic has records; partitions that were mirrored before will halt",
-			"use the state directory of the mirror that wrote it, or resume after its records with --start target",
+			"use the state directory of the mirror that wrote the target topic, or resume after the existing records with --start target",
 		}, topic)
 	}
 }
@@ -364,7 +364,7 @@ func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 	case replicas < least:
 		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("min.insync.replicas is %d, so every produce request with acks=all would fail", least), fix}, t.Target)
 	case replicas == 1 && t.source.replicas > 1 && target.brokers > 1:
-		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("the source topic has %d replicas, but one broker failure would lose the target topic", t.source.replicas), fix}, t.Target)
+		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("the source topic has %d replicas, but the target topic would have only one, so one broker failure would lose its data", t.source.replicas), fix}, t.Target)
 	}
 }
 
@@ -420,7 +420,7 @@ func (p *checker) checkReplicas(t *topicPair) {
 	switch {
 	case !ok || t.target.partitions == 0:
 	case want > int64(t.target.replicas):
-		p.add(result{Error, key, value, fmt.Sprintf("the topic has only %d replicas, so every produce request with acks=all would fail", t.target.replicas), "lower it, or add replicas"}, t.Target)
+		p.add(result{Error, key, value, fmt.Sprintf("the topic has only %d replicas, so every produce request with acks=all would fail", t.target.replicas), "lower min.insync.replicas, or add replicas"}, t.Target)
 	case want > int64(t.target.isr):
 		p.add(result{Error, key, value, fmt.Sprintf("a partition has only %d in-sync replicas, so produce requests to it would fail", t.target.isr), "start the brokers that host the other replicas"}, t.Target)
 	}
@@ -455,7 +455,7 @@ func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 	case cluster.Classify(err) == cluster.Authorization:
-		p.add(result{Warning, key, "unknown", "the mirror's principal may not read it, so the default of one day is assumed", "grant DescribeConfigs on the cluster if it is set lower"})
+		p.add(result{Warning, key, "unknown", "the mirror's principal may not read this broker config, so the default of one day is assumed", "grant DescribeConfigs on the cluster if the brokers use a lower value"})
 	default:
 		p.add(target.failure(result{Key: key, Value: "unknown"}, err))
 	}
@@ -510,6 +510,6 @@ func (p *checker) checkTransactions(ctx context.Context, source *clusterInfo, pa
 		p.add(result{Warning, key, "unknown", err.Error(), "run the check again"})
 	}
 	for _, h := range held {
-		p.add(result{Warning, key, "open", h.String(), "if it does not end, find it with kafka-transactions.sh find-hanging"})
+		p.add(result{Warning, key, "open", h.String(), "if the transaction does not end, find it with kafka-transactions.sh find-hanging"})
 	}
 }

@@ -226,7 +226,7 @@ func (l *lockstep) finish(ctx context.Context) error {
 	if l.retained != nil && !l.retention.satisfiedBy(l.to.bytes) {
 		l.complete = true
 		l.differ("source offset %d is missing on the target, which has deleted its records before offset %d although the source still retains them; "+
-			"the %s after them are equal", l.retained.Offset, l.targetFrom, human.Plural(l.out.records, "record"))
+			"the %s after the deleted range are equal", l.retained.Offset, l.targetFrom, human.Plural(l.out.records, "record"))
 	}
 	return nil
 }

@@ -221,7 +221,7 @@ func (t *tableComparison) report(ctx context.Context) error {
 		}
 		text = fmt.Sprintf("key %s, source offset %d, target offset %d: %s", show(want.Key), want.Offset, got.Offset, difference(want, got))
 	}
-	t.out.difference = t.describe("%s (compared as tables; differing keys: %d)", text, len(t.rows))
+	t.out.difference = t.describe("%s (compared by the latest value of each key; differing keys: %d)", text, len(t.rows))
 	return nil
 }
 

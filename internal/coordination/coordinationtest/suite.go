@@ -186,7 +186,7 @@ func failedTransition(t *testing.T, b Backend) {
 	c.awaitView(t, "orders", "w1", coordination.Failed)
 	repaired.Store(true)
 	if err := c.Reset(t.Context(), "w1", "orders", 0); err != nil {
-		require.ErrorIs(t, err, coordination.ErrNotFailed, "a worker may leave ERROR by itself")
+		require.ErrorIs(t, err, coordination.ErrNotFailed, "the worker may already have recovered from the ERROR state without the reset")
 	}
 	c.awaitView(t, "orders", "w1", coordination.Online)
 	require.ErrorIs(t, c.Reset(t.Context(), "w1", "orders", 0), coordination.ErrNotFailed)
@@ -219,7 +219,7 @@ func commands(t *testing.T, b Backend) {
 	require.Equal(t, orders(1), retry.Partition)
 
 	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "5")))
-	require.NoError(t, c.Command(ctx, orders(1), control.Command{}), "a retry does not replace a reset")
+	require.NoError(t, c.Command(ctx, orders(1), control.Command{}), "a retry command must not replace a pending reset command")
 	require.ErrorIs(t, queue.Complete(ctx, retry, ""), control.ErrConflict)
 	replaced, from := awaitPending(t, queue, "reset to 5"), control.Epoch{ProducerID: 7, Epoch: 1}
 	require.NoError(t, queue.SaveFrom(ctx, &replaced, from))
@@ -227,7 +227,7 @@ func commands(t *testing.T, b Backend) {
 	require.ErrorIs(t, queue.SaveFrom(ctx, &replaced, from), control.ErrConflict)
 
 	reset := awaitPending(t, queue, "reset to 6")
-	require.Nil(t, reset.From, "the From of the replaced command was not cleared")
+	require.Nil(t, reset.From, "the From field of the replaced command was not cleared")
 	require.NoError(t, queue.SaveFrom(ctx, &reset, from))
 	require.Equal(t, &from, awaitPending(t, queue, "reset to 6").From)
 	require.NoError(t, queue.Complete(ctx, reset, ""))
@@ -275,8 +275,8 @@ func drop(t *testing.T, b Backend) {
 	require.Equal(t, []string{"clicks"}, c.State().TopicNames())
 	require.Empty(t, c.State().Pins)
 	require.Eventually(t, func() bool { return w.count(coordination.Dropped) == 1 }, timeout, poll)
-	require.True(t, c.State().Paused("orders"), "the settings must outlast the topic")
-	require.True(t, w.paused("orders"), "the partitions would resume before they stop")
+	require.True(t, c.State().Paused("orders"), "the topic's settings must remain after the topic is removed")
+	require.True(t, w.paused("orders"), "the removed topic must stay paused, or its partitions would resume before they stop")
 	require.True(t, w.paused("clicks"))
 	pending, err := receive(t, w.commands).Pending(ctx)
 	require.NoError(t, err)
