@@ -95,6 +95,17 @@ func (id *LogIdentity) paused() {
 	id.justProbed = false
 }
 
+// pausedAtLogEnd records that a partition was paused although it has read the whole log. Backpressure is rarely the
+// cause of such a pause, so checking for a recreated topic afterwards is cheap, however short the pause was.
+func (id *LogIdentity) pausedAtLogEnd() {
+	if id == nil {
+		return
+	}
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	id.requested = time.Time{}
+}
+
 // hotFetch records that the partition is included in a Fetch request for active partitions. If more than maxGap has
 // passed since the previous such request, the fetcher checks for a recreated topic.
 func (id *LogIdentity) hotFetch(now time.Time, maxGap time.Duration) {

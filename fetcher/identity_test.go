@@ -86,3 +86,21 @@ func TestGapBetweenFetchesNeedsAProbeButCannotStarveThePartition(t *testing.T) {
 	id.read(marks)
 	require.True(t, probeAfterGap().active)
 }
+
+// A topic can be recreated and filled during a pause that is shorter than the tolerated gap between fetches.
+func TestShortPauseAtTheLogEndNeedsAProbe(t *testing.T) {
+	t.Parallel()
+	mark := route.BatchMark{Next: 50, CRC: 1}
+	id, now := NewLogIdentity(route.LogMarks{First: mark, Last: mark}), time.Now()
+	id.hotFetch(now, time.Second)
+	require.Equal(t, logUnchanged, id.probed(id.nextProbe(50), sameBatch))
+
+	id.paused()
+	id.hotFetch(now, time.Second)
+	require.False(t, id.nextProbe(50).active, "backpressure must not cost an extra fetch")
+
+	id.paused()
+	id.pausedAtLogEnd()
+	id.hotFetch(now, time.Second)
+	require.True(t, id.nextProbe(50).active)
+}

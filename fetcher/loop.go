@@ -277,6 +277,9 @@ func (l *loop) queryLane(s *slot) {
 	l.setPaused(s, w.maxBytes <= 0)
 	if s.paused {
 		s.m.identity.paused()
+		if w.at.Offset >= s.limit {
+			s.m.identity.pausedAtLogEnd()
+		}
 		return
 	}
 	if !l.hot {
