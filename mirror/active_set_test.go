@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Regression test: polling ten thousand idle lanes eight times per second used a tenth of a core.
+// Regression test: an idle partition must not be polled. Polling ten thousand idle partitions eight times per second
+// used 10 % of a CPU core.
 func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -64,7 +65,8 @@ func TestThrottledLaneStaysActive(t *testing.T) {
 	require.Equal(t, 1, r.sources)
 }
 
-// Regression test: the rate of a lane that was not polled for a minute did not decay.
+// Regression test: a partition's measured peak throughput must decrease over time, even if the partition is not polled
+// for a minute.
 func TestPeakRateDecaysWithElapsedTime(t *testing.T) {
 	t.Parallel()
 	began := time.Unix(1_700_000_000, 0)
@@ -73,7 +75,8 @@ func TestPeakRateDecaysWithElapsedTime(t *testing.T) {
 	require.Less(t, m.rate, 10.0)
 }
 
-// Regression test: after a target outage, an idle partition stayed degraded until its next record.
+// Regression test: an idle partition must leave the degraded state when a target outage ends, without waiting for a new
+// record.
 func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -108,8 +111,8 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 	require.Equal(t, Degraded, state, "the lane is empty only because it freed its rejected batches")
 }
 
-// Regression test: the status showed the peak throughput instead of the mean, which was five times too high for a
-// partition with occasional batches.
+// Regression test: the status must show a partition's mean throughput. It used to show the peak throughput, which was
+// five times the mean for a partition with occasional batches.
 func TestReportedRateIsAMean(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

@@ -9,9 +9,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file models one target partition with three replicas. It has the rules by which Kafka brokers accept or reject
-// the batches of an idempotent producer, replicate them, elect leaders, truncate unreplicated batches, and expire
-// producer IDs.
+// This file simulates one target partition with three replicas. The simulated brokers follow Kafka's rules for
+// accepting or rejecting the batches of an idempotent producer. They also replicate batches, elect leaders, truncate
+// unreplicated batches, and expire producer IDs.
 
 const (
 	cachedBatches = 5 // batches per producer ID that a leader recognizes as duplicates (KIP-98)
@@ -62,8 +62,8 @@ type cluster struct {
 	leader   *replica
 	epoch    int
 	// aged is true if the records are older than producer.id.expiration.ms. The simulation expires their producer IDs
-	// only while no batch is being sent. A real broker also expires them at a restart, and may then accept a duplicate
-	// from a second worker that was idle (ADR 10).
+	// only while no batch is being sent. A real broker also expires the IDs when it restarts. It may then accept a
+	// duplicate batch from a second, previously idle worker (ADR 10).
 	aged bool
 	// appendTime is true if the topic has message.timestamp.type=LogAppendTime.
 	appendTime bool

@@ -8,7 +8,8 @@ import (
 
 // Config holds the settings that all lanes and streams of a route share.
 type Config struct {
-	// MaxBatchBytes is the size above which batches are split even if the target topic accepts them; 0 = unlimited.
+	// MaxBatchBytes is the maximum size of a produced batch; 0 = unlimited. Larger batches are split, even if the
+	// target topic would accept them.
 	MaxBatchBytes int
 	// Streams is the number of goroutines that prepare batches for sending. Partitions are assigned to them by a hash.
 	Streams int
@@ -16,8 +17,8 @@ type Config struct {
 	LaneBytes int64
 	// LaneBatches is the maximum number of batches that one lane buffers; 0 = only LaneBytes applies.
 	LaneBatches int
-	// AckWindow is how often acks=all is used: every Nth batch is sent with acks=all, and the others with acks=1. The
-	// value 1 means that every batch uses acks=all.
+	// AckWindow is the number N of batches per acks=all request: every Nth batch is sent with acks=all, and the others
+	// with acks=1. The value 1 means that every batch uses acks=all.
 	AckWindow int
 	// CommitInterval is the time between two commits of changed checkpoints.
 	CommitInterval time.Duration
@@ -26,9 +27,11 @@ type Config struct {
 	HoldFor time.Duration
 	// RetryInterval is the time between two automatic retries of a halted partition.
 	RetryInterval time.Duration
-	// DataLossGracePeriod is how long the target must appear to have lost records before the target_lost policy applies.
+	// DataLossGracePeriod is the time to wait after the target first appears to have lost records. If the records are
+	// still missing after this time, the route.on.target_lost policy is applied.
 	DataLossGracePeriod time.Duration
-	// LateWriteWindow is how long the target may still append a batch that was sent on a connection that is now closed.
+	// LateWriteWindow is the time to allow for delayed writes after a connection is closed. During this time, the
+	// target broker may still append a batch that it received on that connection.
 	LateWriteWindow time.Duration
 	// ReadUncommitted is true if records of open transactions are copied too. They then also count as lag.
 	ReadUncommitted bool
@@ -45,9 +48,9 @@ func DefaultConfig() Config {
 // maxCommitDelay limits how far a slow checkpoint store can extend the commit interval.
 const maxCommitDelay = 10 * time.Second
 
-// commitDelay returns the time until the next commit, given the duration of the last one. A slow store gets longer
-// intervals, so that commits do not overload it. The delay is limited, because the last commit may only have waited for
-// an outage to end.
+// commitDelay returns the time until the next checkpoint commit, given the duration of the last commit. A slow
+// checkpoint store gets longer intervals, so that commits do not overload it. The delay has an upper limit, because a
+// single commit can be very slow during an outage of the store.
 func (c Config) commitDelay(took time.Duration) time.Duration {
 	return min(max(c.CommitInterval, 10*took), max(c.CommitInterval, maxCommitDelay))
 }

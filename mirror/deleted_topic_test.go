@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: a partition with a deleted topic showed as mirroring during each retry, until the source reported
-// the error again.
+// Regression test: a partition whose source topic was deleted must not be reported as "mirroring" while the fetch is
+// being retried.
 func TestDeletedTopicStaysHaltedDuringRetries(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

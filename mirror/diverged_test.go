@@ -49,7 +49,7 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 				}
 				r.respond(row.result)
 				if _, _, capacity := r.lane.Want(); capacity > 0 {
-					r.feed(105, row.source...) // the records are fetched again, because the lane has already freed them
+					r.feed(105, row.source...) // the records are fetched from the source again, because their buffers were already freed
 				}
 			}
 			reconcile()

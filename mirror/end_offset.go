@@ -17,9 +17,9 @@ func (l *Lane) NeedsEndOffset() bool {
 	return !l.pos.stopped && (l.in.withheld || l.capacityLocked(now) == 0 || l.in.retried || l.listedEndUnconfirmedLocked())
 }
 
-// listedEndUnconfirmedLocked reports whether ListOffsets returned a higher end offset than the latest fetch response.
-// In that case the ListOffsets request is repeated periodically. Without the repetition, a truncated source log would
-// show lag forever.
+// listedEndUnconfirmedLocked reports whether ListOffsets returned a higher source end offset than the latest fetch
+// response did. In that case the ListOffsets request is repeated periodically. Otherwise the stale end offset would be
+// reported as lag forever after the source log was truncated.
 func (l *Lane) listedEndUnconfirmedLocked() bool { return l.pos.listed > l.endLocked() }
 
 // SetListedEnd stores the source's end offset from a ListOffsets response: the last stable offset, or the high

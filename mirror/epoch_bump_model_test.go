@@ -108,7 +108,9 @@ func (w *world) failIfDeleted(o *owner) bool {
 
 // collectEvents records the source offsets that a worker has reported in its events.
 func (w *world) collectEvents(o *owner) {
-	if o.lane.pos.foreign && w.foreignWrites == 0 && !w.variant.truncates { // after deleted source records, a new worker's expected target offset can be wrong
+	// Check for false reports of another producer, except when the source deletes records. In that scenario a new
+	// worker can expect the wrong target offset.
+	if o.lane.pos.foreign && w.foreignWrites == 0 && !w.variant.truncates {
 		broken("foreign_writer was reported although there is no other writer")
 	}
 	if !w.variant.truncates {
@@ -129,9 +131,9 @@ func (w *world) collectEvents(o *owner) {
 	}
 }
 
-// checkGaps verifies a checkpoint when the source may have deleted uncopied records: each missing record must have been
-// reported in an event. Duplicates are checked only at the end of the test, because they are not reported until the
-// first batch of the new producer epoch is acknowledged.
+// checkGaps verifies a checkpoint in the scenario where the source deletes records before they are copied. Each missing
+// record must have been reported in an event. Duplicates are checked only at the end of the test, because the worker
+// reports them only after the first batch of the new producer epoch is acknowledged.
 func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
 	for _, o := range w.owners {
 		w.collectEvents(o)

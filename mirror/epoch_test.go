@@ -54,7 +54,7 @@ func TestLeaderEpochIsUnknownAfterAGap(t *testing.T) {
 	require.Equal(t, route.Position{Offset: 50, LeaderEpoch: -1}, r.at())
 }
 
-// A lane reports a diverged source log at its first fetch too, not only while it is running.
+// A diverged source log must also be reported if the very first fetch of the partition detects it.
 func TestDivergenceAtTheFirstFetchIsReported(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)

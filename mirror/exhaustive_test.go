@@ -151,8 +151,8 @@ func (s *smallWorld) play(m transition) {
 	s.read()
 }
 
-// verify checks the delivery guarantees in the current state. If the only possible next events are injected faults,
-// every record must have been copied.
+// verify checks the delivery guarantees in the current state of the simulation. When the workers and brokers have
+// nothing left to do, it also checks that every record has been copied.
 func (s *smallWorld) verify(next []transition) {
 	got := s.target.forwarded(foreignID)
 	if len(got) > len(s.want) || !slices.Equal(got, s.want[:len(got)]) {

@@ -20,25 +20,27 @@ const minFetch = 64 << 10
 type fetchQueue struct {
 	splitBytes int // larger batches are split because they do not fit into a request; 0 = unlimited
 
-	position                route.Offset // next source offset to fetch
-	epoch                   int32        // the source's leader epoch of the record before position; -1 if unknown
-	handled                 route.Offset // source offset after the last entry that was prepared for sending
-	handledEpoch            int32        // the source's leader epoch of the last record that was prepared for sending
-	generation              uint32       // incremented when the position is reset; responses for an older generation are dropped
-	entries                 []entry
-	held                    int64 // bytes in the fetch queue and the send queue
-	withheld                bool  // Want returned 0 bytes, so the fetcher must be woken when the lane has capacity again
-	err                     *route.PartitionError
-	retried                 bool // a retry has cleared the fetch error, and the source has not responded since
-	extent                  route.LogOffsets
-	requestedAt             time.Time     // when Want last returned a fetch size above 0
-	gap                     route.Offset  // the source has deleted the records from position up to this offset; 0 = no gap
-	reportedGap             span          // the range of deleted source offsets in the latest source_truncated event
-	awaitCommit             route.Offset  // fetching waits until this offset, which follows deleted records, is committed; 0 = no wait
-	lookupSince             time.Time     // when the pending lookup of producer IDs for loop detection began; zero if there is none
-	rejected                rejectedRange // the batch or record that the target has rejected
-	epochs                  leaderEpochs
-	stalledSince, idleSince time.Time // when the target began to block fetching, and when the partition became idle
+	position     route.Offset // next source offset to fetch
+	epoch        int32        // the source's leader epoch of the record before position; -1 if unknown
+	handled      route.Offset // source offset after the last entry that was prepared for sending
+	handledEpoch int32        // the source's leader epoch of the last record that was prepared for sending
+	generation   uint32       // incremented when the position is reset; responses for an older generation are dropped
+	entries      []entry
+	held         int64 // bytes in the fetch queue and the send queue
+	withheld     bool  // Want returned 0 bytes, so the fetcher must be woken when the lane has capacity again
+	err          *route.PartitionError
+	retried      bool // a fetch is being retried after an error, and the source has not responded yet
+	extent       route.LogOffsets
+	requestedAt  time.Time     // when Want last returned a fetch size above 0
+	gap          route.Offset  // the source has deleted the records from position up to this offset; 0 = no gap
+	reportedGap  span          // the range of deleted source offsets in the latest source_truncated event
+	awaitCommit  route.Offset  // fetching waits until this offset, which follows deleted records, is committed; 0 = no wait
+	lookupSince  time.Time     // when the pending lookup of producer IDs for loop detection began; zero if there is none
+	rejected     rejectedRange // the batch or record that the target has rejected
+	epochs       leaderEpochs
+	// stalledSince is when fetching stopped because the target was slow or failing. idleSince is when the partition
+	// became idle.
+	stalledSince, idleSince time.Time
 }
 
 // span is the half-open range of source offsets [from, to).
@@ -62,8 +64,8 @@ func (l *Lane) Want() (at route.Position, generation uint32, maxBytes int32) {
 }
 
 // capacityLocked returns how many bytes may be fetched for the partition now. It returns 0 while requests to the target
-// are failing, because the partitions of one dead broker would otherwise use up the worker's memory. A standby keeps
-// fetching as long as it is only waiting for the partition's other owner.
+// are failing, because the partitions of one dead broker would otherwise use up the worker's memory. A standby worker
+// is an exception: it keeps fetching while it waits for the active worker to stop.
 func (l *Lane) capacityLocked(now time.Time) int64 {
 	switch {
 	case l.heldLocked(), l.closing, l.in.err != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.awaitCommit > 0, !l.in.lookupSince.IsZero(), l.in.rejected.blocks(l.in.position):
@@ -169,10 +171,10 @@ func (l *Lane) isLoopedLocked(b batch.Batch) bool {
 	return returned
 }
 
-// awaitLoopFilterLocked reports whether some batches have producer IDs that must first be looked up to detect a
-// replication loop. If so, the lane discards the batches that are not prepared for sending yet, and fetches them again
-// after the lookup. It also increments the fetch generation. The new generation tells a caller, such as package spill,
-// that the batches were not accepted.
+// awaitLoopFilterLocked reports whether any fetched batch has an unknown producer ID. Such an ID must be looked up to
+// detect a replication loop. In that case the lane discards the batches that are not prepared for sending yet, and
+// fetches them again after the lookup. It also increments the fetch generation, so that a caller such as package spill
+// can see that the batches were not accepted.
 func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool {
 	if l.plan.LoopFilter == nil {
 		return false
@@ -234,7 +236,8 @@ func (l *Lane) sourceRespondedLocked(now time.Time) {
 	l.clearErrorLocked()
 }
 
-// clearErrorLocked reports that a halted partition has recovered, if it is replicating again or has nothing to send.
+// clearErrorLocked emits the partition_recovered event for a halted partition. It does so only if the partition is
+// replicating again or has nothing to send.
 func (l *Lane) clearErrorLocked() {
 	if l.pos.halted && (l.takeover.State() == takeover.Replicating || l.caughtUpLocked()) {
 		l.reportRecoveryLocked()

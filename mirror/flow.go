@@ -29,8 +29,8 @@ type Flow struct {
 	Free    int // unused percentage of the lane's memory limit
 }
 
-// idleResetAfter is the idle time after which a partition is no longer reported as stalled, even if its last request to
-// the target failed.
+// idleResetAfter is how long a partition must be idle before its stalled status is cleared. The status is cleared even
+// if the last request to the target failed.
 const idleResetAfter = time.Second
 
 // Flow returns the partition's current progress and backpressure. Call it periodically, because the start of a stall is

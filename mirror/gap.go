@@ -54,7 +54,7 @@ func (l *Lane) haltAtGapLocked(x route.LogOffsets) {
 	l.reportHaltLocked(f)
 }
 
-// skipGapLocked skips a range of records that the source has deleted. It does nothing until the lane knows which
+// skipGapLocked skips a range of records that the source has deleted. It does nothing until a query has shown which
 // records the target already has.
 //
 // The target may already have some of the deleted source records. The lane must then read the target's log to verify
@@ -100,9 +100,9 @@ func gapNote(from, to route.Offset) string {
 // records that were already copied to the target, counted from the start of the range.
 //
 // Call reportGapLocked only when the target has all records before the deleted range. Two workers can report different
-// ranges with the same end offset; the latest event is then the valid one. The reason is that one worker may have
-// fetched some of the records before the source deleted them. If the other worker skips the range before those records
-// are produced, they are lost too.
+// ranges with the same end offset, and the latest event is then the valid one. For example, worker A may have fetched
+// some records just before the source deleted them, so it reports a smaller range. If worker B skips the whole range
+// before A has produced those records, they are lost too.
 func (l *Lane) reportGapLocked(stored int64) {
 	l.emit(events.Of(l.plan.Source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
 		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
@@ -113,10 +113,10 @@ func (l *Lane) reportGapLocked(stored int64) {
 	}
 }
 
-// countOverGapLocked skips a range of deleted source records without an epoch bump. It is used when the target already
-// has all the deleted records and also some later records. A new producer epoch would copy those later records again.
-// The lane instead advances its sequence number by one for each deleted offset, to match the sequence numbers on the
-// target.
+// countOverGapLocked skips a range of deleted source records without bumping the producer epoch. It is used when the
+// deleted records, and some later records, have already been copied to the target. A new producer epoch would copy
+// those later records again. Instead, the producer sequence number is advanced by one for each deleted offset, so that
+// it matches the target.
 //
 // Some of the deleted source offsets may never have been copied, for example transaction markers and compacted or
 // filtered records. The lane then advances its sequence number too far, and sends some records that the target already
@@ -138,9 +138,9 @@ func (l *Lane) countOverGapLocked(lost int64) {
 // the new producer epoch got a higher target offset than expected. The records in between come from another producer,
 // or from a worker that still used the old epoch.
 //
-// The check for duplicates runs after two kinds of epoch bump, and the checkpoint shows which kind occurred. After a
-// bump that skipped deleted source records, the checkpoint's leader epoch is unknown. After a bump that left
-// unacknowledged records, the checkpoint's AckedAt is zero.
+// The check for duplicates runs in two cases. In the first case, the producer epoch was bumped to skip deleted source
+// records; the checkpoint then has no leader epoch. In the second case, the previous producer epoch still had
+// unacknowledged records; the checkpoint's AckedAt is then zero.
 func (l *Lane) checkEpochStartLocked(e *entry, base route.Offset) {
 	c := &l.pos.checkpoint
 	if l.plan.Shared || l.plan.LoopFilter != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {

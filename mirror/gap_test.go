@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The worker crashed after producing records past its checkpoint, and the source has since deleted some of those
+// Scenario: the worker crashes after producing records past its checkpoint, and the source then deletes some of those
 // records. The remaining records must not be sent again, and new records must not be skipped as already copied.
 func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 	t.Parallel()
@@ -74,7 +74,7 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 					left = append(left, batchSpec{base: route.Offset(n), numbers: []int{n}})
 				}
 				r.feed(route.Offset(row.number)+1, left...)
-				if !row.newEpoch { // the records that the source still has are compared with the target's
+				if !row.newEpoch { // the remaining source records are compared with the records on the target
 					r.respond(withStored(h, int32(row.start), numbers(int(row.start), row.number-int(row.start))...))
 				}
 				r.take(true, row.seq, row.number)
@@ -88,8 +88,9 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 	}
 }
 
-// A former leader that does not know about the election reports records that no other replica has. The lane must not
-// discard its batches because of that response, since the source has deleted them and they cannot be fetched again.
+// Scenario: a former target leader has not learned of the election, and reports records that no other replica has. The
+// worker must keep its buffered copies of those records. The source has deleted them, so they could not be fetched
+// again.
 func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
@@ -112,8 +113,8 @@ func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	r.restartAfterGap(104, 120)
 }
 
-// Extra records were written to the target between the last batch of the old producer epoch and the first batch of the
-// new epoch. They may come from a second worker that still used the old epoch. Some records may then be stored twice.
+// Scenario: the target has extra records between the last batch of the old producer epoch and the first batch of the
+// new epoch. They may come from a second worker that still uses the old epoch, so some records may be stored twice.
 func TestWritesDuringAGapEpochBumpAreReported(t *testing.T) {
 	t.Parallel()
 	for base, reported := range map[route.Offset]int{2: 0, 5: 1} {
@@ -170,9 +171,9 @@ func TestGapIsReportedOnce(t *testing.T) {
 	}
 }
 
-// Regression test: during a target outage, the lane freed its unsent batches. The source had already deleted the
-// records that followed those batches. The source then deleted the freed records too, and this second loss was not
-// reported.
+// Regression test: a second loss of source records must be reported too. In this test, the source first deletes some
+// unfetched records. The worker then frees its unsent batches during a target outage. When it fetches those batches
+// again, the source has deleted them as well.
 func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -197,9 +198,9 @@ func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	require.Equal(t, 2, r.countEvents(events.SourceTruncated))
 }
 
-// Regression test: two workers reported the same deletion of source records. Worker A had spilled some of the records
-// to disk, so it reported a smaller loss. Worker B skipped the whole range before A could send those records. The event
-// from A came last, and hid part of the loss.
+// Regression test: a worker must not report skipped source records until the target has all earlier records. Otherwise,
+// with two workers, the last event could report a smaller loss than the real one. This happened when one worker had
+// spilled some of the deleted records to disk, and the other worker skipped them before they were sent.
 func TestRangeSkippedWaitsForEarlierRecords(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

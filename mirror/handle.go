@@ -78,8 +78,8 @@ func (l *Lane) handle(h *preparer) {
 	l.readyLocked()
 }
 
-// clearBatches drops the references to the batches that were handed to the lane. Each reference would keep a whole
-// fetch response, often many megabytes, from being garbage collected until the stream handles another lane.
+// clearBatches drops the preparer's references to batches that are now in the partition's send queue. A leftover
+// reference would keep a whole fetch response, often many megabytes, from being garbage collected.
 func (h *preparer) clearBatches() {
 	clear(h.in)
 	clear(h.out)
@@ -207,8 +207,9 @@ func (h *preparer) step(es []entry) error {
 	return h.rewrite(es, o)
 }
 
-// rewriteStats tracks whether a partition's filter or transform changes nearly every batch. If it does, the batches are
-// re-encoded without first being scanned for changes, which avoids decoding them twice.
+// rewriteStats tracks whether a partition's filter or transform changes nearly every batch. Normally a batch is first
+// scanned to see whether it would change. If nearly every batch changes, that scan is skipped, so that batches are not
+// decoded twice.
 type rewriteStats struct{ changed, passed int }
 
 const (

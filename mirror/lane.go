@@ -100,7 +100,7 @@ type Lane struct {
 	// closing is set when the lane must stop sending. drained is closed when no batch is in flight any more.
 	closing bool
 	drained chan struct{}
-	removed bool // the lane was removed; its memory is freed after the last response
+	removed bool // the partition was removed; its memory is freed when no Produce request is in flight
 }
 
 // progress holds a partition's checkpoint, whether that checkpoint is committed, and which events have been emitted.
@@ -118,15 +118,18 @@ type progress struct {
 	changed          bool         // target_changed was emitted, and nothing has been acknowledged since
 	// reload is set if a response from the target or the checkpoint store suggests that another worker has stored a
 	// newer checkpoint.
-	reload    bool
-	warned    bool // duplicates_possible was emitted because the target deleted records after the checkpoint
+	reload bool
+	// warned is true once the duplicates_possible event has been emitted for target records that were deleted after the
+	// checkpoint.
+	warned    bool
 	lastError string
 	bump      EpochBump // why the lane cannot continue from its checkpoint
 	note      string    // status reason of a healthy partition, such as a skipped range
 }
 
-// newLane creates a lane at a checkpoint that must already be stored. If the producer ID and epoch were stored only
-// after the first batch, a crash could leave records on the target that no later owner can find.
+// newLane creates a lane that starts at the given checkpoint. The checkpoint, with its producer ID and epoch, must be
+// stored before the first batch is sent. Otherwise, after a crash, the next worker would not know the producer ID and
+// could not find the records that were already copied.
 func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l := &Lane{plan: plan, stream: s, wake: wake, active: true}
 	l.pos.checkpoint, l.pos.committed = at, at.SourceOffset
@@ -203,8 +206,8 @@ func (l *Lane) close() <-chan struct{} {
 	return l.drained
 }
 
-// checkDrainedLocked closes l.drained once a closing lane has no batch in flight, and no batch that was sent with
-// acks=1 still needs an acks=all response.
+// checkDrainedLocked closes the channel l.drained when a stopping partition has finished sending. That requires two
+// things. No batch may be in flight. And every batch sent with acks=1 must be covered by a later acks=all response.
 func (l *Lane) checkDrainedLocked() {
 	o := &l.out
 	if l.closing && o.inFlight.len() == 0 && (l.takeover.State() != takeover.Replicating || o.window.batches == 0 || o.sent == o.queue.head) {
@@ -229,8 +232,8 @@ func (l *Lane) discard() {
 	l.resetLocked()
 }
 
-// takeCheckpoint returns the checkpoint if it has changed since the last call. If it has not changed and the lane is
-// idle, the lane is removed from the set of lanes that need periodic work.
+// takeCheckpoint returns the checkpoint if it has changed since the last call. If the checkpoint is unchanged and the
+// partition is idle, takeCheckpoint also stops the periodic polling of the partition.
 func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

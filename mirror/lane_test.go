@@ -435,8 +435,8 @@ func TestIdleProducerIDIsQueriedAgain(t *testing.T) {
 	require.Equal(t, takeover.Replicating, r.lane.takeover.State())
 }
 
-// Regression test: the clock was set back by two days, so the producer ID seemed too recent to have expired. Its expiry
-// was then mistaken for data loss on the target.
+// Regression test: an expired producer ID must not be mistaken for data loss on the target after the clock is set back
+// by two days. The clock change makes the producer ID look too recent to have expired.
 func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
@@ -506,7 +506,8 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-// Regression test: after a commit had waited six seconds for an unavailable store, the next commit came a minute later.
+// Regression test: one slow checkpoint commit must not delay the next commit for long. A commit that took six seconds
+// during a store outage used to delay the next commit by a minute.
 func TestCommitDelayIsLimited(t *testing.T) {
 	t.Parallel()
 	c := Config{CommitInterval: 5 * time.Second}

@@ -2,8 +2,8 @@ package mirror
 
 import "github.com/causeway-mirror/causeway/internal/route"
 
-// leaderEpochs holds the most recent leader epochs of the source as the lane has read them, oldest first, like a
-// broker's leader epoch cache (KIP-101). It is never empty: it starts with the checkpoint's epoch.
+// leaderEpochs lists the most recent leader epochs of the fetched source batches, oldest first. It is similar to a
+// broker's leader epoch cache (KIP-101). The list is never empty, because it starts with the checkpoint's leader epoch.
 type leaderEpochs []leaderEpoch
 
 type leaderEpoch struct {

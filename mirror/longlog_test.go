@@ -12,9 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Reading a long target log takes many queries. The lane makes only a limited number of attempts to find the producer's
-// last batch. The queries of one long read must not use up those attempts, because the batch may still be waiting for
-// replication.
+// The worker makes a limited number of attempts to find the producer's last batch in the target's log. Reading a long
+// log takes many queries, and all of them must count as one attempt. The other attempts are still needed, because the
+// batch may be waiting for replication.
 func TestLongLogReadDoesNotCountTowardsTheReadLimit(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
@@ -79,8 +79,9 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	require.Zero(t, r.lane.Next())
 }
 
-// While another worker is producing, the target's last batch changes between DescribeProducers and the read of the log.
-// Regression test: a standby that started before any batch was acknowledged kept reading the log, and then halted.
+// Regression test: a standby worker must not halt when it starts before any batch has been acknowledged. The active
+// worker keeps producing, so the target's last batch changes between the standby's DescribeProducers request and its
+// read of the log.
 func TestStandbyFollowsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{Ownership: takeover.HotStandby})

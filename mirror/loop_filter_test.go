@@ -44,8 +44,8 @@ const (
 	theirs = 9 // producer ID of an application
 )
 
-// Batches that another route has copied are skipped wherever they are in the log. They advance the source offset, but
-// use no sequence numbers.
+// Batches that another route has written to the source are skipped, at any position in the log. Skipping them advances
+// the source offset, but not the producer sequence number.
 func TestBatchesCopiedByAnotherRouteAreSkipped(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: &fakeLoopFilter{mirrors: map[int64]bool{ours: true, theirs: false}}})
@@ -103,9 +103,9 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
-// Regression test: the metadata for replication loop detection could not be read from the source, so nothing was
-// copied. The partition's status showed the problem, but the route's status, which uses Lane.Failing, showed it only
-// after 104 s.
+// Regression test: if the metadata for replication loop detection cannot be read from the source, nothing is copied.
+// Lane.Failing must report this promptly, because the route's status depends on it. The route's status used to show the
+// problem only after 104 s.
 func TestLaneIsFailingWhenTheLoopLookupTimesOut(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}

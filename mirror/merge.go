@@ -14,12 +14,14 @@ const (
 	mergeLanes     = 4    // if more partitions than this have a backlog, they fill the requests without merging
 	mergeBacklog   = 64   // a partition has a backlog from this many queued or in-flight batches on
 	mergeAhead     = 4    // number of merged batches that may be buffered for one partition
-	mergeBatchRate = 2500 // batches per second below which replication latency is the bottleneck, not bandwidth
+	mergeBatchRate = 2500 // small batches are merged below this many batches/s; latency, not bandwidth, is then the limit
 	mergeBatchSize = 128 << 10
-	mergeTinyRate  = 10000 // without replication, batches smaller than mergeTinySize are merged below this many batches/s
-	mergeTinySize  = 16 << 10
+	// mergeTinyRate applies to unreplicated topics. Batches smaller than mergeTinySize are merged if fewer than this
+	// many batches are sent per second.
+	mergeTinyRate = 10000
+	mergeTinySize = 16 << 10
 	// mergeMinLatency is the acknowledgement latency above which batches are merged even for an unreplicated topic.
-	// With lower latency they are forwarded unchanged, which needs a third of the CPU time of merging.
+	// Below this latency the batches are forwarded unchanged, because merging needs three times as much CPU time.
 	mergeMinLatency = 20 * time.Millisecond
 )
 

@@ -9,16 +9,17 @@ const (
 	minLaneBytes  = 2 << 20
 	worthFetching = 1 << 20 // a fetch is always allowed if this many bytes of the partition's buffer are free
 	meterWindow   = 100 * time.Millisecond
-	// minAckAge is how long the minimum acknowledgement latency stays valid. It is long enough to outlast a busy
-	// period, and short enough to notice that the network latency has grown.
+	// minAckAge is how long the lowest measured acknowledgement latency is remembered. A shorter time would let
+	// queueing during a busy period inflate the value. A longer time would hide a real increase in network latency.
 	minAckAge = 10 * time.Second
 	// meanOver is the time constant of the exponential moving average that is reported as the throughput.
 	meanOver = 2 * time.Second
 )
 
-// meter measures a lane's throughput and latency to size its buffer. The buffer is twice the bandwidth-delay product,
-// rate × (fetch latency + minimum acknowledgement latency), plus one fetch response. The lane still holds that response
-// when it sends the next fetch, so without the extra space the fetch size could never grow.
+// meter measures a partition's throughput and latency, to choose the size of its buffer. The bandwidth-delay product is
+// rate × (fetch latency + minimum acknowledgement latency). The buffer holds twice that amount, plus one fetch
+// response. The previous response is still in memory when the next fetch is sent, so without the extra space the fetch
+// size could never grow.
 //
 // It is not safe for concurrent use. The lane's mutex guards it.
 type meter struct {
@@ -68,8 +69,8 @@ func (m *meter) meanAt(now time.Time) float64 {
 	return mean
 }
 
-// limit returns how many bytes may be buffered for the partition. The result is at least minLaneBytes, and is otherwise
-// capped by the argument most.
+// limit returns how many bytes may be buffered for the partition. The argument is the upper bound. The lower bound is
+// minLaneBytes, and it takes precedence over the upper bound.
 func (m *meter) limit(now time.Time, most int64) int64 {
 	m.roll(now)
 	need := int64(m.rate * (3*m.fetch + 2*m.minAck).Seconds())

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The previous fetch response is still in memory when the next fetch is sent. Regression test: with buffer space for
-// only two responses, the fetch size never grew, and a lagging partition stayed at 1 MiB per round trip.
+// Regression test: the fetch size of a lagging partition must be able to grow beyond 1 MiB. The previous fetch response
+// is still in memory when the next fetch is sent, so the buffer needs space for more than two responses.
 func TestFetchesFromADistantSourceDoNotStaySmall(t *testing.T) {
 	t.Parallel()
 	const trip, ack, most = 100 * time.Millisecond, time.Millisecond, 32 << 20

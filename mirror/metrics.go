@@ -116,7 +116,8 @@ func (c *counts) acked(now time.Time, e *entry) {
 	c.latency.Observe(now.Sub(e.fetched).Seconds())
 }
 
-// stored counts records that a takeover found on the target after the checkpoint.
+// stored counts records that were already on the target, past the checkpoint, when the worker started or resumed the
+// partition.
 func (c *counts) stored(records int64) {
 	c.avoided.Add(float64(max(0, records)))
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: the last partition of a topic was removed just as another one started, and the records of the new
-// partition were not counted.
+// Regression test: the records of a new partition must be counted in the metrics, even if the topic's only other
+// partition is removed at the same moment.
 func TestMetricsSurviveConcurrentAddAndForget(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

@@ -45,8 +45,8 @@ type world struct {
 	reported      map[events.Type]map[route.Offset]bool // the source offsets that the workers have reported in events
 }
 
-// violation is the panic value for a violated delivery guarantee. It wraps errStuck if replication only stopped making
-// progress, and no record was lost, duplicated or reordered.
+// violation is the panic value for a violated delivery guarantee. It wraps errStuck if the only problem is that
+// replication has stalled. In that case no record was lost, duplicated or reordered.
 type violation struct{ error }
 
 var errStuck = errors.New("the copy does not finish")
@@ -63,7 +63,9 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	if v.rejections {
 		w.target.rejects = func(n int) bool { return n%23 == 4 || n%31 > 28 }
 	}
-	if rng.IntN(2) == 0 && !v.truncates { // a filter would make it impossible to count how many deleted source records were already copied
+	// Use no filter if the source deletes records. With a filter, the worker could not count how many of the deleted
+	// records were already copied.
+	if rng.IntN(2) == 0 && !v.truncates {
 		w.filter = func(r *batch.Record) (batch.Verdict, error) {
 			if numberOf(t, r)%5 == 3 {
 				return batch.Drop, nil
@@ -270,7 +272,7 @@ func (w *world) listSourceEnd(o *owner) {
 	}
 }
 
-// checkInactive verifies that a lane which is no longer polled has no pending work.
+// checkInactive verifies that a partition has no pending work once its periodic polling has stopped.
 func (*world) checkInactive(o *owner) {
 	if _, active := o.stream.active[o.lane]; active {
 		return
@@ -426,10 +428,10 @@ func (w *world) expire() {
 	}
 }
 
-// expireDuringTakeover simulates producer ID expiry while a worker is querying the target's last sequence number. Only
-// producer IDs whose last records have old timestamps expire. The expiry can fall between a batch from a closed
-// connection and its retry. No ID expires while batches are pipelined, because an expiry right after a rejected batch
-// is a known cause of loss (ADR 10).
+// expireDuringTakeover makes producer IDs expire while a worker is querying the target's last sequence number. A
+// producer ID expires only if its last records have old timestamps. It can expire after a batch from a closed
+// connection is stored and before that batch is retried. No ID expires while several batches are in flight, because an
+// expiry right after a rejected batch is a known cause of loss (ADR 10).
 func (w *world) expireDuringTakeover() {
 	if w.owners[0].lane.takeover.State() == takeover.Replicating || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
 		return

@@ -11,8 +11,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The broker expired the producer ID right after acknowledging its last batch, because the records are older than
-// producer.id.expiration.ms. The log ends at the expected offset, so nothing is lost and the partition must continue.
+// Scenario: the records are older than producer.id.expiration.ms, so the broker expires the producer ID right after
+// acknowledging the last batch. The target's log ends at the expected offset, so nothing is lost and the partition must
+// continue.
 func TestProducerIDExpiredByOldRecordsIsNotDataLoss(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
@@ -29,8 +30,9 @@ func TestProducerIDExpiredByOldRecordsIsNotDataLoss(t *testing.T) {
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 }
 
-// Regression test: a worker was killed after producing records but before it received the acknowledgement. Those
-// records counted as lag until the next record arrived, so on an idle topic the lag never went away.
+// Regression test: the lag of an idle topic must drop to zero after a crash. In this test, a worker is killed after
+// producing records but before receiving the acknowledgement. Those records used to count as lag until a new record
+// arrived.
 func TestCheckpointAdvancesFromTheLogAfterProducerIDExpiry(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
@@ -56,8 +58,9 @@ func TestCheckpointAdvancesFromTheLogAfterProducerIDExpiry(t *testing.T) {
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
-// Regression test: a batch of old records was stored twice. Its connection was lost, and the slow broker appended it
-// after the lane's query. The broker then expired the producer ID and accepted the resent batch.
+// Regression test: a batch with old timestamps must not be stored twice after its connection is lost. In this test, a
+// slow broker appends the batch after the worker has queried the last sequence number. The broker then expires the
+// producer ID, so it would accept the same batch again.
 func TestOldRecordsAreNotResentDuringTheLateWriteWindow(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
@@ -77,7 +80,7 @@ func TestOldRecordsAreNotResentDuringTheLateWriteWindow(t *testing.T) {
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
 
-// Batches of the previous owner may also arrive late, unless that owner stopped cleanly.
+// Batches from the partition's previous worker may also reach the target late, unless that worker shut down cleanly.
 func TestLateWriteWindowAppliesAfterAnUncleanStop(t *testing.T) {
 	t.Parallel()
 	for _, clean := range []bool{false, true} {

@@ -321,9 +321,9 @@ func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 	return nil
 }
 
-// waits reports whether the worker must wait for a new source record. A worker normally verifies the target's last
-// sequence number by resending a batch. That is impossible if the target has expired the producer ID, or if the
-// target's last batch starts before the checkpoint.
+// waits reports whether the worker must wait for a new source record before it can verify the target's last sequence
+// number. Normally the worker verifies that number by resending a batch. It cannot resend in two cases: the target has
+// expired the producer ID, or the target's last batch starts before the checkpoint.
 func (o *owner) waits() bool {
 	m := &o.lane.takeover
 	start := m.LastBatchStart()

@@ -22,7 +22,8 @@ func (l *Lane) Suspend() {
 	l.suspended = true
 }
 
-// Resume undoes Suspend. Another worker may have produced in the meantime, so the lane runs a takeover before it sends.
+// Resume undoes Suspend. Another worker may have produced in the meantime, so the target is queried for its last
+// sequence number before the next batch is sent.
 func (l *Lane) Resume() {
 	l.lock()
 	defer l.mu.Unlock()
@@ -57,7 +58,8 @@ func (l *Lane) freeIfPausedLocked() {
 	}
 }
 
-// resumeLocked starts a new takeover, unless the lane is still paused or suspended.
+// resumeLocked resumes the partition, starting with a query for the target's last sequence number. It does nothing if
+// the partition is still paused or suspended.
 func (l *Lane) resumeLocked() {
 	if l.heldLocked() {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: a topic that was paused during a backlog kept its batches for the whole pause, and the worker's
-// other topics had no memory left.
+// Regression test: pausing a topic with a backlog must free its buffered batches, so that the worker's other topics can
+// use the memory.
 func TestPausedLaneFreesItsMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})
@@ -35,8 +35,8 @@ func TestPausedLaneFreesItsMemory(t *testing.T) {
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
-// A pause must free batches that are queued while nothing is in flight, and batches that arrive after the pause has
-// started.
+// A paused partition must free its queued batches even if no batch is in flight. It must also free batches that are
+// fetched after the pause has started.
 func TestPausedLaneFreesUnsentBatchesImmediately(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

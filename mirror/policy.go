@@ -46,8 +46,8 @@ type Policies struct {
 	TargetLost Policy
 	// ForeignWriter applies if another producer writes to the target partition.
 	ForeignWriter Policy
-	// Oversized applies if the target rejects a record as too large. With Raise, the lane halts until the connector has
-	// raised the limit.
+	// Oversized applies if the target rejects a record as too large. With the policy Raise, the partition halts until
+	// Causeway has increased the target topic's size limit.
 	Oversized Policy
 	// Refused applies if the target rejects a record as invalid, for example for its timestamp or a missing key. A
 	// missing ACL always halts the partition.
@@ -139,11 +139,13 @@ type EpochBump struct {
 	Cause Cause
 	// At is a source offset: the first diverging offset for Diverged, the rejected record for RecordSkipped, and the
 	// first deleted record for RecordsDeleted.
-	At          route.Offset
-	To          route.Offset // RecordsDeleted: the source's log start offset
-	End         route.Offset // for RecordsDeleted, the target offset after the last copied record; 0 = use the checkpoint's target offset
-	LostOffsets int64        // RecordsDeleted: how many of the deleted offsets are not on the target
-	Kind        string       // RecordSkipped: "oversized" or "refused"
+	At route.Offset
+	To route.Offset // RecordsDeleted: the source's log start offset
+	// End is used for the cause RecordsDeleted. It is the target offset after the last copied record. If it is 0, the
+	// checkpoint's target offset is used.
+	End         route.Offset
+	LostOffsets int64  // RecordsDeleted: how many of the deleted offsets are not on the target
+	Kind        string // RecordSkipped: "oversized" or "refused"
 	// Record is a batch with only the rejected record, if it must be written to the dead-letter topic.
 	Record batch.Batch
 	// LeaderEpoch is the source's leader epoch of the rejected record.
@@ -175,9 +177,8 @@ func (l *Lane) bumpEpochLocked(a EpochBump) {
 	}
 }
 
-// divergenceError is a fetch error that reports where the source log has diverged (KIP-320). It contains a leader epoch
-// and that epoch's end offset on the source. The epoch is the last one that the source log has in common with the
-// records already fetched.
+// divergenceError is a fetch error that reports where the source log has diverged from the fetched records (KIP-320).
+// It contains the last leader epoch that both have in common, and the end offset of that epoch on the source.
 type divergenceError interface {
 	error
 	DivergingEpoch() (epoch int32, end route.Offset)
@@ -208,8 +209,9 @@ func (l *Lane) applyDivergedPolicyLocked(f *route.PartitionError) *route.Partiti
 	return f
 }
 
-// haltDivergedLocked applies the route.on.diverged policy when the target has records after the checkpoint that the
-// source has lost. The partition halts until the connector restarts it or an operator intervenes.
+// haltDivergedLocked applies the route.on.diverged policy. It is called when records were copied to the target past the
+// checkpoint, and the source has since lost those records. The partition halts until the connector restarts it or an
+// operator intervenes.
 func (l *Lane) haltDivergedLocked(f *route.PartitionError) {
 	switch l.plan.On.Diverged {
 	case Recopy:

@@ -123,7 +123,8 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 	}
 }
 
-// The target has records after the checkpoint that the source has lost. The policy decides how the partition restarts.
+// Scenario: records were copied to the target past the checkpoint, and the source has since lost them. The
+// route.on.diverged policy decides how the partition restarts.
 func TestReplacedRecordsByPolicy(t *testing.T) {
 	t.Parallel()
 	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Uncounted, Recopy: CopyAgain} {

@@ -22,7 +22,7 @@ type limits struct {
 	worker *limiter
 	any    atomic.Bool // at least one limit is set
 
-	mu     sync.Mutex // guards the maps; no other lock is taken while it is held, except a limiter's
+	mu     sync.Mutex // guards the maps; while it is held, only the mutex of a limiter may be locked
 	topics map[string]*limiter
 	parts  map[route.Partition]*limiter
 }

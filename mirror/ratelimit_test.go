@@ -114,7 +114,7 @@ func TestLimitOfOnePartitionSlowsNoOther(t *testing.T) {
 	require.False(t, r.mirror.limits.any.Load())
 }
 
-// Regression test: a partition that lagged because of a rate limit had no status reason.
+// Regression test: if a partition lags because of a rate limit, its status must give the rate limit as the reason.
 func TestThrottledLaneReportsTheLimit(t *testing.T) {
 	t.Parallel()
 	for want, limit := range map[string]func(*Mirror){

@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// This file contains the code that skips the queued source records that the target already has, after a restart or a
-// failure (state takeover.Reconciling).
+// After a restart or a failure, the target may already have some of the queued source records. The code in this file
+// skips those records (state takeover.Reconciling).
 
 // noEntry is a queue index that means "none".
 const noEntry = math.MaxUint64
@@ -74,9 +74,9 @@ func (l *Lane) confirmLocked(i uint64) {
 	}
 }
 
-// dropStoredLocked frees queued batches that the target already has. It frees only batches before the given index, and
-// keeps the records that are needed to resend the target's last batch. The checkpoint does not move, so the freed
-// batches can be fetched again if the target reported a wrong sequence number.
+// dropStoredLocked frees queued batches that have already been copied to the target. It frees only batches before the
+// given index. It keeps the records of the target's last batch, because that batch may have to be resent. The
+// checkpoint does not move, so the freed batches can be fetched again if the target reported a wrong sequence number.
 func (l *Lane) dropStoredLocked(last uint64) {
 	q, start := &l.out.queue, l.takeover.LastBatchStart()
 	for q.head < last && (start < 0 || offsets.Ahead(q.at(q.head).end(), start) >= 0) {
@@ -121,7 +121,8 @@ func (l *Lane) rebuildLastLocked(last uint64) {
 		first--
 	}
 	if offsets.Ahead(q.at(first).seq, start) < 0 || !l.rebuildLocked(first, last, start, q.at(last).end()) {
-		return // if the batch begins before the checkpoint, it cannot be resent; wait for a new source record
+		// A batch that begins before the checkpoint cannot be resent. In that case, wait for a new source record.
+		return
 	}
 	for i := first; i < last; i++ { // records that were moved into the rebuilt batch must not be counted twice
 		e := q.at(i)
@@ -222,8 +223,9 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 	return false
 }
 
-// requireLogLocked returns true if a read of the target's log has found the producer's last batch, or if no read can
-// ever find it. Otherwise it schedules another read or halts the partition, and returns false.
+// requireLogLocked searches the target's log for the producer's last batch. It returns true if the batch was found. It
+// also returns true if further searching is pointless, for example because retention has deleted the batch. Otherwise
+// it schedules another read of the log or halts the partition, and returns false.
 func (l *Lane) requireLogLocked() bool {
 	d := l.takeover.RequireLog(l.stream.now(), &l.pos.checkpoint)
 	l.applyLocked(d)
@@ -271,8 +273,9 @@ func (l *Lane) shortfallLocked() int64 {
 	return max(l.takeover.StoredFrom(l.out.ready), 0)
 }
 
-// SourceExhausted reports whether the lane has read the source to its known end while the target has more records. That
-// end may be out of date, so the caller must list the source's end offset and pass it to HandleSourceEnd.
+// SourceExhausted reports whether the worker has reached the end of the source log without finding all the records that
+// the target already has. The known source end offset may be out of date, so the caller must get it again with
+// ListOffsets and pass it to HandleSourceEnd.
 func (l *Lane) SourceExhausted() bool {
 	now := l.stream.now()
 	l.mu.Lock()

@@ -8,9 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// A policy can skip a record that the target rejects. Skipping a record shifts all later sequence numbers, so the
-// producer epoch is bumped after it. An owner that does not know about the skip cannot store later records in the old
-// epoch, because it would have to store the rejected record first.
+// An error policy can skip a record that the target rejects. Skipping a record shifts all later sequence numbers, so
+// the producer epoch is bumped after the skip. A second worker may still use the old epoch, unaware of the skip. That
+// worker cannot write any later record, because the target would first have to accept the rejected record.
 //
 // A broker rejects a whole batch, so the lane finds the record in steps. Between two steps it fetches again from its
 // checkpoint:
@@ -33,7 +33,8 @@ type rejectedRange struct {
 	record batch.Batch
 }
 
-// blocks reports whether the offset is at or after a rejected record, and so must not be read.
+// blocks reports whether the given source offset is at or after a record that the target has rejected. Such an offset
+// must not be fetched.
 func (a *rejectedRange) blocks(at route.Offset) bool { return a.single && at >= a.first }
 
 // endsBefore reports whether the whole range is before the offset.
@@ -76,7 +77,8 @@ func (a *rejectedRange) configureRewrite(e *entry, o *batch.Options) {
 	}
 }
 
-// noteRejectedLocked records that the target has rejected entry i, if the policy is to skip the record.
+// noteRejectedLocked remembers that the target has rejected the batch at queue index i. It does so only if the error
+// policy is to skip rejected records.
 func (l *Lane) noteRejectedLocked(i uint64, f *route.PartitionError) {
 	o := &l.out
 	policy, kind := l.plan.On.forRejection(f.Code)
@@ -99,7 +101,7 @@ func (l *Lane) skipRejectedLocked() {
 	switch {
 	case a.err == nil || o.inFlight.len() > 0 || l.pos.bump.Cause != 0:
 	case !a.single:
-		if a.endsBefore(c.SourceOffset) { // the target has accepted every record of the rejected batch when sent one by one
+		if a.endsBefore(c.SourceOffset) { // the batch was rejected as a whole, but the target has accepted each of its records separately
 			*a = rejectedRange{}
 		}
 	case l.in.handled < a.first:

@@ -59,8 +59,8 @@ func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 	require.Equal(t, "the record at offset 2 was skipped: refused", next.lane.Status().Reason)
 }
 
-// The previous worker was killed after producing records past the checkpoint. The next worker verifies that the target
-// has those records, and skips the rejected record that follows them.
+// Scenario: the previous worker is killed after producing records past the checkpoint, and the target rejects the next
+// record. The new worker must verify that the target has the earlier records, and then skip the rejected record.
 func TestRejectedRecordIsSkippedAfterATakeover(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
@@ -129,8 +129,8 @@ func TestDeadLetterIsKept(t *testing.T) {
 	}
 }
 
-// Regression test: the source deleted a rejected record before the lane had skipped it, and the lane never fetched
-// again.
+// Regression test: the partition must keep fetching if the source deletes a record that the target has rejected, before
+// the worker has skipped that record.
 func TestRejectedRecordDeletedByTheSourceDoesNotBlockFetching(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip}})
@@ -159,7 +159,7 @@ func TestMissingACLAlwaysHalts(t *testing.T) {
 	r.requireHalted("TOPIC_AUTHORIZATION_FAILED")
 }
 
-// Regression test: a partition that was halted by an oversized batch resent it every ten seconds.
+// Regression test: a partition that is halted by an oversized batch must not resend that batch every ten seconds.
 func TestOversizedBatchIsNotResentByTheRetryTimer(t *testing.T) {
 	t.Parallel()
 	for limit, again := range map[int]bool{batch.HeaderSize + 5: false, 0: true, 1 << 20: true} {

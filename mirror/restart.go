@@ -16,10 +16,10 @@ func (l *Lane) PendingEpochBump() EpochBump {
 	return l.pos.bump
 }
 
-// RejectedForSize reports whether the target has rejected a batch as too large. The result limit is the lane's maximum
-// batch size in bytes, or 0 if the lane does not split batches. If the target's size limit has changed, the lane must
-// be restarted. The result size is the size of the rejected batch in bytes if that batch exceeds the lane's maximum,
-// and otherwise 0.
+// RejectedForSize reports whether the target has rejected a batch as too large. If the target's size limit has changed
+// since, the partition must be restarted. RejectedForSize also returns two sizes in bytes. The first (limit) is the
+// size at which batches are split, or 0 if they are not split. The second (size) is the size of the rejected batch, or
+// 0 if that batch is within the limit.
 func (l *Lane) RejectedForSize() (limit, size int, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,9 +38,10 @@ func (l *Lane) Halted() bool {
 	return l.pos.halted
 }
 
-// TakeReloadRequest reports whether the stored checkpoint must be read again, because the target or the store suggests
-// that another owner has started a newer epoch. It clears the request, and also returns the lane's own checkpoint. The
-// lane keeps retrying in the meantime, because the target's response may be out of date.
+// TakeReloadRequest reports whether the checkpoint must be reloaded from the store. A reload is requested when a
+// response from the target or the store suggests that another worker has started a newer producer epoch. The call
+// clears the request, and also returns this worker's checkpoint. The partition keeps retrying in the meantime, because
+// the target's response may be out of date.
 func (l *Lane) TakeReloadRequest() (c offsets.Checkpoint, reload bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,12 +16,13 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// restoreModel is the model of one worker whose checkpoint is restored from old backups, while the source is compacted
-// and the target's retention deletes records. Records may be identical and their timestamps may be constant, so the
-// target's last record alone does not identify a position in the source.
+// restoreModel simulates one worker whose checkpoint is restored from old backups. Meanwhile the source is compacted,
+// and retention deletes records on the target. Records may have identical contents and timestamps, so the target's last
+// record can match several source records.
 //
-// Invariant: if a record is still on the source and precedes a committed offset, it was written to the target, in
-// order. Duplicates are allowed only if they are reported: by an event, by a halt, or by a request for a new epoch.
+// Invariant: every record that the source still has before the committed offset was written to the target, in order.
+// Duplicates are allowed only if the worker reports them. An event, a halt and a request for a new producer epoch all
+// count as a report.
 type restoreModel struct {
 	*world
 

@@ -94,8 +94,8 @@ func (l *Lane) Take() (b batch.Batch, all bool) {
 	return e.batch, all
 }
 
-// SentAll records that the latest batch was sent with acks=all although Take did not require it. A request has one acks
-// setting for all its partitions.
+// SentAll records that the latest batch was sent with acks=all although acks=1 would have been enough. This happens
+// because a Produce request has one acks setting for all its partitions.
 func (l *Lane) SentAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,8 +136,8 @@ func (l *Lane) nextLocked() (uint64, bool) {
 	return 0, false
 }
 
-// windowEndLocked returns the index of the last batch that was sent, if that batch used acks=1 and there is nothing
-// more to send. The batch is then resent with acks=all, so that the checkpoint can advance.
+// windowEndLocked returns the queue index of a batch that must be resent with acks=all, so that the checkpoint can
+// advance. This is necessary when the last batch was sent with acks=1 and there is nothing more to send.
 func (l *Lane) windowEndLocked() (uint64, bool) {
 	o := &l.out
 	if o.window.batches == 0 || o.sent == o.queue.head || o.inFlight.len() > 0 {
@@ -160,8 +160,8 @@ func (l *Lane) windowEndLocked() (uint64, bool) {
 	return i, true
 }
 
-// windowQuiet is the idle time after which a partition's last batch is resent with acks=all, if it was sent with
-// acks=1.
+// windowQuiet applies when a partition's last batch was sent with acks=1. After the partition has been idle for this
+// long, the batch is resent with acks=all.
 const windowQuiet = 20 * time.Millisecond
 
 // maySendLocked reports whether entry i may be sent without first querying the target for its last sequence. Call it
@@ -342,10 +342,10 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	l.wakeFetcherLocked(now)
 }
 
-// trimLocked advances the checkpoint past source offsets at the head of the queue that have no records to send. It does
-// nothing while the target may have records after the checkpoint. Compaction may have removed those records from the
-// source after they were copied. If the checkpoint moved past their offsets, newer source records would be mistaken for
-// them and skipped.
+// trimLocked advances the checkpoint past source offsets that have no records to send. It handles only offsets at the
+// head of the queue. It does nothing while the target may have records past the checkpoint, because compaction may have
+// removed those records from the source after they were copied. If the checkpoint moved past their offsets, newer
+// source records would be wrongly skipped as already copied.
 func (l *Lane) trimLocked() {
 	q := &l.out.queue
 	if l.out.incomplete || !l.inSyncLocked() {

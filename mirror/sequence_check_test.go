@@ -116,8 +116,8 @@ func TestDifferentBatchBoundaryAfterAMarkerKeepsTheEpoch(t *testing.T) {
 	require.Equal(t, route.Offset(106), r.commit().SourceOffset)
 }
 
-// Compaction removed two of the four copied records from the source, but kept the last one. The records after that one
-// are new, and no record may be sent twice.
+// Scenario: four records are copied to the target. Compaction then removes two of them from the source, but keeps the
+// fourth. The worker must treat the records after the fourth as new, and must not send any record twice.
 func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
@@ -135,8 +135,8 @@ func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 			r.respond(lastSequence(103))
 			r.feed(108, row.left...)
 			r.respond(logShows(103, 103))
-			// The lane fetches the records again twice: after it has read the target's log, and after it has corrected
-			// the number of records to skip.
+			// The worker refetches the source records two times. The first time is after it has read the target's log.
+			// The second is after it has corrected the number of records to skip.
 			r.feed(108, row.left...)
 			r.feed(108, row.left...)
 			var got []int

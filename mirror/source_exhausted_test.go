@@ -12,9 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// The target had six records after the checkpoint when the process crashed, and the source now has fewer. Regression
-// test: an idle partition waited forever for the missing source records. An active partition mistook new records for
-// the six copied records, and skipped them.
+// Regression test: after a crash, the target has six records past the checkpoint, but the source no longer has all six.
+// An idle partition must not wait forever for the missing source records. An active partition must not skip new records
+// as already copied.
 func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 	t.Parallel()
 	unread := logShows(55, 0)

@@ -7,7 +7,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// requestTooLargeError is the producer's error for a batch that it did not send because no request can hold it.
+// requestTooLargeError is the producer's error for a batch that is too large for any Produce request. The batch was not
+// sent.
 type requestTooLargeError interface {
 	error
 	MaxBatchBytes() int
@@ -17,8 +18,9 @@ type requestTooLargeError interface {
 // split, the lane lowers its batch size and the returned error is retriable. Otherwise the returned error halts the
 // partition.
 //
-// The lane fetches from its checkpoint again, so the batch boundaries change. That is safe, because each record keeps
-// its sequence number, and the takeover already handles changed boundaries for merged batches.
+// The records are fetched again from the checkpoint, and are grouped into different batches. That is safe, because each
+// record keeps its sequence number. Merging also changes batch boundaries, so the recovery code already handles this
+// case.
 func (l *Lane) splitLocked(i uint64, f *route.PartitionError) *route.PartitionError {
 	tooLarge, ok := errors.AsType[requestTooLargeError](f.Err)
 	q := &l.out.queue
@@ -31,7 +33,7 @@ func (l *Lane) splitLocked(i uint64, f *route.PartitionError) *route.PartitionEr
 		return &result
 	}
 	result.Class = route.Busy
-	if l.out.inFlight.len() == 0 { // with other batches in flight, the batch is split when its retry fails
+	if l.out.inFlight.len() == 0 { // if other batches are in flight, do not split yet; the batch is split when its retry fails
 		l.in.splitBytes = limit
 		l.resetLocked()
 	}

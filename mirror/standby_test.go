@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// sharedCheckpoint returns the checkpoint of a partition to which another owner is producing.
+// sharedCheckpoint returns the checkpoint of a partition that another worker is already copying.
 func sharedCheckpoint() offsets.Checkpoint {
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset = 100, true, 100
@@ -54,8 +54,8 @@ func TestStandbySendsNothingWhileTheOtherOwnerDoes(t *testing.T) {
 	require.Empty(t, why)
 }
 
-// During a handover, the new owner sends as soon as it has caught up. If the broker rejects its batch, it becomes a
-// standby.
+// When a partition moves between workers, the new worker starts to send as soon as it has caught up. If the broker
+// rejects its batch, the new worker becomes a standby.
 func TestNewOwnerSendsAlongsideThePreviousOne(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.Handover})
@@ -85,8 +85,8 @@ func TestNewOwnerSendsAlongsideThePreviousOne(t *testing.T) {
 	require.Empty(t, why)
 }
 
-// A producing lane becomes a standby when the broker rejects its batch because another worker is far ahead and has
-// already written those records.
+// Scenario: another worker is far ahead and has already written the same records, so the broker rejects this worker's
+// batch. This worker must then become a standby.
 func TestOvertakenOwnerBecomesAStandby(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(100), 1, Plan{Ownership: takeover.HotStandby})
@@ -111,8 +111,8 @@ func TestOvertakenOwnerBecomesAStandby(t *testing.T) {
 	require.Equal(t, route.Offset(150), r.commit().SourceOffset)
 }
 
-// The target's log is truncated after a lane has been a standby for a long time. The standby must fetch again from the
-// active worker's checkpoint.
+// Scenario: a worker has been a standby for a long time, and then the target's log is truncated. The standby must fetch
+// again from the active worker's checkpoint.
 func TestStandbyRefetchesFromTheOtherOwnersCheckpoint(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), 1, Plan{Ownership: takeover.HotStandby})
@@ -215,8 +215,8 @@ func TestNewOwnerJoinsAfterOffsetHoles(t *testing.T) {
 	require.Fail(t, "the lane has caught up but does not join the previous owner")
 }
 
-// joined responds to the lane's queries until the lane sends a batch or fetches again. The previous owner produces one
-// record between any two queries.
+// joined responds to the new worker's queries for the target's last sequence, until that worker sends a batch or
+// refetches. Between any two queries, the previous worker produces one more record.
 func (r *rig) joined() bool {
 	r.t.Helper()
 	for n := range 6 {
@@ -246,8 +246,8 @@ func TestNewOwnerJoinsAfterALongIdlePeriod(t *testing.T) {
 	require.True(t, r.joined(), "the lane keeps catching up but does not join the previous owner")
 }
 
-// If records have old timestamps, the broker may expire the producer ID after one worker has sent a batch, and then
-// store a second worker's copy of that batch too.
+// If records have old timestamps, two workers can cause a duplicate. The first worker sends a batch, and the broker
+// then expires the producer ID. The broker would now also store the second worker's copy of the batch.
 func TestOldRecordsAreNotSentByTwoOwnersAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, ownership := range []takeover.Ownership{takeover.Handover, takeover.HotStandby} {
@@ -271,8 +271,8 @@ func TestOldRecordsAreNotSentByTwoOwnersAtOnce(t *testing.T) {
 	}
 }
 
-// A new owner is not ready before the source has responded. Otherwise the previous owner would stop and the partition
-// would stall.
+// When a partition moves, the new worker must not report that it is ready until a fetch from the source has succeeded.
+// Otherwise the previous worker would stop and the partition would stall.
 func TestOwnerIsNotReadyBeforeTheSourceResponds(t *testing.T) {
 	t.Parallel()
 	for _, ownership := range []takeover.Ownership{takeover.Exclusive, takeover.Handover, takeover.HotStandby} {

@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: with read_uncommitted, records after the start of an open transaction did not count as lag.
+// Regression test: with read_uncommitted, records after the start of an open transaction must count as lag.
 func TestOpenTransactionsCountAsLagWithReadUncommitted(t *testing.T) {
 	t.Parallel()
 	for uncommitted, lag := range map[bool]int64{false: 0, true: 7} {

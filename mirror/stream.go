@@ -20,8 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Saver stores checkpoints. offsets.Store implements it. If another owner has stored newer checkpoints for some
-// partitions, Save lists those in an *offsets.ConflictError and stores the rest.
+// Saver stores checkpoints; offsets.Store implements it. Save rejects a checkpoint if another worker has stored a newer
+// one for the same partition. It lists the rejected checkpoints in an *offsets.ConflictError and stores the others.
 type Saver interface {
 	Save(ctx context.Context, checkpoints []offsets.Checkpoint) error
 }
@@ -34,7 +34,8 @@ type Deps struct {
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
 	Route      string // label of all metrics
-	// Waiting returns, by state, the number of partitions that have no lane yet. It is used for metrics and may be nil.
+	// Waiting returns the number of partitions that have not started copying yet, for each state. It is used for
+	// metrics and may be nil.
 	Waiting func() map[State]int
 	// Moved is called when the checkpoint of a partition has advanced. The lane's lock is held, so it must not block or
 	// call the lane. It may be nil.
@@ -106,7 +107,9 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 		case Recreated, Uncounted, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID: // no records were skipped
 		}
 	})
-	l.updateLimiters(m.limits) // after the lane is registered, so that it cannot miss a concurrent change of the limits
+	// Look up the rate limits only after the lane is registered. Otherwise a concurrent change of the limits could be
+	// missed.
+	l.updateLimiters(m.limits)
 	return l
 }
 
@@ -245,8 +248,8 @@ func (s *Stream) loop(ctx context.Context) {
 	}
 }
 
-// tickInterval is how often a stream runs its periodic work, such as retrying halted partitions and resending an idle
-// partition's last batch with acks=all.
+// tickInterval is the time between two runs of a stream's periodic work. That work includes retrying halted partitions,
+// and resending an idle partition's last batch with acks=all.
 const tickInterval = 50 * time.Millisecond
 
 func (s *Stream) commitLoop(ctx context.Context) error {

@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A partition whose target rejects everything for hours, for example with too few replicas, must not hold memory that
-// other partitions need.
+// The target can reject a partition's batches for hours, for example when it has too few replicas. Such a partition
+// must free its memory for other partitions.
 func TestLaneWithRejectedBatchesFreesItsMemory(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), 1, Plan{})

@@ -137,14 +137,16 @@ func (l *Lane) requestEpochLocked() {
 	l.bumpEpochLocked(a)
 }
 
-// restartTakeoverLocked begins a new takeover. No batch may be in flight.
+// restartTakeoverLocked makes the partition query the target's last sequence number again before it sends. No batch may
+// be in flight.
 func (l *Lane) restartTakeoverLocked() {
 	l.takeover.Restart(l.stream.now())
 	l.rewindLocked(l.out.incomplete)
 }
 
-// RecheckTarget starts a takeover to check whether the target has lost records. If it has, the route.on.target_lost
-// policy applies. The call is ignored if a takeover is already running or a batch is in flight.
+// RecheckTarget queries the target to check whether it has lost records. If it has, the route.on.target_lost policy
+// applies. The call is ignored if the partition is already verifying its position on the target, or if a batch is in
+// flight.
 //
 // A Produce request identifies its topic by name, and a broker that does not know a producer ID accepts any sequence
 // from it. A recreated target topic therefore causes no error, and an idle lane cannot detect it by itself.
@@ -175,7 +177,8 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	return &route.PartitionError{Class: route.Rejected, Code: codeTargetChanged, Err: err}
 }
 
-// targetSuspectLocked reports whether repeated takeovers have found the target partition missing, recreated or too short.
+// targetSuspectLocked reports whether repeated queries have shown that the target partition is missing, was recreated,
+// or has lost records.
 func (l *Lane) targetSuspectLocked() bool {
 	state, err := l.takeover.State(), l.takeover.Err()
 	if state != takeover.Querying && state != takeover.Halted || err == nil {

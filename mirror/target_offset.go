@@ -11,8 +11,8 @@ import (
 // codeForeign is Causeway's error code for a target partition to which another producer writes.
 const codeForeign = "FOREIGN_WRITER"
 
-// expectedOffsetLocked returns the target offset at which a batch should be stored. It assumes that, since the
-// checkpoint, the target has stored all of this lane's records and no other records.
+// expectedOffsetLocked returns the target offset at which a batch should be stored. It assumes that the target has
+// stored every record sent since the checkpoint, and that no other producer has written to the partition.
 func (l *Lane) expectedOffsetLocked(e *entry) route.Offset {
 	c := &l.pos.checkpoint
 	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq))

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Regression test: partitions that halt at startup have no lane, and were missing from the causeway_partitions gauge.
+// Regression test: the causeway_partitions gauge must include partitions that halt at startup, before they have begun
+// to copy records.
 func TestPartitionsWithoutALaneAreCounted(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()

@@ -58,8 +58,8 @@ type Checkpoint struct {
 	// Only the worker that wrote the previous checkpoint may change Clean from false to true (see [Advance]).
 	Clean bool
 	// AckedAt is the time of the target's last acks=all acknowledgement for this producer ID. It is zero if there has
-	// been no acknowledgement. It is also zero if the producer epoch was started after a takeover found unacknowledged
-	// records on the target.
+	// been no acknowledgement. It is also zero if the worker found unacknowledged records on the target and then
+	// started this producer epoch.
 	AckedAt time.Time
 	// Foreign is true if SourceOffset was written by another program, such as uReplicator or an operator's ZooKeeper
 	// client. Only ProducerID, ProducerEpoch and the topic IDs are kept from the previous checkpoint (-1 and zero if

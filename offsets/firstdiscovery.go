@@ -12,9 +12,10 @@ type RouteStore interface {
 	SaveRoute(ctx context.Context, r Route) error
 }
 
-// SaveFirstDiscovery stores the topics that were found when the route first listed the source topics, with their
-// partition counts. The route.start setting applies only to those partitions. SaveFirstDiscovery does nothing if such a
-// list is already stored. r is the route state as last read. Call it before any of the topics is mirrored.
+// SaveFirstDiscovery stores the result of the route's first topic discovery: the source topics and their partition
+// counts. The route.start setting applies only to those partitions. SaveFirstDiscovery does nothing if a result is
+// already stored. The argument r is the route state as last read. Call SaveFirstDiscovery before any of the topics is
+// mirrored.
 func SaveFirstDiscovery(ctx context.Context, s RouteStore, r Route, first map[string]int32) error {
 	return updateRoute(ctx, s, r, func(r *Route) bool {
 		if r.Discovered {

@@ -29,8 +29,8 @@ type Route struct {
 	// are discovered later are mirrored from their log start offset.
 	Discovered  bool
 	FirstTopics map[string]int32
-	// Looping lists, in sorted order, the source topics that are not mirrored because the last check found that they
-	// would form a replication loop.
+	// Looping lists source topics in sorted order. These topics are not mirrored, because according to the last check
+	// they would form a replication loop.
 	Looping []string
 	// Version counts the writes, and is 0 if nothing has been stored. SaveRoute rejects a Route whose Version differs
 	// from the stored one, and otherwise increments it.

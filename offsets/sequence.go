@@ -17,7 +17,7 @@ func Ahead(from, to int32) int64 {
 	return d
 }
 
-// QueryKind specifies how a takeover finds the last sequence of a producer ID on the target.
+// QueryKind specifies how a worker finds the last sequence number of a producer ID on the target.
 type QueryKind int8
 
 // The kinds of query.

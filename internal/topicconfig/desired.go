@@ -107,7 +107,8 @@ func commonCleanup(sources []Source) (common cleanup, known bool) {
 	return common, known
 }
 
-// mergeKey raises one merged config value, if necessary, so that it is also sufficient for the source topic s.
+// mergeKey updates one config of a target topic that receives several source topics. If the source topic s needs a
+// higher value than the merged config has so far, mergeKey raises the value.
 func mergeKey(merged map[string]string, key string, s Source, partitions int32) {
 	if codec := s.Configs[key]; key == CompressionType && codec != "" {
 		if merged[key] != "" && merged[key] != codec {

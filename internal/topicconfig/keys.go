@@ -93,8 +93,8 @@ func limit(configs map[string]string, key string) (n int64, known bool) {
 	return n, err == nil
 }
 
-// limitOrUnlimited parses a numeric config, and returns unlimited if the config is missing. Use it for limits that
-// older brokers do not have and therefore do not enforce.
+// limitOrUnlimited parses a numeric config, and returns unlimited if the config is missing. Use it for limits that were
+// added in later Kafka versions. An older broker does not report such a limit and does not enforce it.
 func limitOrUnlimited(configs map[string]string, key string) int64 {
 	if n, known := limit(configs, key); known {
 		return n

@@ -13,8 +13,9 @@ import (
 
 // Policy holds the exceptions to the rule that a target topic has the configs of its source topic.
 type Policy struct {
-	// Overrides are topic configs that every created topic gets, such as min.insync.replicas. They replace the source's
-	// values, and a target topic that follows them has no conflict.
+	// Overrides are topic configs, such as min.insync.replicas, that are set on every created topic. They replace the
+	// source's values. A difference from the source is not reported as a conflict if the target topic has the
+	// override's value.
 	Overrides map[string]string `yaml:"overrides"`
 	// Exclude lists topic configs that are neither copied nor compared.
 	Exclude []string `yaml:"exclude"`
@@ -106,8 +107,8 @@ func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestam
 }
 
 // DeadLetter returns the Policy and the Source that determine the configs of a dead-letter topic. A dead letter can be
-// the only remaining copy of a record, so the topic has no retention limit and no compaction. Overrides of the configs
-// that Keys lists, which include retention and cleanup.policy, are ignored.
+// the only remaining copy of a record, so the topic has no retention limit and no compaction. Overrides are ignored for
+// all configs in the Keys list, including retention and cleanup.policy.
 func (p Policy) DeadLetter() (Policy, Source) {
 	overrides := maps.Clone(p.Overrides)
 	maps.DeleteFunc(overrides, func(key, _ string) bool { return slices.Contains(Keys(), key) })

@@ -22,7 +22,7 @@ func parse(text string) map[string]string {
 	return configs
 }
 
-// topic returns the effective configs of a Kafka 3.9 topic, with the topic-level overrides that text lists.
+// topic returns the effective configs of a Kafka 3.9 topic. The argument text lists the topic-level overrides.
 func topic(text string) map[string]string {
 	return parse(`cleanup.policy=delete retention.ms=604800000 retention.bytes=-1 delete.retention.ms=86400000
 		min.compaction.lag.ms=0 max.compaction.lag.ms=` + unlimited + ` max.message.bytes=1048588 compression.type=producer

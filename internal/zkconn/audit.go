@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// auditLimit is the maximum number of znodes per tree whose ACL is checked at startup, to limit the load on
-	// ZooKeeper. If a tree was created without authentication, its top znodes are unprotected too, so a breadth-first
-	// search finds an unprotected znode early.
+	// auditLimit is the maximum number of znodes per tree that the startup ACL check reads. It limits the load on
+	// ZooKeeper. A partial check is enough: if a tree was created without authentication, its top znodes are
+	// unprotected too, and the check reads those first.
 	auditLimit = 2000
 
 	auditRetryMin = time.Second

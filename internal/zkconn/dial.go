@@ -65,7 +65,8 @@ type tlsConn struct{ *tls.Conn }
 // Close closes the TCP connection.
 func (c tlsConn) Close() error { return c.NetConn().Close() }
 
-// TransportAdvice returns a hint for the case that a server accepts a connection and then closes it.
+// TransportAdvice returns troubleshooting advice for an error message. The advice applies when a ZooKeeper server
+// accepts a connection and then closes it.
 func (s Security) TransportAdvice() string {
 	if s.TLS == nil {
 		return "if this port requires TLS, set " + s.tlsKey()
@@ -169,10 +170,10 @@ func (c *serverConn) Read(p []byte) (int, error) {
 	return c.reader.Read(p)
 }
 
-// SetReadDeadline shortens the read deadline that the client library sets. The library waits for two thirds of the
-// session timeout, which leaves no time to reach another server before mirroring is suspended. For the connect
-// response, the library waits ten times longer. That is too long, because a server that is starting accepts connections
-// and never responds on them.
+// SetReadDeadline shortens the read deadline that the ZooKeeper client library sets. The library's deadline is two
+// thirds of the session timeout, which leaves no time to reach another server before mirroring is suspended. The
+// library's deadline for the connect response is ten times longer still. That is too long, because a starting server
+// accepts connections but never responds on them.
 func (c *serverConn) SetReadDeadline(deadline time.Time) error {
 	timeout := c.dialer.lastGrant().timeout / 2
 	if c.reader == nil {

@@ -35,8 +35,10 @@ var (
 
 // OpError is a failed request.
 type OpError struct {
-	Op   string // such as "get" or "create"
-	Path string // for a transaction: the path of the failed operation or, if that is unknown, of the first operation
+	Op string // such as "get" or "create"
+	// Path is the znode of the failed request. For a transaction, it is the znode of the failed operation. If that
+	// operation is unknown, it is the znode of the first operation.
+	Path string
 	Err  error
 }
 

@@ -206,9 +206,9 @@ func (s *Session) createChroot(ctx context.Context) error {
 	return nil
 }
 
-// ExistsIfDenied corrects the error of a create request. It turns ErrDenied into ErrExists if the znode exists.
-// ZooKeeper checks the parent's ACL first, so it denies the request if an administrator has created the znode under a
-// read-only parent.
+// ExistsIfDenied corrects the error of a create request: it turns ErrDenied into ErrExists if the znode exists.
+// ZooKeeper checks the parent's ACL before it checks whether the znode exists. Under a read-only parent, it therefore
+// returns ErrDenied even if an administrator has already created the znode.
 func (s *Session) ExistsIfDenied(ctx context.Context, path string, err error) error {
 	return s.existsIfDenied(ctx, s.full(path), err)
 }

@@ -58,8 +58,9 @@ func (s Security) ACL() []zk.ACL {
 	return acl
 }
 
-// denied adds the likely cause to err, which reports a NoAuth response from the ensemble at address. ZooKeeper accepts
-// any digest credentials when a client connects, so a wrong password first appears as NoAuth on a node.
+// denied adds the likely cause to an error about a NoAuth response from ZooKeeper. ZooKeeper accepts any digest
+// credentials when a client connects. A wrong password therefore causes no error until the client accesses a protected
+// znode.
 func (s Security) denied(address string, err error) error {
 	if s.Digest == nil {
 		return fmt.Errorf("%w (NoAuth from ZooKeeper %s for an anonymous client): set %s to credentials that the node's ACL allows",

@@ -57,7 +57,8 @@ type Session struct {
 	dialer  *dialer
 	started time.Time
 
-	lastResponse atomic.Int64 // the start of the last request that got a response, in nanoseconds since started
+	// lastResponse is the send time of the last request that got a response, in nanoseconds since the Session started.
+	lastResponse atomic.Int64
 	connected    atomic.Bool
 	connections  atomic.Int64
 	established  chan struct{}
@@ -162,8 +163,8 @@ func (s *Session) ConnectionError() error { return s.dialer.lastError() }
 func (s *Session) ConnectionCount() int64 { return s.connections.Load() }
 
 // Silence returns how long ZooKeeper has not responded. The time is measured from the start of the last request that
-// got a response. The session cannot have expired while this time is shorter than Timeout, because the server restarted
-// its session timer when that request arrived.
+// got a response. The server restarted its session timer when that request arrived. As long as the result is shorter
+// than Timeout, the session therefore cannot have expired.
 func (s *Session) Silence() time.Duration {
 	return time.Since(s.started) - time.Duration(s.lastResponse.Load())
 }
@@ -231,8 +232,8 @@ func (s *Session) handleGrant(g grant) {
 	}
 	s.mu.Unlock()
 	if previous != 0 && previous != g.session && !s.cfg.Renew {
-		// Stopping the dialer should already prevent a new session. End anyway, because no write may be sent in a
-		// different session.
+		// The library has started a new session, although stopping the dialer should prevent that. Treat this Session
+		// as expired, because its writes must never be sent in a different ZooKeeper session.
 		s.end(ErrExpired)
 		return
 	}

@@ -98,8 +98,9 @@ func TestSessionSurvivesShortConnectionLoss(t *testing.T) {
 	})
 }
 
-// After a reconnect, the library restores its watches relative to the zxid of the latest response. Responses to queued
-// requests used to advance that zxid first, so earlier changes were never reported.
+// Regression test: a watch must report a change that was made while the client was disconnected. After a reconnect, the
+// library restores its watches relative to the zxid of the latest response. The bug was that responses to queued
+// requests advanced that zxid first, which hid the change.
 func TestWatchesReportChangesMadeWhileDisconnected(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

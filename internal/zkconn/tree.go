@@ -28,8 +28,8 @@ type Tree struct {
 	Address  string // the servers and the chroot
 	Security Security
 	Path     string // includes the chroot
-	// Sibling is the path of the route's other tree (Helix cluster or consumer group), if both trees use the same
-	// ensemble and credentials.
+	// Sibling is the path of the route's other znode tree. A route has two trees: its Helix cluster and its consumer
+	// group. Sibling is set only if both trees use the same ensemble and credentials.
 	Sibling string
 }
 
@@ -45,7 +45,8 @@ func OffsetsTree(address string, security Security, group string) Tree {
 	return Tree{Address: address, Security: security, Path: chroot + "/consumers/" + group}
 }
 
-// Link stores each tree's path in the other tree's Sibling field, if both use the same ensemble and credentials.
+// Link connects a route's two znode trees (Helix cluster and consumer group) by setting their Sibling fields. It does
+// nothing unless both trees use the same ensemble and credentials.
 func Link(a, b *Tree) {
 	x, y := a.Security.Digest, b.Security.Digest
 	if x != nil && y != nil && *x == *y && SameEnsemble(b.Address, a.Address) {
@@ -56,8 +57,8 @@ func Link(a, b *Tree) {
 // Report is the result of checking or updating the ACLs of a tree of znodes.
 type Report struct {
 	Nodes int // how many nodes were visited
-	// Open lists, in sorted order, the znodes whose ACL gives anonymous clients more permissions than the configured
-	// ACL.
+	// Open lists the insufficiently protected znodes in sorted order. Such a znode gives anonymous clients more
+	// permissions than the configured ACL does.
 	Open []string
 	// Changed is the number of nodes whose ACL Secure replaced.
 	Changed int
@@ -215,7 +216,9 @@ func (w *walker) visit(ctx context.Context, node string) error {
 	}
 	allowed := anonymousPermissions(w.Security.ACL())
 	if len(node) < len(w.Path) {
-		allowed |= zk.PermRead // An ancestor holds no data, and administrators often leave a chroot readable.
+		// Anonymous clients may read a znode above the route's tree. Such a znode holds no data, and administrators
+		// often leave a chroot readable.
+		allowed |= zk.PermRead
 	}
 	open, changed := anonymousPermissions(acl)&^allowed != 0, false
 	if w.update {
@@ -242,8 +245,9 @@ func (w *walker) visit(ctx context.Context, node string) error {
 	return nil
 }
 
-// secured returns the configured ACL, followed by the entries of acl that are for other users. If anonymous clients
-// were allowed to edit acl, none of its entries are kept, because an attacker may have added an entry.
+// secured returns the new ACL for a znode: the configured ACL, plus the existing entries for other users. If anonymous
+// clients were allowed to edit the existing ACL, none of its entries are kept, because an attacker may have added an
+// entry.
 func (w *walker) secured(acl []zk.ACL) []zk.ACL {
 	next := w.Security.ACL()
 	if anonymousPermissions(acl)&zk.PermAdmin != 0 {

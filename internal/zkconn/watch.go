@@ -24,10 +24,10 @@ type Event struct {
 	Path string
 }
 
-// Notify is called at most once per watch. It runs on the client library's goroutine and must not block. A call means
-// that the znode may have changed. The call happens before any response that shows the change is delivered. To see the
-// next change, read the znode again with a watch. Every watch fires after a reconnect. No watch fires when the session
-// ends; see Session.Done.
+// Notify is the callback of a watch. A call means that the znode may have changed. Notify is called at most once per
+// watch; to see the next change, read the znode again with a new watch. It runs on the client library's goroutine and
+// must not block. It is called before any read returns the changed data. Every watch fires after a reconnect. No watch
+// fires when the session ends; see Session.Done.
 type Notify func(Event)
 
 // watchKey identifies a watch on a znode or on its list of children.

@@ -58,8 +58,8 @@ func (m *Machine) Compare(from int32, queued []Batch) (Comparison, error) {
 	return Match, nil
 }
 
-// Dropped is called before the lane frees a batch that the target already has. It saves the information about the batch
-// that Compare and Recount need later.
+// Dropped is called before the worker frees a batch that is already on the target. It saves information about that
+// batch, because Compare and Recount need it later.
 func (m *Machine) Dropped(b Batch) {
 	switch {
 	case m.last.result.LastRecord.Digest == 0:
@@ -86,9 +86,9 @@ func (m *Machine) Recount(now time.Time, queued []Batch) (shift int32, ok bool) 
 	return int32(m.StoredFrom(m.last.matchEnd)), true
 }
 
-// timestampIdentifies reports whether a timestamp distinguishes the target's last record from another record with the
-// same key, value and headers. It returns false if the target topic uses LogAppendTime, or if the records all have the
-// same timestamp.
+// timestampIdentifies reports whether the target's last record can be identified by its timestamp. This matters when
+// several records have the same key, value and headers. The result is false if the target topic uses LogAppendTime, or
+// if all records have the same timestamp.
 func (m *Machine) timestampIdentifies() bool { return m.cfg.CreateTime && m.last.result.TimestampsVary }
 
 func (m *Machine) looksLikeLast(rec *batch.Record) bool {

@@ -153,7 +153,8 @@ func (m *Machine) Failures() int { return m.errs.failures }
 // Err returns the latest failure since the last acknowledgement, or nil.
 func (m *Machine) Err() *route.PartitionError { return m.errs.err }
 
-// Routine reports whether the takeover is only a check after an idle period, and has found no problem so far.
+// Routine reports whether the target is being queried only because the partition was idle, and no query has failed so
+// far.
 func (m *Machine) Routine() bool { return m.routine && m.errs.failures == 0 }
 
 // Stuck reports whether requests to the target have been failing for so long that the partition should free its memory.
@@ -161,7 +162,8 @@ func (m *Machine) Stuck(now time.Time) bool {
 	return m.errs.failures > 0 && now.Sub(m.failedAt) > m.cfg.HoldFor
 }
 
-// Restart begins a new takeover. No batch may be in flight.
+// Restart returns to the state Querying, in which the worker asks the target for its last sequence number. No batch may
+// be in flight.
 func (m *Machine) Restart(now time.Time) { m.enter(now, Querying) }
 
 // Halt stops the lane until Retry.

@@ -19,8 +19,8 @@ func (m *Machine) BeginConfirm(now time.Time) Decision {
 	return Decision{Action: Confirm}
 }
 
-// Acknowledged processes a successful acks=all response to a batch with the given maximum timestamp in ms. The response
-// proves that every earlier sequence is replicated, so it ends the takeover.
+// Acknowledged processes a successful acks=all response. The argument is the batch's maximum timestamp in ms. The
+// response proves that all earlier records are replicated, so the partition may now have several batches in flight.
 func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
 	m.contact, m.timestamp, m.errs = now, timestamp, errorState{}
 	if m.state == Confirming {
@@ -32,8 +32,8 @@ func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
 // OutcomeUnknown records that a batch got no response. The broker may still append it from its socket buffer.
 func (m *Machine) OutcomeUnknown(now time.Time) { m.lateUntil = now.Add(m.cfg.LateWriteWindow) }
 
-// BatchFailed enters the state Failing. The argument resent is true if the failed batch had records that the target is
-// believed to have already.
+// BatchFailed enters the state Failing. The argument resent is true if the failed batch was a resend: the target is
+// believed to have its records already.
 func (m *Machine) BatchFailed(now time.Time, err *route.PartitionError, resent bool) {
 	if m.state == Confirming && err.Class == route.Order && resent {
 		// A broker recognizes a duplicate only if its first and last sequence match one of the producer's last five
@@ -78,9 +78,10 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	return d
 }
 
-// ExpiryCheckAfter is how long a partition that copies records with old timestamps may be idle before it must query the
-// target's last sequence again. Shorter pauses need no query: brokers remove expired producer IDs only periodically, by
-// default every ten minutes, and no other worker takes over the partition that quickly.
+// ExpiryCheckAfter applies to partitions that copy records with old timestamps. After being idle for this long, such a
+// partition must query the target's last sequence again. Shorter pauses need no query, for two reasons. Brokers remove
+// expired producer IDs only periodically, by default every ten minutes. And no other worker takes over the partition
+// that quickly.
 const ExpiryCheckAfter = 30 * time.Second
 
 // CheckBeforeSend reports whether a batch may be sent without a new query. It is called while no batch is in flight. If
@@ -101,8 +102,8 @@ func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.T
 	case m.silentSince(now, m.contact), m.MayExpire(now, m.timestamp) && elapsed(now, m.contact) > ExpiryCheckAfter:
 		m.Restart(now)
 	case idle > 0 && !incomplete && fetched.Sub(m.contact) > idle && fetched.Sub(m.entered) > idle:
-		// The idle time ends when the batch was fetched; time in the queue does not count. A batch therefore causes at
-		// most one check of the target, however long it waits in the queue.
+		// Measure the idle time only until the batch was fetched, and ignore the batch's time in the queue. A batch
+		// therefore causes at most one check of the target, however long it waits in the queue.
 		m.Restart(now)
 		m.routine = true
 	default:
@@ -119,7 +120,8 @@ func (m *Machine) MayExpire(now time.Time, timestamp int64) bool {
 	return m.cfg.CreateTime && m.cfg.IDExpiration > 0 && now.Sub(time.UnixMilli(timestamp)) > m.cfg.IDExpiration/2
 }
 
-// knownToAllReplicas reports whether every electable replica knows the producer ID from a recent acks=all batch.
+// knownToAllReplicas reports whether a batch was recently acknowledged with acks=all. If so, every replica that can
+// become the leader knows the producer ID.
 func (m *Machine) knownToAllReplicas(now time.Time, c *offsets.Checkpoint) bool {
 	return c.Opened && !m.silentSince(now, c.AckedAt) && !m.MayExpire(now, m.timestamp)
 }
@@ -137,8 +139,8 @@ func elapsed(now, then time.Time) time.Duration {
 	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
 }
 
-// rejection tracks repeated rejections of the first batch after a takeover, all at the same sequence. The zero value
-// means that there are none.
+// rejection tracks how the broker repeatedly rejects the same sequence number when the worker starts or resumes
+// producing. The zero value means that no batch was rejected.
 //
 // Before KIP-360, a broker that has forgotten a producer ID accepts only sequence 0. It rejects every other batch with
 // UNKNOWN_PRODUCER_ID, or with OUT_OF_ORDER_SEQUENCE_NUMBER in Kafka 0.11, and no retry can succeed. The lane then

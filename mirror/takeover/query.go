@@ -16,12 +16,12 @@ const (
 	CodeUnknownProducer = "UNKNOWN_PRODUCER_ID"
 	CodeOutOfOrder      = "OUT_OF_ORDER_SEQUENCE_NUMBER"
 	CodeTargetLost      = "TARGET_LOST"        // the target lacks records that it acknowledged
-	CodeLastBatch       = "LAST_BATCH_MISSING" // the last batch that DescribeProducers reports was not found in the target's log
+	CodeLastBatch       = "LAST_BATCH_MISSING" // DescribeProducers reports a last batch, but it was not found in the log
 	CodeLogLong         = "LOG_LONG"           // the target's log is too long to read in one query, so another query is needed
 )
 
-// StaleViewTimeout is how long a broker may report an end offset or sequence that is lower than the replicated one. A
-// lagging follower can do that, and so can a former leader that has not yet learned of the election.
+// StaleViewTimeout is how long a broker may keep reporting an outdated end offset or sequence number. Such values can
+// come from a lagging follower, or from a former leader that has not yet learned of the election.
 const StaleViewTimeout = time.Minute
 
 // WantsQuery reports whether NextQuery would return a query, now or after the backoff.
@@ -70,9 +70,11 @@ func (m *Machine) HandleResult(now time.Time, v View, r offsets.QueryResult, err
 
 func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError) Decision {
 	if v.Large && now.Sub(m.entered) > m.cfg.HoldFor {
-		v.discard() // otherwise the lanes of one dead broker would hold the memory of all lanes
+		// Free the queued batches. Otherwise the partitions of one dead broker would use up the worker's memory.
+		v.discard()
 	}
-	if err.Code == CodeUnknownTopic { // a broker that has just started reports this for every topic
+	// A broker that has just started reports every topic as unknown, so the topic may still exist.
+	if err.Code == CodeUnknownTopic {
 		return m.suspectLoss(now, CodeUnknownTopic, fmt.Sprintf("target partition %s does not exist", m.cfg.Target))
 	}
 	t := &m.errs
@@ -131,9 +133,9 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	return Decision{}
 }
 
-// storedBeforeCheckpoint reports whether the target's last batch contradicts the checkpoint. By its sequence number,
-// the batch is newer than the checkpoint. By its target offset, the batch is older. This happens if the batch was
-// written to a recreated topic, and the worker stopped before it saw the response.
+// storedBeforeCheckpoint reports whether the target's last batch contradicts the checkpoint. In that case the batch has
+// a higher sequence number than the checkpoint, but a lower target offset. This happens if the batch was written to a
+// recreated topic, and the worker stopped before it saw the response.
 func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
 	if !c.Opened || r.First < 0 || r.After <= 0 || offsets.Ahead(c.Sequence, r.First) < 0 {
 		return false

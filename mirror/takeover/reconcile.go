@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// lastBatch holds the latest query result about the target's last batch, and the progress of comparing source records
-// with the target's records.
+// lastBatch holds the latest query result about the producer's last batch on the target. It also tracks how far the
+// source records have been compared with the target's records.
 type lastBatch struct {
 	result  offsets.QueryResult
 	trimmed bool // the target's log start offset is past the checkpoint
@@ -60,9 +60,9 @@ const (
 	AcceptLog               // a resent batch would be stored twice: move the checkpoint to LastBatchEnd instead
 )
 
-// Reconcile chooses the lane's next action. The argument last is the newest queued batch whose records are all on the
-// target, or nil. hasNext is true if the queue has a record that the target lacks. The lane calls BeginConfirm after
-// every result except KeepReading.
+// Reconcile chooses the next action while the worker skips already copied records. The argument last is the newest
+// queued batch that is completely on the target, or nil. hasNext is true if the queue has a record that is not on the
+// target yet. The caller must call BeginConfirm after every result except KeepReading.
 func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 	atEnd := last != nil && last.End == m.expected
 	replicated := m.last.expired && m.LastBatchEnd() > 0
@@ -84,7 +84,8 @@ func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 }
 
 // RequireLog checks that the producer's last batch was found in the target's log. It returns the action Wait if the
-// batch was found, or can never be found. Otherwise it schedules another read of the log or halts the partition.
+// batch was found. It also returns Wait if further searching is pointless, for example because retention has deleted
+// the batch. Otherwise it schedules another read of the log or halts the partition.
 func (m *Machine) RequireLog(now time.Time, c *offsets.Checkpoint) Decision {
 	switch {
 	case m.logDenied, m.last.visible():
@@ -103,18 +104,19 @@ func (m *Machine) ReadLog(now time.Time) Decision {
 }
 
 const (
-	// MaxReadsIfTrimmed limits how often the target's log is searched for the producer's last batch, if retention may
-	// have deleted that batch.
+	// MaxReadsIfTrimmed is the maximum number of searches for the producer's last batch in the
+	// target's log. It applies when retention may have deleted that batch.
 	MaxReadsIfTrimmed = 20
-	// MaxReads limits how often the target's log is searched for the producer's last batch, if retention cannot have
-	// deleted that batch. With the backoff, the reads take more than a minute, which is longer than a stalled follower
-	// stays in the ISR by default (replica.lag.time.max.ms).
+	// MaxReads is the maximum number of times that the worker searches the target's log for the producer's last batch.
+	// After that, the partition halts. A stalled follower can keep the batch invisible until the follower leaves the
+	// ISR (replica.lag.time.max.ms). The searches take more than a minute in total, which is longer than the default of
+	// that setting.
 	MaxReads = 60
 )
 
-// awaitLastBatch handles a batch that DescribeProducers reports as the last one, but that was not found in the target's
-// log. Usually that batch is not replicated yet, and the log is read again. It returns Wait if retention has probably
-// deleted the batch.
+// awaitLastBatch handles the case that DescribeProducers reports a last batch, but the batch is not found in the
+// target's log. Usually the batch is not replicated yet, so the log is read again. awaitLastBatch returns Wait if
+// retention has probably deleted the batch.
 //
 // If retention has deleted nothing after the checkpoint and the batch still does not appear, the partition halts. There
 // are two possible causes. Replication on the target may be stalled. Or the checkpoint reuses an old producer epoch,

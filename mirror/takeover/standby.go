@@ -51,7 +51,8 @@ type standby struct {
 	reloaded time.Time // when ReloadCheckpoint was last requested
 }
 
-// IsStandby reports whether another owner was ahead of this lane, and no batch of this lane was acknowledged since.
+// IsStandby reports whether this worker is a standby for the partition. A worker becomes a standby when another worker
+// is ahead of it. It stays a standby until one of its own batches is acknowledged.
 func (m *Machine) IsStandby() bool { return m.standby.role != active }
 
 // HealthyStandby reports whether the lane is a standby that has no errors, and waits only because another worker is
@@ -70,9 +71,9 @@ func (m *Machine) CaughtUp(now time.Time) bool {
 // BatchSent records that the lane has handed a batch to the producer.
 func (m *Machine) BatchSent() { m.standby.joined = m.standby.joined || m.standby.role == joining }
 
-// StopJoining cancels the attempt to produce alongside the previous owner during a handover, and reports whether such
-// an attempt was in progress. The lane calls it when source and target records do not match, because the comparison is
-// unreliable while another worker is still producing.
+// StopJoining is used while a partition moves between workers. It cancels the new worker's attempt to produce at the
+// same time as the previous worker, and reports whether there was such an attempt. It is called when source and target
+// records do not match, because that comparison is unreliable while the previous worker is still producing.
 func (m *Machine) StopJoining(now time.Time) bool {
 	if m.standby.role != joining {
 		return false

@@ -138,8 +138,8 @@ func putNumber(meta *bbolt.Bucket, key []byte, n int) error {
 }
 
 // incrementCount increments the stored number of checkpoints. It is called for the first checkpoint of a partition.
-// Checkpoints are never deleted, so finding a different number of checkpoints indicates corruption. Without the count,
-// partitions whose checkpoints were lost with a damaged page would appear to have never been mirrored.
+// Checkpoints are never deleted, so the file is corrupt if the actual number differs from the stored number. Without
+// this check, a damaged page could lose checkpoints unnoticed, and their partitions would be treated as new.
 func incrementCount(tx *bbolt.Tx) error {
 	meta := tx.Bucket(metaBucket())
 	n, err := number(meta, countKey())

@@ -8,8 +8,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
-// childVariable makes the test binary run as a child process that is killed, paused or runs out of disk space. Its
-// value selects the mode.
+// childVariable is the environment variable that makes the test binary run as a child process. Its value selects the
+// scenario: the child is killed, is paused, or runs out of disk space.
 const childVariable = "CAUSEWAY_BOLT_TEST_CHILD"
 
 func TestMain(m *testing.M) {

@@ -80,8 +80,8 @@ func TestCopiedDirectory(t *testing.T) {
 	require.Equal(t, 200, count(t, copied))
 }
 
-// The test corrupts a store in many ways. Open must return an error that names the file or, if only unused data was
-// corrupted, read everything correctly. It must never panic or return wrong data.
+// The test corrupts a store in many ways. Open must return an error that names the file. If only unused data was
+// corrupted, Open may instead read everything correctly. It must never panic or return wrong data.
 func TestDamagedFile(t *testing.T) {
 	t.Parallel()
 	const n = 300

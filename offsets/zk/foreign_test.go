@@ -218,8 +218,8 @@ func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 	require.ErrorIs(t, s.SaveRoute(t.Context(), offsets.NoRoute()), offsets.ErrCorrupt)
 }
 
-// Regression test: an ACL error on one partition was returned as a StorageError. That error stopped the worker, and
-// then stopped each worker to which the partition was reassigned.
+// Regression test: an ACL error on one partition must not be returned as a StorageError. A StorageError stops the
+// worker, and would also stop every worker that gets the partition next.
 func TestForeignACLAffectsOnlyItsPartition(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
@@ -376,8 +376,9 @@ func TestReaderNeverSeesAPartialWrite(t *testing.T) {
 	}
 }
 
-// Regression test: a reader got ErrMissing while another worker stored the first checkpoints of the same topic. It had
-// read the partition znodes before they were created, and the topic's znode afterwards.
+// Regression test: a reader must not get ErrMissing while another worker stores the first checkpoints of the same
+// topic. The bug occurred when the reader read the partition znodes just before that write, and the topic's znode just
+// after it.
 func TestConcurrentlyCreatedCheckpointIsNotMissing(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, newChroot())

@@ -313,7 +313,8 @@ func TestOpenNeedsNoServer(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// Regression test: events were read sequentially, which exceeded the operation timeout on a high-latency connection.
+// Regression test: reading all events must not exceed the operation timeout on a high-latency connection, as it did
+// when they were read one by one.
 func TestEventsAreReadDespiteHighLatency(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()

@@ -164,8 +164,9 @@ func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) e
 	return e
 }
 
-// markMissing sets ErrMissing for partitions that have no znodes although their topic's znode lists them. It first
-// reads such a partition again, because another worker may have stored its first checkpoint between the two reads.
+// markMissing detects deleted checkpoints. It sets ErrMissing for a partition that is listed in its topic's znode but
+// has no znodes of its own. It first reads such a partition again, because another worker may just have stored the
+// partition's first checkpoint.
 func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]entry) error {
 	topics := map[string]*topicNode{}
 	for p, e := range entries {

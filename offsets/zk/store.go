@@ -26,7 +26,9 @@ type Store struct {
 	paths   layout
 	cache   cache
 	parents parents
-	trimmed sync.Once // ensures that all event znodes are listed only once, when old events are first deleted
+	// trimmed ensures that the full list of event znodes is read only once per process. The list is needed the first
+	// time that old events are deleted.
+	trimmed sync.Once
 
 	rootMissing atomic.Bool // the missing chroot has been logged
 
@@ -65,8 +67,8 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// LastError returns the error of the last operation if the store was unavailable, or a recent checkpoint write that an
-// ACL rejected. It returns nil if there is no such error or the error has expired.
+// LastError returns a recent error of the store, or nil if there is none. It reports two kinds of error: the store was
+// unavailable during the last operation, or an ACL rejected a checkpoint write.
 func (s *Store) LastError() error { return cmp.Or(s.unavailable.get(), s.denied.get()) }
 
 // Load reads checkpoints. If the znodes of some partitions are unreadable, it returns the other checkpoints together

@@ -143,8 +143,8 @@ func TestStore(t *testing.T) {
 	})
 }
 
-// Regression test: a mistyped chroot was created automatically and looked like an empty store, so all records were
-// mirrored again.
+// Regression test: a mistyped chroot must not be created automatically. It would look like an empty store, and all
+// records would be mirrored again.
 func TestMissingChrootIsNotAnEmptyStore(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()

@@ -210,8 +210,8 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 }
 
 // transact stores a batch of checkpoints and the extra operations in one transaction. After a version conflict,
-// transact returns no error and evicts the whole batch from the cache, because when one entry is stale the others
-// usually are too.
+// transact returns no error and evicts the whole batch from the cache. If one cached checkpoint is stale, the others in
+// the batch are usually stale too.
 func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) error {
 	ops := slices.Clone(extra) // the extra operations come first, because they may create the parent znode
 	for _, w := range batch {
