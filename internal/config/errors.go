@@ -26,18 +26,18 @@ func (f *ValueError) Error() string { return fmt.Sprintf("%s %q: %s", f.Key, f.V
 // InvalidValue returns a *ValueError.
 func InvalidValue(key, value, reason string) error { return &ValueError{key, value, reason} }
 
-// JoinFileErrors joins the parse errors and the validation errors of the file at path, for programs that have no flags.
-// It removes flag names from the messages and applies DropFollowUpErrors.
+// JoinFileErrors combines the parse errors and the validation errors of a configuration file into one error. It is for
+// programs without command-line flags, so it removes flag names from the messages. It also removes the "missing value"
+// errors that a parse error may have caused.
 func JoinFileErrors(path string, fileErr, validationErr error) error {
 	return errors.Join(fileErr, PrefixEach(StripFlagNames(DropFollowUpErrors(validationErr, fileErr)), path+": "))
 }
 
-// DropFollowUpErrors removes "missing value" errors from the joined error err if the parse errors in fileErr may have
-// caused them.
+// DropFollowUpErrors removes misleading "missing value" errors from the joined error err. A value can appear to be
+// missing only because the file has a parse error. fileErr holds the parse errors.
 //
-// If a value could not be parsed, only the error for the same key is removed. After any other parse error, such as a
-// misspelled key, all "missing value" errors are removed, because any of the values could be in the part that was not
-// parsed.
+// If the value of one key could not be parsed, only the "missing value" error for that key is removed. Any other parse
+// error, such as a misspelled key, could hide any value. In that case, all "missing value" errors are removed.
 func DropFollowUpErrors(err, fileErr error) error {
 	var unread []string
 	anything := false

@@ -218,15 +218,15 @@ func defaultSpill() Spill {
 	}
 }
 
-// HandoverOverlap is the value of controller.rebalance.handover with which a partition's new owner starts before the
-// old owner has stopped.
+// HandoverOverlap is a value of controller.rebalance.handover. With this value, a partition's new owner starts before
+// the old owner has stopped.
 const HandoverOverlap = "overlap"
 
 // Replicas returns the number of workers that are assigned each partition of a topic. More than 1 means hot standbys.
 func (f *File) Replicas(topic string) int { return max(1, f.Route.Topics.Overrides[topic].Replicas) }
 
-// Spill returns the configuration of the spill queues. Its Dir is empty if worker.spill.dir is not set and checkpoints
-// are not stored in a directory.
+// Spill returns the configuration of the spill queues. The spill directory is worker.spill.dir, or by default a
+// subdirectory of the checkpoint directory. If there is neither, the field Dir is empty.
 func (f *File) Spill() queue.Config {
 	w := &f.Worker.Spill
 	c := queue.DefaultConfig()

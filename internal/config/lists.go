@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// IncludeKey is the name that messages use for the setting that lists the included topics.
+// IncludeKey is how messages refer to the setting that selects the topics to mirror.
 const IncludeKey = "route.topics.include (--topics)"
 
 // topicLists returns all settings of the configuration file that refer to source topics.
@@ -24,7 +24,7 @@ func (f *File) topicLists() selection.Lists {
 	}
 }
 
-// Lists returns the topic lists of the file that the filter was compiled from.
+// Lists returns the topic lists that were in the configuration file when this filter was compiled.
 func (f Filter) Lists() selection.Lists { return f.lists }
 
 // named reports whether an include pattern names the topic literally.

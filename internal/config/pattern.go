@@ -62,7 +62,8 @@ func (f Filter) SkipReason(topic string, internal bool) string {
 	return "matches no include pattern"
 }
 
-// Exclusion returns a reason that quotes the first exclude pattern that matches a topic, or "" if none matches.
+// Exclusion returns the reason why a topic is excluded. The reason quotes the first matching exclude pattern. The
+// result is "" if no exclude pattern matches.
 func (f Filter) Exclusion(topic string) string {
 	for _, p := range f.exclude {
 		if p.re.MatchString(topic) {

@@ -7,14 +7,14 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 )
 
-// RestartKeys returns the configuration keys whose values differ in the new configuration and that take effect only
-// after a restart. It does not return the values, because some are secrets.
+// RestartKeys returns the changed configuration keys that need a restart to take effect. It does not return the values,
+// because some are secrets.
 func (f *File) RestartKeys(next *File) []string {
 	return changedKeys("", reflect.ValueOf(f.withoutReloadable()), reflect.ValueOf(next.withoutReloadable()))
 }
 
-// withoutReloadable returns a copy of the configuration in which the keys that SIGHUP reloads are cleared. A newly
-// added key therefore requires a restart, unless this function clears it.
+// withoutReloadable returns a copy of the configuration without the keys that SIGHUP can reload. Changing any other key
+// requires a restart. When you add a reloadable key, clear it in this function too.
 func (f *File) withoutReloadable() File {
 	rest := *f
 	rest.Log.Level, rest.Route.Limits = "", Limits{}

@@ -209,7 +209,7 @@ func (f *File) ValidateWorker() error {
 	return errors.Join(append(errs, inFlightErr)...)
 }
 
-// minSpill is the lowest allowed value of worker.spill.max_bytes. It holds a few of the largest batches.
+// minSpill is the lowest allowed value of worker.spill.max_bytes. That size is enough for a few very large batches.
 const minSpill = conf.Bytes(64 << 20)
 
 // validateSpill validates worker.spill. The queue limits are checked even if spilling is disabled.

@@ -81,7 +81,7 @@ func TestPolicyAndDeadLetterValidation(t *testing.T) {
 	}
 }
 
-// Regression test: a worker reported `server.listen (--listen)`, although it has no such flag.
+// Regression test: a worker's error messages must not mention the --listen flag, because a worker has no such flag.
 func TestStripFlagNames(t *testing.T) {
 	t.Parallel()
 	f := Default()

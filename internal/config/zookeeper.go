@@ -56,9 +56,9 @@ func (a ZooKeeperAuth) digest(key string) (*zkconn.Digest, error) {
 
 // Resolve returns the effective settings for the ensemble at address. section is the key that contains z.
 //
-// If z has no auth block or no tls block, it inherits that block from the coordination settings. This happens only if
-// every server in address is also a coordination server. Credentials are therefore never sent to a server that they
-// were not configured for.
+// If z has no auth block or no tls block, the missing block is inherited from the coordination section. Nothing is
+// inherited if address lists a server outside the coordination ensemble. Credentials are therefore never sent to a
+// server that they were not configured for.
 func (z ZooKeeperSecurity) Resolve(section, address string, coordination Coordination) (zkconn.Security, error) {
 	s := zkconn.Security{AuthKey: section + ".auth", TLSKey: section + ".tls"}
 	if zkconn.SameEnsemble(address, coordination.ZooKeeper) {

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Command is an operator's request to reset the offset of one partition, or to retry the partition. The worker that
+// Command is an operator's request for one partition: either reset its offset, or retry mirroring it. The worker that
 // owns the partition executes the command once.
 type Command struct {
-	// To is the offset to reset the partition to. If it is nil, the partition is only retried. A reset includes a
-	// retry.
+	// To is the source offset from which mirroring continues after the reset. If To is nil, the worker only retries
+	// mirroring the partition. An offset reset also causes such a retry.
 	To *OffsetSpec
 	// From is the partition's producer epoch before the offset reset. A worker sets From when it first attempts the
 	// reset; until then From is nil. If the partition's current epoch differs from From, the reset has already been

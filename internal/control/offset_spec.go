@@ -31,8 +31,8 @@ const (
 	Latest   = "latest"
 )
 
-// Target is the keyword for resuming where the target partition ends. Mirroring continues with the first source record
-// that comes after the last copied record.
+// Target is the keyword for resuming where the target partition ends. The worker finds the last record that was copied
+// to the target, and continues with the next source record.
 const Target = "target"
 
 // ParseOffsetSpec parses earliest, latest, target, an offset, or an RFC 3339 time. The error is an *InvalidError with

@@ -50,9 +50,10 @@ type Cluster interface {
 	// differs, it returns control.ErrConflict. Some topics may then have been written, and State shows the other
 	// writer's change.
 	Write(ctx context.Context, topics []Topic) error
-	// Drop removes a topic, its pending commands, its pinned partitions and its entry in Route.Topics. The workers stop
-	// the topic's partitions and discard their state. The topic's settings are kept. If the settings were removed, a
-	// paused partition would be mirrored again for a moment, before its worker stops the partition.
+	// Drop removes a topic, together with its pending commands, its partition pins and its entry in Route.Topics. The
+	// workers stop the topic's partitions and discard their state. The topic's settings are kept, because they include
+	// the pause state. Without the settings, a paused partition would briefly be mirrored again before its worker
+	// stops.
 	Drop(ctx context.Context, topic string) error
 	// Drain sets Worker.Draining. It returns *control.NotFoundError if the worker has never joined.
 	Drain(ctx context.Context, worker string, on bool) error
@@ -64,8 +65,8 @@ type Cluster interface {
 	Pin(ctx context.Context, p route.Partition, worker string) error
 	// Configure changes the settings of a topic. It may call change more than once.
 	Configure(ctx context.Context, topic string, change func(*control.Topic)) error
-	// Command stores a command for the worker that runs the partition, now or later. If another command is already
-	// pending, control.Command.Replaces decides which command is kept.
+	// Command stores an operator's command for a partition. The partition's current or next owner executes the command.
+	// If another command is already pending, control.Command.Replaces decides which command is kept.
 	Command(ctx context.Context, p route.Partition, c control.Command) error
 	// AwaitCommand waits until the partition has no pending command. If the worker rejected c, it returns the reason.
 	AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (rejection string, err error)

@@ -36,8 +36,8 @@ type Route struct {
 	Topics map[string]string `json:"topics,omitempty"`
 }
 
-// Merge fills the empty fields of r with the values from the parameter own, and makes r.Topics non-nil. If a field has
-// different values in the two routes, Merge returns the differences and changes nothing.
+// Merge fills the empty fields of r from the other route, own. It also makes r.Topics non-nil. If the two routes have
+// conflicting values, Merge returns the differences and changes nothing.
 func (r *Route) Merge(own Route) (differences []Difference) {
 	merged := *r
 	merge := func(key, recorded, value string) string {
@@ -68,10 +68,10 @@ func (r *Route) Merge(own Route) (differences []Difference) {
 // follows the prefix.
 const MappingKey = "route.topics.mapping."
 
-// Difference is a config key whose value in a process differs from the value in the stored route record.
+// Difference describes a config key that has one value in this process and another value in the stored route record.
 type Difference struct{ Key, Recorded, Own string }
 
-// RouteMismatchError means that a process is configured for another route than the recorded one.
+// RouteMismatchError means that the route in a process's configuration does not match the stored route record.
 type RouteMismatchError struct {
 	Location    string // RouteStore.RouteLocation
 	Differences []Difference

@@ -53,8 +53,8 @@ func (t Topic) Clone() Topic {
 	return t
 }
 
-// Owner returns the worker that partition p is assigned to, or "". If the partition has several workers, it returns the
-// worker that the field First names, or else the worker whose name sorts first.
+// Owner returns the worker that partition p is assigned to, or "". If the partition has a hot standby, the field First
+// names the owner. Without an entry in First, the owner is the worker whose name sorts first.
 func (t Topic) Owner(p int32) string {
 	if _, has := t.Assigned[p][t.First[p]]; has {
 		return t.First[p]
@@ -113,7 +113,8 @@ type State struct {
 	Maintenance bool
 	// Excluded lists the topics that an operator has removed. Discovery ignores them.
 	Excluded map[string]bool
-	// Pins names the worker that a partition must run on whenever that worker is usable.
+	// Pins holds the worker of each pinned partition. The partition must run on that worker whenever the worker is
+	// usable.
 	Pins map[route.Partition]string
 	// Settings holds the settings of the topics that have any.
 	Settings map[string]control.Topic

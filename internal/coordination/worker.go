@@ -44,8 +44,9 @@ type Handler interface {
 	Suspend()
 	// Resume tells the worker that the backend is reachable again after a call of Suspend. It must not block.
 	Resume()
-	// Configure receives the settings of all topics that have any, at the start of a session and after each change.
-	// It may receive the same settings again. Calls do not overlap. The handler may keep the map but must not change it.
+	// Configure receives the topic settings at the start of a session and after each change. Topics without settings
+	// are omitted. It may receive the same settings again. Calls do not overlap. The handler may keep the map but must
+	// not change it.
 	Configure(settings map[string]control.Topic)
 	// ServeCommands executes commands until ctx is canceled at the end of the session. If it returns an error earlier,
 	// the backend calls it again.
@@ -58,9 +59,9 @@ type Commands interface {
 	Changed() <-chan struct{}
 	// Pending returns the commands that have not been completed yet. It must not be called concurrently.
 	Pending(ctx context.Context) ([]Command, error)
-	// SaveFrom stores the partition's current producer epoch in the field From of the stored command. If this worker
-	// applies the offset reset and then crashes, the next worker sees the changed epoch and does not repeat the reset.
-	// SaveFrom updates only the field Version of the argument c. It returns control.ErrConflict if the command was
+	// SaveFrom saves the partition's current producer epoch in the stored command (field From). This prevents a
+	// repeated offset reset: if the worker crashes after the reset, the next worker sees that the epoch has changed. In
+	// the argument c, only the field Version is updated. SaveFrom returns control.ErrConflict if the command was
 	// replaced or removed.
 	SaveFrom(ctx context.Context, c *Command, from control.Epoch) error
 	// Complete removes a command. If the worker rejected the command, the parameter rejection holds the reason, which

@@ -52,8 +52,8 @@ type Queue struct {
 	replaying chan struct{}
 }
 
-// NewQueue returns a Queue. It does no I/O. announce may be nil. Otherwise it is called with the producer ID of each
-// replay before anything is written, and an error from it cancels the replay.
+// NewQueue returns a Queue. It does no I/O. The optional callback announce receives the producer ID of each replay
+// before any record is written. If announce returns an error, the replay is canceled.
 func NewQueue(routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error) *Queue {
 	return &Queue{group: GroupPrefix + routeName, client: client, store: notes, announce: announce, replaying: make(chan struct{}, 1)}
 }
@@ -237,9 +237,9 @@ func (w *pass) processPartition(ctx context.Context, s partitionRange) error {
 // saveTimeout is the timeout for saving the replay progress. The save continues after the caller's context is canceled.
 const saveTimeout = 10 * time.Second
 
-// reserve checks that the replay progress can be saved before any record is replayed. It saves the current progress,
-// padded to the size that it will have after the replay. Without this check, a missing ACL or a progress text above the
-// brokers' offset.metadata.max.bytes would make every call replay the same records again.
+// reserve checks, before any record is replayed, that the replay progress can be saved. It saves the current progress,
+// padded to its final size. Saving can fail because of a missing ACL or the brokers' offset.metadata.max.bytes. Without
+// this check, every call would then replay the same records again.
 func (w *pass) reserve(ctx context.Context, topic string) error {
 	padding := 0
 	for _, s := range w.ranges {

@@ -208,8 +208,8 @@ func TestReplayFailsIfProgressCannotBeSaved(t *testing.T) {
 	o.requireReplay(Result{})
 }
 
-// The route in the opposite direction must be able to look up the replay's producer ID before the replay writes its
-// first record.
+// A replay must publish its producer ID before it writes any record, so that the route in the opposite direction can
+// look up that ID.
 func TestNothingIsReplayedIfAnnounceFails(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)
@@ -243,8 +243,8 @@ func TestReplayErrors(t *testing.T) {
 	o.requireReplay(Result{Replayed: 1})
 }
 
-// Regression test: the context ended while a record was in flight. The target appended the record, but the replay
-// progress was not saved.
+// Regression test: a replay is canceled while a record is in flight. The target still appends the record, so the replay
+// progress must be saved.
 func TestCanceledReplayCausesNoDuplicates(t *testing.T) {
 	t.Parallel()
 	o := newFixture(t)

@@ -186,8 +186,8 @@ func (l *Log) After(id int64) {
 	l.nextID = max(l.nextID, id+1)
 }
 
-// SetStore makes Flush persist error events in store. maxStored is the number of events that the store retains; older
-// events that are still waiting for Flush are discarded.
+// SetStore sets the store in which Flush persists error events. The store retains maxStored events. If more events than
+// that are waiting for Flush, the oldest are discarded.
 func (l *Log) SetStore(store Store, maxStored int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -296,7 +296,7 @@ func (l *Log) Since(id int64) []Event {
 	return slices.Clone(l.events[first:])
 }
 
-// anyType is the key of callers that wait for an event of any type.
+// anyType is the key used to wait for an event of any type.
 const anyType Type = ""
 
 // Await waits until the function ready returns true. It calls ready immediately, and again after each event of the

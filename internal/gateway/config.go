@@ -24,8 +24,9 @@ type Config struct {
 	Names string
 	// TLS configures the client-facing listeners. TLS is disabled unless a certificate is set.
 	TLS TLS
-	// AllowAnonymousClients permits a client certificate in Upstream without TLS.ClientCAFile. The brokers then
-	// authenticate every client of the gateway as the principal of that certificate.
+	// AllowAnonymousClients lets the gateway present a client certificate to the brokers without requiring certificates
+	// from its own clients (TLS.ClientCAFile). The brokers then treat every client as the principal of the gateway's
+	// certificate.
 	AllowAnonymousClients bool
 	// Connections limits the number of client connections.
 	Connections network.Quotas
@@ -37,8 +38,8 @@ type Config struct {
 	// MaxResponseBytes limits the total size of the responses that are buffered for address rewriting. A single
 	// response above this limit closes its connection.
 	MaxResponseBytes int64
-	// IdleTimeout closes a connection that has had no request in flight for this long, or whose transfer has stalled
-	// for this long.
+	// IdleTimeout is how long a connection may be idle before the gateway closes it. A connection is idle if it has no
+	// request in flight, or if its transfer has stalled.
 	IdleTimeout time.Duration
 	// FrameTimeout limits the wait for the next bytes of a partly received request. It also limits a client's TLS
 	// handshake, and the delivery of a buffered response.

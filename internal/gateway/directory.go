@@ -34,7 +34,7 @@ type directory struct {
 	metrics *metrics
 
 	mu            sync.Mutex          // guards the fields below
-	endpoints     map[int32]*endpoint // by index in ports, or by broker ID if names is set
+	endpoints     map[int32]*endpoint // keyed by port index, or by broker ID if brokers are selected by host name
 	indexByBroker map[int32]int32     // broker ID → index in ports
 }
 
@@ -45,9 +45,9 @@ func newDirectory(cfg Config, front int32, ports []int32, log hclog.Logger, m *m
 	}
 }
 
-// translate records a broker's address and returns the gateway address that represents the broker. Existing connections
-// to that gateway address may still be forwarded to a different broker address. translate closes those connections,
-// because their clients would keep sending requests to the wrong broker.
+// translate records a broker's address and returns the gateway address that represents the broker. If the gateway
+// address previously mapped to a different broker address, translate closes its existing connections. Otherwise their
+// clients would keep sending requests to the wrong broker.
 func (d *directory) translate(id int32, host string, port int32) (publicHost string, publicPort int32) {
 	at := net.JoinHostPort(host, strconv.Itoa(int(port)))
 	d.mu.Lock()
@@ -165,8 +165,8 @@ func (d *directory) register(p *pipe, index int32, bootstrap []string) []string 
 	return []string{s.address}
 }
 
-// confirm records the broker address to which a client connection is forwarded. It returns false if the gateway port or
-// host name that the client used now maps to a different broker address.
+// confirm records the broker address to which a client connection is forwarded. It returns false if that address is
+// outdated, because the gateway port or host name has since been mapped to another address.
 func (d *directory) confirm(p *pipe, index int32, at string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

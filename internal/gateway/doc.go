@@ -3,9 +3,10 @@
 //
 // Each client connection has one broker connection. Frames are streamed between the two, so memory use does not depend
 // on the frame size. The gateway inspects request headers and rewrites the responses that contain broker addresses
-// (responses.go). It blocks API versions that might contain addresses that it cannot rewrite (versions.go). It learns
-// the broker addresses from the responses that it forwards (directory.go), so it needs no Kafka credentials and sends
-// no requests of its own. SASL passes through, and clients authenticate directly with the brokers.
+// (responses.go). It blocks an API version if it might be unable to rewrite the addresses in the response
+// (versions.go). It learns the broker addresses from the responses that it forwards (directory.go), so it needs no
+// Kafka credentials and sends no requests of its own. SASL passes through, and clients authenticate directly with the
+// brokers.
 //
 // Guarantees:
 //   - Clients are never directed to a broker's real address.

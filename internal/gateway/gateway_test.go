@@ -260,8 +260,8 @@ func TestApiVersionsListsOnlyAllowedVersions(t *testing.T) {
 	}
 	require.Equal(t, int16(15), highest[keyFetch])
 	require.NotContains(t, highest, int16(kmsg.Vote))
-	// A client that sends an ApiVersions request with a version that is too new gets UNSUPPORTED_VERSION and the
-	// supported versions, so that it can retry.
+	// If the version of an ApiVersions request is too new, the client gets UNSUPPORTED_VERSION and the list of
+	// supported versions. The client can then retry.
 	newer := &kmsg.ApiVersionsRequest{Version: 9}
 	frame := kmsg.NewRequestFormatter().AppendRequest(nil, newer, 8)
 	_, err = conn.Write(append(frame[:len(frame):len(frame)], frame...))

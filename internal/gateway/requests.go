@@ -42,8 +42,8 @@ func parseRequest(head []byte, allowed map[int16]versionRange) (pendingRequest, 
 	return a, nil
 }
 
-// frame builds an ApiVersions version 0 request. The gateway forwards it instead of a client's ApiVersions request
-// whose version is too new.
+// frame builds an ApiVersions version 0 request. If the version of a client's ApiVersions request is too new, the
+// gateway sends this request to the broker instead.
 func (a pendingRequest) frame() []byte {
 	f := binary.BigEndian.AppendUint32(nil, requestHead-4)
 	f = binary.BigEndian.AppendUint16(f, uint16(a.key))

@@ -22,9 +22,9 @@ var (
 // section, because a typo can move a secret to any key in it.
 func sensitive(key string) bool { return sensitiveKey.MatchString(key) }
 
-// printableName returns the name of an unknown key for an error message. In a section with credentials, it masks a key
-// that has no value, because that key may be part of a password. For example, inside { }, YAML parses "password:abc" as
-// a key without a value, and it does the same with "bc" in "password: a,bc".
+// printableName returns the name of an unknown key for an error message. A syntax mistake can make YAML parse part of a
+// password as a key without a value. For example, inside { }, "password: a,bc" gives the key "bc". In a section with
+// credentials, printableName therefore masks every key that has no value.
 func printableName(section string, name, value *yaml.Node) string {
 	if sensitive(section) && value.ShortTag() == "!!null" {
 		return redact.Mask
@@ -32,9 +32,9 @@ func printableName(section string, name, value *yaml.Node) string {
 	return name.Value
 }
 
-// printableVariable returns the name of an unset environment variable for an error message. Part of a password that
-// contains ${ is parsed as a variable name. The name is therefore masked, unless the placeholder is the whole value or
-// the name looks like a typical environment variable.
+// printableVariable returns the name of an unset environment variable for an error message. If a password contains ${,
+// the text after it is parsed as a variable name, so the name is normally masked. The name is shown in two cases:
+// ${NAME} is the whole value, or the name looks like a typical environment variable.
 func printableVariable(name, value string) string {
 	if variableName.MatchString(name) || strings.TrimSpace(value) == "${"+name+"}" {
 		return name

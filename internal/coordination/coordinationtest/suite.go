@@ -240,7 +240,7 @@ func rejection(t *testing.T, b Backend) {
 	t.Helper()
 	c, ctx, command := lead(t, b), t.Context(), resetTo(t, "5")
 	queue := receive(t, join(t, b, "w1", nil).commands)
-	for _, reason := range []string{"out of range", ""} { // an earlier rejection must not be reported when the same command is sent again
+	for _, reason := range []string{"out of range", ""} { // after a rejected command is sent again, the old rejection must not be reported
 		require.NoError(t, c.Command(ctx, orders(0), command))
 		short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 		_, err := c.AwaitCommand(short, orders(0), command)

@@ -10,8 +10,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 )
 
-// Admin changes the configuration of a Helix cluster. Every write is a compare-and-set or a transaction. A method
-// returns ErrLost only if the response was lost and reading the znodes cannot show whether the write was applied.
+// Admin changes the configuration of a Helix cluster. Every write is a compare-and-set or a transaction. If a response
+// is lost, a method reads the znodes to find out whether the write was applied. It returns ErrLost only if the outcome
+// is still unknown.
 type Admin struct {
 	session *Session
 	cluster Cluster

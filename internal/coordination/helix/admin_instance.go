@@ -20,9 +20,9 @@ type Instance struct {
 	Disabled map[string][]string
 }
 
-// newInstance returns the config that a participant registers when it joins. Host and port are parsed from the name if
-// possible. The port is never empty, because uReplicator's Java processes read the port when they look up an instance's
-// host, and fail if it is empty.
+// newInstance returns the instance config that a participant registers when it joins. The host and the port are parsed
+// from the instance name if possible. The port is never empty, because uReplicator's Java processes fail on an empty
+// port.
 func newInstance(name string) Instance {
 	in := Instance{Name: name, Host: name, Port: "0", Enabled: true}
 	if at := strings.LastIndexByte(name, '_'); at > 0 && at < len(name)-1 {

@@ -50,8 +50,8 @@ func (c *Controller) Leader() string {
 	return c.leader
 }
 
-// ConnectionError returns the reason why the latest session cannot reach ZooKeeper, or the ACL error that ended the
-// last session. It returns nil if the last connection attempt succeeded.
+// ConnectionError returns the latest ZooKeeper connection error. If an ACL error ended the last session, it returns
+// that error. It returns nil if the last connection attempt succeeded.
 func (c *Controller) ConnectionError() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,7 +70,7 @@ func (c *Controller) setLeader(name string) {
 	c.leader = name
 }
 
-// recordDenied stores the error that ended a session if it is an ACL error, so that ConnectionError can return it.
+// recordDenied checks whether a session ended with an ACL error. If so, it stores the error for ConnectionError.
 func (c *Controller) recordDenied(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,8 +146,8 @@ func (c *Controller) runSession(ctx context.Context, retry *backoff.Backoff) err
 	}
 }
 
-// errSilent makes the leader give up leadership when ZooKeeper has not responded for so long that the session has
-// expired or soon will.
+// errSilent means that ZooKeeper has not responded for too long: the session has expired or soon will. The leader then
+// gives up leadership.
 var errSilent = errors.New("no response from ZooKeeper; the session may have expired")
 
 // errNotLeader makes the leader give up leadership when the LEADER znode was deleted or belongs to another session.
@@ -184,8 +184,8 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	return err
 }
 
-// silenceChecks sets how often watchSilence checks whether ZooKeeper is still responding. It is the number of checks
-// per SilenceLimit interval.
+// silenceChecks is the number of times per SilenceLimit interval that the leader checks whether ZooKeeper still
+// responds.
 const silenceChecks = 20
 
 // watchSilence returns errSilent when ZooKeeper has not responded for SilenceLimit, so that the leader stops before its

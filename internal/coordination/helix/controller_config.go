@@ -18,14 +18,15 @@ type ControllerConfig struct {
 	// MaxOutstanding is the maximum number of messages in the queue of one instance. A queue with more than about
 	// 26,000 messages cannot be listed, because the response exceeds ZooKeeper's size limit.
 	MaxOutstanding int
-	// StaleAfter is how long a message that can no longer be executed stays in a queue before the controller deletes
-	// it.
+	// StaleAfter is how long the controller waits before it deletes a stale message from a queue. A message is stale if
+	// its recipient can no longer execute it.
 	StaleAfter time.Duration
 	// Overlap lets the new owner of a partition go ONLINE and start working while the old owner is still ONLINE. Enable
 	// it only if the participants tolerate two owners at the same time.
 	Overlap bool
-	// Started reports whether an instance that has a partition ONLINE has started working on it, so that the old owner
-	// can go OFFLINE. It is polled and must not block. If it is nil, ONLINE counts as started.
+	// Started reports whether a partition's new owner, which is already ONLINE, has started working on the partition.
+	// The old owner can then go OFFLINE. The controller polls Started, so it must not block. If Started is nil, the
+	// state ONLINE is sufficient.
 	Started func(resource, partition, instance string) bool
 }
 

@@ -126,8 +126,8 @@ func (c *Controller) electionRecords(s *Session, epoch int64) (set, create []byt
 	return set, create, err
 }
 
-// guard returns the znode version check that fences former leaders. It is used when this session has already won the
-// election, for example if the response to the election transaction was lost.
+// guard returns the znode version check that fences former leaders. It is used when this session turns out to be the
+// leader already. That can happen if the response to the election transaction was lost.
 func (c *Controller) guard(ctx context.Context, s *Session) (Guard, bool, error) {
 	record, stat, err := s.GetRecord(ctx, c.cfg.Cluster.epochPath(), nil)
 	if err != nil {
@@ -167,7 +167,7 @@ func (c *Controller) readEpoch(ctx context.Context, s *Session) (epoch int64, ve
 	return epoch, stat.Version, nil
 }
 
-// install makes the writes of a newly elected Helix controller: it adds an entry to the controller history and
+// install does what every newly elected Helix controller must do. It adds an entry to the controller history and
 // overwrites the state model definition.
 func (t *Term) install(ctx context.Context) error {
 	name, now := t.c.cfg.Name, time.Now()

@@ -161,7 +161,7 @@ func (t *Term) readOnce(p znodeRef) bool {
 	return strings.HasPrefix(p.path, t.cluster().externalViews()) || !p.dir && strings.Contains(p.path, "/MESSAGES/")
 }
 
-// prepare makes the writes that a newly elected leader must make, and loads the whole cluster state.
+// prepare performs the initial ZooKeeper writes of a newly elected leader, and loads the whole cluster state.
 func (t *Term) prepare(ctx context.Context) error {
 	if err := t.install(ctx); err != nil {
 		return err
@@ -410,8 +410,8 @@ func (t *Term) applyController(r readResult, name, message string) []znodeRef {
 	return nil
 }
 
-// applySync handles a message to the controller. A participant sends a session change message when it receives a
-// message for one of its previous sessions. The controller then reads all live instances again.
+// applySync handles a message to the controller. If a participant receives a message for one of its old sessions, it
+// sends a "session change" message to the controller. The controller then reads all live instances again.
 func (t *Term) applySync(r readResult, id string) []znodeRef {
 	m := parseMessage(id, r.record)
 	if m.Type != msgSessionChange && m.Type != msgNoOp {
@@ -487,8 +487,8 @@ func distinct(refs []znodeRef) []znodeRef {
 	return slices.Compact(refs)
 }
 
-// isOpError reports whether a ZooKeeper transaction failed because of one of its operations, and not because of the
-// version check that fences former leaders. The other operations can then be retried individually.
+// isOpError reports whether a ZooKeeper transaction failed because of an ordinary operation. The other operations can
+// then be retried individually. It returns false if the leader's fencing check failed.
 func isOpError(err error) bool {
 	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrExists) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrDenied)
 }

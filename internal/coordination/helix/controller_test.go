@@ -261,8 +261,8 @@ func TestPause(t *testing.T) {
 	})
 }
 
-// Regression test: if an external view was waiting to be written when the cluster was paused, the controller ran in a
-// busy loop until the cluster was resumed.
+// Regression test: while the cluster is paused, the controller must not busy-loop, even if an external view is waiting
+// to be written.
 func TestPausedLeaderDoesNotBusyLoop(t *testing.T) {
 	t.Parallel()
 	term := &Term{c: &Controller{cfg: DefaultControllerConfig()}, snap: newSnapshot()}
@@ -430,7 +430,7 @@ func TestQueuesAreBounded(t *testing.T) {
 	}
 }
 
-// A message that will never be executed blocks its partition only until StaleAfter has passed.
+// A stale Helix message blocks the transitions of its partition, but only until the StaleAfter timeout has passed.
 func TestStaleMessagesAreRemoved(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -522,7 +522,7 @@ func TestControllerWaitsForItsCluster(t *testing.T) {
 	r := newFixture(t)
 	require.NoError(t, r.session().DeleteTree(t.Context(), r.cfg.Cluster.Root()))
 	l := r.controller("ctrl1")
-	// Create an unrelated cluster only as a delay. During that delay, the controller tries to become the leader of its
+	// Let some time pass by creating an unrelated cluster. Meanwhile, the controller tries to become the leader of its
 	// own cluster, which does not exist yet.
 	r.cfg.Cluster += "-unrelated"
 	require.NoError(t, NewAdmin(r.session(), r.cfg.Cluster).CreateCluster(t.Context(), nil))
@@ -598,8 +598,8 @@ func TestDisconnectedLeaderReportsNoLeader(t *testing.T) {
 	require.Equal(t, "ctrl1", l.Leader(), "in the next term")
 }
 
-// Regression test: a standby added a watch on LEADER at every poll, and the watches accumulated as long as the leader
-// was running.
+// Regression test: a standby controller must keep only one watch on the LEADER znode. It must not add a watch at every
+// poll.
 func TestStandbyWatchesTheLeaderOnce(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

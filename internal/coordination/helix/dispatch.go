@@ -27,7 +27,7 @@ type dispatcher struct {
 	deferred  map[string]map[string]bool
 	stale     map[string]time.Time // message path → when the message was first found to be stale
 	handovers handovers
-	done      []string // paths of the messages in the controller's own queue that it has processed
+	done      []string // paths of the already processed messages in the controller's own queue
 }
 
 // send computes the transitions of the given resources and sends as many as fit in the instances' message queues.
@@ -83,7 +83,8 @@ func (t transition) canBatchWith(o transition) bool {
 		t.factory == o.factory
 }
 
-// postpone records that the message's resource must be evaluated again when the receiving instance's queue is shorter.
+// postpone handles a message that does not fit into an instance's queue. It records the message's resource, so that the
+// controller tries again when the queue is shorter.
 func (d *dispatcher) postpone(m *Message) {
 	if d.deferred[m.Target] == nil {
 		d.deferred[m.Target] = map[string]bool{}
@@ -91,8 +92,8 @@ func (d *dispatcher) postpone(m *Message) {
 	d.deferred[m.Target][m.Resource] = true
 }
 
-// markHandoversDirty schedules a new evaluation of each resource in which a partition's old owner is waiting for the
-// new owner to start.
+// markHandoversDirty makes the controller check the resources with an unfinished handover again. In such a handover, a
+// partition's old owner is waiting for the new owner to start.
 func (d *dispatcher) markHandoversDirty() {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
@@ -101,9 +102,9 @@ func (d *dispatcher) markHandoversDirty() {
 	}
 }
 
-// markDeferredDirty handles resources whose messages did not fit into an instance's queue. When that queue is half
-// empty, these resources are scheduled for a new evaluation. Without that threshold, every deleted message would cause
-// a new evaluation of all waiting resources.
+// markDeferredDirty retries the resources whose messages did not fit into an instance's queue. It waits until that
+// queue is half empty. Otherwise, the controller would recompute the transitions of all waiting resources after every
+// deleted message.
 func (d *dispatcher) markDeferredDirty() {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()

@@ -31,8 +31,8 @@ func comparePartitions(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 
-// nextState returns the next state that a partition must enter to get from one state of the OnlineOffline model to
-// another, or "" if there is no such state.
+// nextState returns the next state on the path between two states of the OnlineOffline model. It returns "" if there is
+// no next state.
 func nextState(from, to State) State {
 	switch {
 	case from == Online && (to == Offline || to == Dropped), from == Error && to == Offline:
@@ -86,7 +86,8 @@ func (s *snapshot) decide(resource string, overlap bool) []transition {
 // inFlightMessages maps an instance to its pending messages for one partition.
 type inFlightMessages map[string][]*Message
 
-// busy returns, per partition, the messages for a resource that are still in the queues of live sessions.
+// busy returns the in-flight messages of a resource, by partition. A message is in flight while it is in the queue of a
+// live session.
 func (s *snapshot) busy(resource string) map[string]inFlightMessages {
 	busy := map[string]inFlightMessages{}
 	for instance, ids := range s.pending[resource] {
@@ -189,9 +190,10 @@ func (s *snapshot) desired(resource, partition, instance string) State {
 	return ""
 }
 
-// limitReplicas filters the transitions of one partition so that it is not ONLINE on more instances than REPLICAS
-// allows. While a transition is in flight, the partition counts as being in both the old and the new state. A new owner
-// therefore goes ONLINE only after the old owner is OFFLINE and the message for that transition has been deleted.
+// limitReplicas filters the transitions of one partition, so that at most REPLICAS instances have the partition ONLINE.
+// While a transition is in flight, the partition counts as being in both the old and the new state. A new owner
+// therefore goes ONLINE only after two events: the old owner has gone OFFLINE, and the old owner's transition message
+// has been deleted.
 func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inFlightMessages) []transition {
 	if len(wanted) == 0 {
 		return nil

@@ -9,7 +9,7 @@ const (
 	// handoverPollInterval is how often the controller checks whether a new owner has started.
 	handoverPollInterval = 50 * time.Millisecond
 	// handoverTimeout is the longest time that a partition's old owner stays ONLINE while waiting for the new owner to
-	// start. The wait is limited because the problem that blocks the new owner may be blocking the old owner too.
+	// start. The wait is limited because both owners may be blocked by the same problem.
 	handoverTimeout = 30 * time.Second
 )
 
@@ -46,8 +46,8 @@ func (r *handovers) filter(s *snapshot, resource string, all []transition, now t
 	return due
 }
 
-// awaitsNewOwner reports whether a partition is moving from t.instance to a live, enabled instance that has not started
-// working on it yet.
+// awaitsNewOwner reports whether the old owner of a partition, t.instance, should wait for the new owner. That is the
+// case if the new owner is live and enabled, but has not started working on the partition yet.
 func (r *handovers) awaitsNewOwner(s *snapshot, t transition) bool {
 	ideal := s.ideals[t.resource]
 	if ideal == nil || ideal.disabled {

@@ -17,7 +17,7 @@ var (
 	ErrDeposed = errors.New("no longer the leader")
 	// ErrRejected means that a precondition of the operation is not met. Nothing was changed.
 	ErrRejected = errors.New("operation rejected")
-	// ErrNotSetUp means that znodes that Helix requires for the cluster or instance do not exist.
+	// ErrNotSetUp means that some required Helix znodes of the cluster or the instance are missing.
 	ErrNotSetUp = errors.New("not set up")
 )
 

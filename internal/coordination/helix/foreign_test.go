@@ -21,8 +21,8 @@ func foreignTransition(target, session, resource string) *Message {
 	}, "0")
 }
 
-// Regression test: the participant executed a transition with an invalid resource name, failed to write the result, and
-// then left and rejoined the cluster in a loop.
+// Regression test: a transition message with an invalid resource name must not make the participant leave and rejoin
+// the cluster in a loop.
 func TestInvalidResourceNameDoesNotEndParticipantSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -39,8 +39,7 @@ func TestInvalidResourceNameDoesNotEndParticipantSession(t *testing.T) {
 	require.Same(t, session, m.p.Session())
 }
 
-// Regression test: when a message with an invalid resource name was deleted, the controller tried to read that
-// resource's current state. The resulting error made the controller give up leadership.
+// Regression test: the controller must remain the leader when a message with an invalid resource name is deleted.
 func TestInvalidResourceNameDoesNotEndTerm(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -64,8 +63,7 @@ func TestInvalidResourceNameDoesNotEndTerm(t *testing.T) {
 	require.Empty(t, l.terms, "the term must not be interrupted")
 }
 
-// Regression test: the controller treated ErrNotEmpty as a successful deletion, so it retried and logged the deletion
-// at every check.
+// Regression test: the controller must delete a stale message even if its znode has children.
 func TestStaleMessageWithAChildIsRemoved(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -110,8 +108,8 @@ func TestZnodesWithUnexpectedChildrenCanBeDeleted(t *testing.T) {
 	}
 }
 
-// Copying a tree to another ZooKeeper turns ephemeral znodes into persistent znodes. Such znodes used to block
-// elections and joins, and made dead instances appear live forever.
+// Regression test: copying a tree to another ZooKeeper turns ephemeral znodes into persistent znodes. These znodes must
+// not block elections or joins, and must not make dead instances appear live.
 func TestPersistentLeaderAndLiveInstanceZnodesDoNotBlock(t *testing.T) {
 	t.Parallel()
 	r, s := newFixture(t), newOwnerTracker()

@@ -40,8 +40,8 @@ func newMessageID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// newTransition builds a state transition message from m, in which the caller has set the source, target, resource,
-// states and creation time.
+// newTransition completes m as a state transition message. The caller must already have set the source, target,
+// resource, states and creation time.
 func newTransition(m Message, partitions ...string) *Message {
 	m.ID, m.Type, m.Status, m.StateModel, m.Factory = newMessageID(), msgTransition, msgNew, OnlineOffline, DefaultFactory
 	m.Partitions, m.Batch = partitions, len(partitions) > 1

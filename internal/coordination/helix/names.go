@@ -19,8 +19,8 @@ const (
 	DefaultFactory = "DEFAULT"
 )
 
-// PublishedVersion is the Helix version that Causeway advertises. Java Helix up to 0.9 requires every component of a
-// version number to be at least the minimum, so it wrongly considers 1.x and 2.x incompatible. All Helix versions
+// PublishedVersion is the Helix version that Causeway advertises. Java Helix up to 0.9 compares each part of a version
+// number separately with its minimum version. It therefore wrongly treats 1.x and 2.x as too old. All Helix versions
 // accept 0.6.8 and send batch messages to participants with that version.
 const PublishedVersion = "0.6.8"
 

@@ -35,14 +35,13 @@ type Handler interface {
 	Transition(ctx context.Context, t Transition) error
 	// Reset moves partitions from any state to OFFLINE. It is called when the session ends, when the participant stops,
 	// and when a message requests an invalid transition. No Transition call for these partitions runs at the same time.
-	// At the end of a session, ctx is not canceled together with the context of Run, so the handler must apply its own
-	// timeout.
+	// At the end of a session, canceling Run does not cancel ctx, so the handler must apply its own timeout.
 	Reset(ctx context.Context, partitions []Partition)
-	// Suspend is called when ZooKeeper has not responded for so long that the session may soon expire and the
-	// partitions may be assigned to another instance. It must not block.
+	// Suspend is called when ZooKeeper has not responded for too long. The session may soon expire, and the partitions
+	// may then be assigned to another instance. It must not block.
 	Suspend()
-	// Resume undoes Suspend. It is called when ZooKeeper responds again and the session still owns the live instance
-	// znode, or when the participant has rejoined with a new session after a Reset. It must not block.
+	// Resume undoes Suspend, and must not block. It is called in two cases. Either ZooKeeper responds again and the
+	// session still owns the live instance znode, or the participant has rejoined with a new session after a Reset.
 	Resume()
 }
 
@@ -112,13 +111,13 @@ type ParticipantDeps struct {
 	Handler    Handler
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
-	// Joined, if set, is called in its own goroutine after each join, to run work that should last as long as the
-	// session. Its context is canceled when the session ends or the participant stops. The participant then waits for
-	// it to return.
+	// Joined is an optional callback for work that lasts as long as the ZooKeeper session. It runs in its own goroutine
+	// after each join. Its context is canceled when the session ends or the participant stops. The participant then
+	// waits for Joined to return.
 	Joined func(ctx context.Context, s *Session)
-	// NotSetUp, if set, is called after each join attempt that fails because the cluster does not exist, or because the
-	// instance does not exist and auto-join is disabled. With NotSetUp set, Run keeps retrying instead of returning
-	// that error.
+	// NotSetUp is an optional callback for a join attempt that fails because znodes are missing. Either the cluster
+	// does not exist, or the instance does not exist and auto-join is disabled. If NotSetUp is set, Run keeps retrying
+	// instead of returning the error.
 	NotSetUp func(err error)
 }
 
@@ -154,9 +153,9 @@ const (
 // Run keeps the instance in the cluster until ctx is canceled. It then moves all partitions to OFFLINE, leaves the
 // cluster and returns nil. While ZooKeeper is unreachable, Run keeps retrying.
 //
-// Run returns an *InstanceInUseError if another live process has the same instance name. If NotSetUp is nil, it returns
-// ErrNotSetUp when, before the first join, the cluster does not exist, or the instance does not exist and auto-join is
-// disabled.
+// Run returns an *InstanceInUseError if another live process has the same instance name. Before the first join, Run can
+// also return ErrNotSetUp: either the cluster does not exist, or the instance does not exist and auto-join is disabled.
+// If the NotSetUp callback is set, Run retries instead.
 func (p *Participant) Run(ctx context.Context) error {
 	retry := backoff.New(rejoinBase, rejoinLimit)
 	joined := false

@@ -31,8 +31,8 @@ type participantState struct {
 	busy              func(Partition) bool  // reports whether the partition has an unfinished transition
 }
 
-// decision is the action to take for a message, and the reason. valid and invalid are set only if the action is to run
-// the message's transitions.
+// decision is what a participant should do with a message, and why. The fields valid and invalid are set only if the
+// message is to be executed.
 type decision struct {
 	verdict      verdict
 	reason       string
@@ -55,9 +55,10 @@ func isValidTransition(from, to State) bool {
 	return false
 }
 
-// decide returns the action to take for a message. Where Helix versions differ, it follows the newer ones. A message
-// whose from-state does not match the partition's state is deleted, and the current state is written again in case it
-// was lost. The controller then sends a new message if one is still needed.
+// decide returns the action to take for a message. Where Helix versions differ, it follows the newer ones. If the
+// from-state of a message does not match the partition's state, the participant deletes the message. It also writes its
+// current state again, in case the earlier write was lost. The controller then sends a new message if one is still
+// needed.
 func (b participantState) decide(m *Message) decision {
 	switch {
 	case m.Type == msgNoOp:
@@ -107,7 +108,7 @@ func (b participantState) decideTransition(m *Message) decision {
 	return d
 }
 
-// expected reports whether the reason for this decision occurs in normal operation, so that no warning is logged.
+// expected reports whether this decision is part of normal operation. No warning is logged for such a decision.
 func (d decision) expected() bool {
 	switch d.reason {
 	case "", "no operation", "addressed to another session", "from-state does not match the current state",

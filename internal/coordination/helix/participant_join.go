@@ -102,10 +102,10 @@ func (t *participantSession) register(ctx context.Context) error {
 	}
 }
 
-// registerAtomically tries to create the live instance znode and the current states in one transaction. needsFallback
-// is true if one transaction cannot work, because the states are too large or one of their znodes cannot be created.
-// registered and needsFallback are both false in two cases: another process took the instance name first, or the
-// response was lost and the transaction was not applied.
+// registerAtomically tries to create the live instance znode and the current states in one transaction. It returns
+// needsFallback if the states are too large for one transaction, or if one of their znodes cannot be created. Both
+// boolean results are false if another process took the instance name first. They are also false if the response was
+// lost and the transaction was not applied.
 func (t *participantSession) registerAtomically(ctx context.Context, liveOp Op, ops []Op) (registered, needsFallback bool, err error) {
 	all := append(slices.Clone(ops), liveOp)
 	if len(zkconn.Chunks(all, len(all))) > 1 {
@@ -223,16 +223,18 @@ func (t *participantSession) readLiveInstance(ctx context.Context, notify Notify
 	}
 }
 
-// needsReread reports whether a write failed because the znode changed after it was read, or has an unknown outcome.
+// needsReread reports whether a znode must be read again after a failed write. That is necessary if another client
+// changed the znode, or if the outcome of the write is unknown.
 func needsReread(err error) bool {
 	return errors.Is(err, ErrBadVersion) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrNotEmpty) || errors.Is(err, ErrLost)
 }
 
-// nameChecks is how many times, within one session timeout, awaitName checks whether its deadline has passed.
+// nameChecks is the number of deadline checks that awaitName makes per session timeout.
 const nameChecks = 20
 
-// carryOver returns the operations that create this session's current states. They list every partition of the earlier
-// sessions as OFFLINE, so that the controller brings each of them ONLINE again or drops it.
+// carryOver returns the ZooKeeper operations that create this session's current states. Every partition of the
+// instance's earlier sessions is listed as OFFLINE. The controller then brings each partition ONLINE again, or drops
+// it.
 func (t *participantSession) carryOver(ctx context.Context) ([]Op, error) {
 	names, err := t.session.Children(ctx, t.cluster.currentStates(t.instance), nil)
 	if err != nil {

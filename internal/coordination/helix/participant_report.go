@@ -32,9 +32,8 @@ func (t *participantSession) report(resource string) *report {
 	return r
 }
 
-// reportLoop writes the results of finished messages to ZooKeeper in batches. It writes the current state of a resource
-// once per batch, together with the deletion of the resource's messages, so that the controller sees the new state and
-// the deletion at the same time.
+// reportLoop writes the results of finished messages to ZooKeeper in batches. For each resource, one transaction writes
+// the current state and deletes the finished messages. The controller therefore sees both changes at the same time.
 func (t *participantSession) reportLoop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

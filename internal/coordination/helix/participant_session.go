@@ -20,8 +20,8 @@ var errNameLost = errors.New("the live instance znode was deleted or replaced by
 const (
 	// rescanInterval is how often the message queue is polled, in case a watch event is lost.
 	rescanInterval = 30 * time.Second
-	// checksPerLimit sets how often a suspended participant checks whether ZooKeeper is responding again. It is the
-	// number of checks per SilenceLimit interval.
+	// checksPerLimit is the number of times per SilenceLimit interval that a suspended participant checks whether
+	// ZooKeeper responds again.
 	checksPerLimit = 50
 )
 
@@ -92,7 +92,7 @@ func (t *participantSession) run(ctx context.Context) error {
 	return err
 }
 
-// partitionsToReset returns the partitions that the handler may still be running, and that must therefore be reset.
+// partitionsToReset returns the partitions to pass to Handler.Reset, because the handler may still be running them.
 func (t *participantSession) partitionsToReset() []Partition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -248,8 +248,8 @@ func (t *participantSession) newMessages(names []string) []string {
 	return fresh
 }
 
-// process handles new messages. It applies cancellation messages first, so that they also cancel transitions that were
-// read from the queue at the same time.
+// process handles new messages. It handles cancellation messages first. A cancellation then also works if it was read
+// from the queue together with its transition message.
 func (t *participantSession) process(ctx context.Context, messages []*Message) error {
 	now, newer := time.Now(), false
 	var rest, cancels []*Message
@@ -311,10 +311,9 @@ func (t *participantSession) participantStateLocked(now time.Time) participantSt
 	}
 }
 
-// cancelLocked handles the cancellation message m. It cancels the matching transitions that have not started. These
-// transitions may be waiting to run, or may be in the messages argument. Both the cancellation message and the canceled
-// message are deleted. A running transition is not interrupted, because it may be partly done. cancelLocked returns the
-// remaining messages.
+// cancelLocked handles the cancellation message m. It cancels the matching transitions that have not started yet,
+// including those in the argument messages. It deletes both m and the canceled message, and returns the remaining
+// messages. A running transition is not interrupted, because it may be partly done.
 func (t *participantSession) cancelLocked(m *Message, messages []*Message) []*Message {
 	t.finishLocked(messageResult{message: m})
 	same := func(o *Message) bool { return o.From == m.From && o.To == m.To && o.Resource == m.Resource }
@@ -332,7 +331,7 @@ func (t *participantSession) cancelLocked(m *Message, messages []*Message) []*Me
 	})
 }
 
-// minSyncInterval is the minimum time between two requests that ask the controller to read the live instances again.
+// minSyncInterval limits how frequently a participant asks the controller to read the live instances again.
 const minSyncInterval = 2 * time.Second
 
 // requestSync notifies the controller that it is sending messages to an expired session.

@@ -206,8 +206,9 @@ func TestDuplicateInstanceNameIsRejected(t *testing.T) {
 	first.transition("topic", Online, Offline, "0")
 }
 
-// A restarted ZooKeeper server restarts the timeout of every session, so the znode of a previous run can outlive one
-// session timeout. The participant used to conclude that another process had its name, and exited.
+// Regression test: after a reconnect, the participant must keep waiting for its old live instance znode to expire. It
+// must not conclude that another process has its name. A ZooKeeper restart resets all session timers, so the old znode
+// can last longer than one session timeout.
 func TestWaitForInstanceNameRestartsAfterReconnect(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

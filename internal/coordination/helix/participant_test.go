@@ -73,8 +73,8 @@ func TestJoinFailsWithoutAutoJoinOrCluster(t *testing.T) {
 	require.Equal(t, []string{path}, missing.Paths)
 }
 
-// Regression test: a participant that started before its cluster existed created a new ZooKeeper session for every join
-// attempt, once or twice per second.
+// Regression test: while its cluster does not exist yet, a participant must not create a new ZooKeeper session for
+// every join attempt.
 func TestWaitingForClusterSetupUsesOneSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -245,8 +245,8 @@ func TestRetryBackoffGrowsToMaximum(t *testing.T) {
 	require.Equal(t, c.RetryMax, last)
 }
 
-// Regression test: the participant could not delete a message that had a child znode, so it left the cluster, reset all
-// partitions and rejoined in a loop. A message with an ACL that denied reading had the same effect.
+// Regression test: a message znode may have a child, or an ACL that denies reading. Such a message must not make the
+// participant leave and rejoin the cluster in a loop.
 func TestForeignZnodesInQueueDoNotEndSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

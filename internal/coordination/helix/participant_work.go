@@ -153,8 +153,8 @@ func (t *participantSession) trackFailureLocked(p Partition, c *stateChange) {
 	}
 }
 
-// retry starts ERROR→OFFLINE for the partitions whose backoff has elapsed, and returns the time until the next one is
-// due. These transitions have no message znode to delete.
+// retry starts the transition ERROR→OFFLINE for each failed partition whose backoff has elapsed. It returns the time
+// until the next retry is due. These transitions have no message znode to delete.
 func (t *participantSession) retry(ctx context.Context, now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -72,8 +72,8 @@ func (c Cluster) instanceDirs(i string) []string {
 	return dirs
 }
 
-// requiredInstanceDirs is the number of mandatory paths at the start of the list that instanceDirs returns. An instance
-// is set up when all of these paths exist.
+// requiredInstanceDirs is the number of mandatory child znodes of an instance. They come first in the result of
+// instanceDirs. An instance is set up when all of them exist.
 const requiredInstanceDirs = 4
 
 // checkName returns an error if name is not a valid znode name.

@@ -45,8 +45,8 @@ func newLive(r *Record, stat Stat) *liveNode {
 	return &liveNode{session: stat.Owner, batches: atLeast(r.Simple[keyHelixVersion], 0, 6, 1)}
 }
 
-// atLeast reports whether a version such as 0.6.8 or helix-0.6.8 is at least the wanted version. It returns true if the
-// comparison reaches a version component that is not a number.
+// atLeast reports whether a version such as 0.6.8 or helix-0.6.8 is at least the wanted version. If it has to compare a
+// non-numeric part of the version, it returns true.
 func atLeast(version string, wanted ...int) bool {
 	version = version[strings.LastIndexByte(version, '-')+1:]
 	if version == "" {
@@ -160,8 +160,8 @@ func (s *snapshot) markAllDirty() {
 	}
 }
 
-// markInstanceDirty schedules a new evaluation of each resource that is assigned to the instance or has partitions on
-// it.
+// markInstanceDirty makes the controller recompute the transitions of an instance's resources. These are the resources
+// with partitions that are assigned to the instance or reported by it.
 func (s *snapshot) markInstanceDirty(instance string) {
 	for resource, ideal := range s.ideals {
 		for _, replicas := range ideal.record.Map {

@@ -39,7 +39,8 @@ type watcher struct {
 	woken   chan struct{}
 	// known holds the last known children of each tracked directory.
 	known map[znodeRef]map[string]bool
-	// unwatched reports whether a znode is read without a watch. Such a znode is read only when it is passed to mark.
+	// unwatched reports whether a znode is read without setting a watch. Such a znode is read only on request, through
+	// the method mark.
 	unwatched func(znodeRef) bool
 	// awaited reports whether the watcher should set a watch for the creation of a missing znode. Other new znodes are
 	// discovered through the watch on their parent directory.

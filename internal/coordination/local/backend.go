@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// reportDelay is how long the results of partition state transitions are collected before one snapshot is published.
-// With a snapshot for each transition, starting n partitions would take O(n²) time.
+// reportDelay is how long the backend collects finished partition state transitions before it publishes them in one
+// snapshot. With a snapshot for each transition, starting n partitions would take O(n²) time.
 const reportDelay = 10 * time.Millisecond
 
 // Backend holds the coordination state of one route. It does not need to be closed.

@@ -160,7 +160,7 @@ func encode(d *data) (map[string][]byte, error) {
 	for name, topic := range d.Settings {
 		settings.Topics[name] = topic.Clone()
 	}
-	for name, topic := range d.Topics { // the assignment is not saved to disk, so save partitions that are paused in the assignment as topic settings
+	for name, topic := range d.Topics { // the assignment is not saved to disk, so copy its pause flags into the topic settings
 		for n := range topic.Assigned {
 			if own := settings.Topics[name]; topic.Blacklisted(n) {
 				own.Pause(n, true)
@@ -185,7 +185,7 @@ func encode(d *data) (map[string][]byte, error) {
 		command.Write(state.Commands[p.Topic][p.Partition])
 	}
 	record := storedRoute{Version: fileVersion}
-	if len(d.route.Topics) > 0 { // store the route only after a topic has started, so that a typo in the configuration can be corrected until then
+	if len(d.route.Topics) > 0 { // store the route only after a topic has started; until then, an operator can still fix a configuration typo
 		record.Route = d.route
 	}
 	settingsText, settingsErr := json.Marshal(settings)

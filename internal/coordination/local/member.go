@@ -139,8 +139,8 @@ func (m *member) plan(d *data) (plan []transition) {
 	return plan
 }
 
-// nextLocked returns the next state that the partition must enter to reach its assigned state, or "" if there is
-// nothing to do now.
+// nextLocked returns the next state on a partition's path to its assigned state. It returns "" if there is nothing to
+// do now.
 func (m *member) nextLocked(p route.Partition, from string, assigned map[string]string) string {
 	want := assigned[m.id]
 	switch {

@@ -57,8 +57,8 @@ type cluster struct {
 	warned     map[string]bool          // problems with ideal states that have already been logged
 }
 
-// ownWrite is the ideal state that this leader last wrote for a topic, or the ideal state that it read after a rejected
-// write.
+// ownWrite is the latest ideal state of a topic that this leader knows without a watch event. The leader either wrote
+// this ideal state, or read it after a rejected write.
 type ownWrite struct {
 	topic  coordination.Topic
 	record *helix.Record // nil if the topic was deleted
@@ -121,9 +121,9 @@ func (c *cluster) follow(ctx context.Context) {
 	}
 }
 
-// holdExpiry returns a channel that fires when this leader's oldest change to a Helix tag expires. Until then, the
-// leader uses its own change instead of the data from the ZooKeeper watches. holdExpiry returns nil if there is no such
-// change.
+// holdExpiry returns a timer channel for this leader's recent changes to Helix tags, or nil if there are none. For a
+// limited time, each change overrides the data from the ZooKeeper watches. The channel fires when that time ends for
+// the oldest change.
 func (c *cluster) holdExpiry() <-chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -382,8 +382,8 @@ func (*cluster) viewLocked(r helix.Resource) coordination.Assignment {
 	return view
 }
 
-// recordWrites adds successful writes to the state snapshot before the watches report them, so that the next change is
-// based on these writes.
+// recordWrites adds this leader's successful writes to the state snapshot, without waiting for the ZooKeeper watches.
+// The leader's next change is then based on up-to-date data.
 func (c *cluster) recordWrites(writes ...ownWrite) {
 	c.publish(func() {
 		for _, w := range writes {
@@ -393,8 +393,7 @@ func (c *cluster) recordWrites(writes ...ownWrite) {
 	})
 }
 
-// idealState builds the new Helix ideal state of a topic. It preserves the fields of the previous record that it does
-// not set.
+// idealState builds the new Helix ideal state of a topic. All other fields of the previous record are preserved.
 func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 	ideal := helix.NewIdealState(t.Name, int(t.Partitions), replicas)
 	c.mu.Lock()
@@ -481,8 +480,8 @@ func (c *cluster) Write(ctx context.Context, topics []coordination.Topic) error 
 	})
 }
 
-// reread reads the current record after a rejected write, so that the retry is based on the other writer's change even
-// if the watch is late.
+// reread reads a topic's record again after a write conflict. The retry then sees the other writer's change, even if
+// the ZooKeeper watch event is late.
 func (c *cluster) reread(ctx context.Context, rejected *helix.IdealState) {
 	topic := rejected.Resource()
 	ideal, err := c.term.Admin().IdealState(ctx, topic)
@@ -648,7 +647,8 @@ func translate(err error) error {
 	return err
 }
 
-// withEntry returns a copy of m in which the entry is set if the parameter present is true, and deleted otherwise.
+// withEntry returns a copy of the map m with one entry changed. The entry is set if the parameter present is true, and
+// deleted otherwise.
 func withEntry[K comparable, V any](m map[K]V, key K, value V, present bool) map[K]V {
 	m = maps.Clone(m)
 	if m[key] = value; !present {

@@ -138,7 +138,7 @@ func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
 	online(t, term, 4)
 }
 
-// Regression test: unreadable cluster settings prevented every controller from becoming the leader.
+// Regression test: a controller must be able to become the leader even if the cluster settings are unreadable.
 func TestMalformedSettingsDoNotPreventLeadership(t *testing.T) {
 	for name, text := range map[string]string{"cut": `{"id":"mirrors","simpleF`, "empty": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -156,7 +156,8 @@ func TestMalformedSettingsDoNotPreventLeadership(t *testing.T) {
 	}
 }
 
-// Regression test: an unreadable ideal state was overwritten and lost its blacklist, or it made every rebalance fail.
+// Regression test: the controller must not overwrite a topic's unreadable ideal state, and must still rebalance the
+// other topics.
 func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -215,7 +216,7 @@ func TestAnIdealStateOfTwoBillionPartitionsIsBounded(t *testing.T) {
 	require.Len(t, topic.Assigned, 1)
 }
 
-// Regression test: every update of a malformed record failed until the record was repaired manually.
+// Regression test: an update must replace a malformed ZooKeeper record instead of failing.
 func TestAdminWritesReplaceUnreadableRecords(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -256,8 +257,8 @@ func TestFormerLeaderCannotExcludeTopics(t *testing.T) {
 	require.Equal(t, []string{"before"}, names)
 }
 
-// Regression test: while one caller waited for ZooKeeper, all other callers were blocked and ignored their own
-// timeouts.
+// Regression test: while one caller is connecting to ZooKeeper, other callers must still return when their own timeouts
+// expire.
 func TestLeaderLookupHonorsItsTimeoutWithoutZooKeeper(t *testing.T) {
 	cfg := helix.DefaultControllerConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Name = "127.0.0.1:1", "mirrors", "c1"
@@ -306,8 +307,8 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	require.ErrorIs(t, term.Drain(ctx, "nosuch", true), control.ErrNotFound)
 }
 
-// Regression test: a partition could not be moved to a worker that had just been enabled, because a late watch event
-// reported the worker as still draining.
+// Regression test: it must be possible to move a partition to a worker that was just enabled. A late watch event may
+// still report that worker as draining.
 func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -353,7 +354,8 @@ func TestPinsOutliveATerm(t *testing.T) {
 	require.Len(t, term.State().Pins, 3)
 }
 
-// Regression test: after a topic was deleted and added again, its partitions were still pinned to their old workers.
+// Regression test: after a topic is deleted and added again, its partitions must no longer be pinned to their old
+// workers.
 func TestPinsAreDeletedWithTheirTopic(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
@@ -404,7 +406,8 @@ func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
 	}
 }
 
-// Regression test: settings that were deleted and recreated, for example by a restore, were no longer watched.
+// Regression test: the controller must keep watching the settings after they are deleted and recreated, for example by
+// a restore.
 func TestRecreatedSettingsAreWatched(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

@@ -32,8 +32,8 @@ type noCommands struct{ coordination.Handler }
 func (noCommands) Configure(map[string]control.Topic)                         {}
 func (noCommands) ServeCommands(context.Context, coordination.Commands) error { return nil }
 
-// Regression test: a topic that was paused while a worker was disconnected was copied briefly after the worker
-// rejoined.
+// Regression test: a topic is paused while a worker is disconnected. When the worker rejoins, it must not copy the
+// topic, even briefly.
 func TestPartitionsDoNotStartWithSettingsOfAnEarlierSession(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)

@@ -10,8 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 )
 
-// The name of the znode that holds the route record, and the name of the record's map field that holds
-// coordination.Route.Topics.
+// Names for the stored route record: its znode, and its map field for coordination.Route.Topics.
 const (
 	routeNode   = "route"
 	fieldTopics = "topics"

@@ -192,8 +192,8 @@ func drain(r *Reader, b Batch) error {
 	return r.each(b, func(*Record) error { return nil })
 }
 
-// Regression test: some clients declare an lz4 block size of 4 MiB for every batch, and decoding even a tiny batch
-// allocated 4 MiB.
+// Regression test: decoding a tiny batch must allocate little memory, even if the client declared an lz4 block size of
+// 4 MiB.
 func TestSmallBatchOfLargeBlocksTakesLittleMemory(t *testing.T) {
 	var out bytes.Buffer
 	w := lz4.NewWriter(&out)

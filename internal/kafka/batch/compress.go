@@ -43,9 +43,9 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 		err = c.lz4Frame(src)
 	case Zstd:
 		if c.zstd == nil {
-			// The frame needs no checksum, because the batch has a CRC. Entropy coding is forced because the library
-			// would otherwise store data without matches, such as base64, uncompressed. The batch would then be a third
-			// larger than the original.
+			// The frame needs no checksum, because the batch has a CRC. Force entropy coding. By default, the library
+			// does not compress data without repeated strings, such as base64. The batch would then be a third larger
+			// than the original.
 			if c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true),
 				zstd.WithWindowSize(zstdWindow), zstd.WithLowerEncoderMem(true)); err != nil {
 				return nil, err
@@ -58,8 +58,8 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 	return c.out, err
 }
 
-// thoroughLevel is the lowest gzip level at which the library Huffman-codes a block without matches. Lower levels store
-// such a block uncompressed.
+// thoroughLevel is the lowest gzip level that still compresses a block without repeated strings, by Huffman coding. At
+// lower levels, the library stores such a block uncompressed.
 const thoroughLevel = 7
 
 // gzipAll compresses src with gzip. If that saves less than 25%, it compresses src again at thoroughLevel, because
@@ -93,8 +93,8 @@ func (c *compressor) gzipWith(w *gzip.Writer, src []byte) error {
 	return err
 }
 
-// lz4FrameStart is the header, including its checksum, of a frame with independent 64 KiB blocks and no content
-// checksum. The Java client writes this format, and all clients can read it.
+// lz4FrameStart is an lz4 frame header, including the header checksum. It declares independent 64 KiB blocks and no
+// content checksum. The Java client writes this format, and all clients can read it.
 const lz4FrameStart, lz4FrameBlock = "\x04\x22\x4d\x18\x60\x40\x82", 64 << 10
 
 // lz4Frame compresses src block by block, which avoids the copies that the library's writer makes.

@@ -2,7 +2,7 @@ package batch
 
 import "hash/crc32"
 
-//nolint:gochecknoglobals // hash/crc32 selects its hardware implementation by this pointer; the table is read-only
+//nolint:gochecknoglobals // read-only; hash/crc32 recognizes this pointer and then uses hardware instructions
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // CheckCRC computes the checksum of the batch and returns a *CorruptError if it differs from the stored one.
@@ -19,8 +19,9 @@ func (b Batch) CheckCRC() error {
 	return nil
 }
 
-// shiftCRC returns the CRC-32C register c after n zero bytes, which is c times x^(8n) modulo the polynomial. Because a
-// CRC is linear, this propagates a header change past the payload without reading the payload.
+// shiftCRC advances the CRC-32C value c over n zero bytes. Mathematically, it multiplies c by x^(8n) modulo the CRC
+// polynomial. Because a CRC is linear, this lets Patch update a batch's CRC after a header change without reading the
+// payload.
 func shiftCRC(c uint32, n int) uint32 {
 	// powers[k] is x^(8·2^k), the square of powers[k-1]. A batch length has at most 31 bits.
 	powers := [31]uint32{

@@ -25,8 +25,9 @@ const (
 
 	bufferDivisor = 128     // limits.buffer is the memory limit divided by this
 	maxBuffer     = 4 << 20 // upper bound for limits.buffer; a higher memory limit allows more concurrent decoding instead
-	// workspaceDivisor determines the number of workspaces: there is one for every workspaceDivisor * limits.buffer
-	// bytes of the memory limit. A workspace has about six buffers and the state of its codecs.
+	// workspaceDivisor determines the number of workspaces (reusable sets of decoding buffers). That number is the
+	// memory limit divided by (workspaceDivisor * limits.buffer). A workspace has about six buffers and the state of
+	// its codecs.
 	workspaceDivisor = 32
 	recordDivisor    = 16 // limits.record is the memory limit divided by this
 	// decodedFactor bounds the decompressed size of a batch, as a multiple of the memory limit. Streaming decompression

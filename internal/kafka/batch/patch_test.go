@@ -63,8 +63,8 @@ func TestPatchVectors(t *testing.T) {
 	}
 }
 
-// This test checks every entry of the table of powers in shiftCRC, including those for lengths that are too large to
-// allocate in a test.
+// This test checks every entry in shiftCRC's table of powers. That includes the entries for very large batches, which a
+// test cannot allocate.
 func TestShiftPowers(t *testing.T) {
 	t.Parallel()
 	power := uint32(0x00800000)

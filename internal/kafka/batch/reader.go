@@ -18,8 +18,8 @@ const spareHeaders = 16
 // Reader decodes the records of batches in any message format, and reuses its buffers between batches. The zero value
 // is ready to use. It is not safe for concurrent use.
 //
-// A Reader obeys the size limits that follow from the memory limit, but its buffers do not count toward the shared
-// memory budget. Use Each for untrusted batches.
+// A Reader limits the size of its buffers according to the process's memory limit. However, these buffers do not count
+// toward the shared memory budget for decoding. For untrusted batches, use the function Each instead.
 type Reader struct {
 	// MaxDecoded limits the decompressed size of a batch in bytes, and therefore the decoding time. Zero means four
 	// times the memory limit.

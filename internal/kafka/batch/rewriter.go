@@ -55,8 +55,8 @@ func (p Piece) Size() int { return len(p.Batch) + PieceOverhead }
 
 const (
 	markBytes = 32 // the size of the mark struct in memory
-	// maxSplit limits the number of output batches that one call of flush creates, because MaxOutput is checked only
-	// between those calls.
+	// maxSplit limits the number of output batches from one call of flush. The limit is needed because MaxOutput is
+	// checked only between calls of flush.
 	maxSplit = 1024
 )
 
@@ -96,8 +96,8 @@ type mark struct {
 // batches belong to the caller. The error is a *CorruptError or a *TooLargeError for the input, or the error from Map
 // with the record's offset. No batches are returned with an error.
 //
-// If MaxOutput ends the rewrite early, the Next field of the last output batch is the offset of the first record that
-// was not rewritten. To continue, call Rewrite again with that offset as From.
+// The MaxOutput limit can end the rewrite early. The Next field of the last output batch is then the offset of the
+// first unprocessed record. To continue, call Rewrite again with Options.From set to that offset.
 func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 	w := processBudget().acquire(rw.MaxDecoded)
 	defer w.release()
@@ -311,9 +311,9 @@ func (w *workspace) finish(pieces []Piece, marks []mark, codec Codec, payload []
 	return append(pieces, Piece{Batch: b, First: marks[0].offset}), nil
 }
 
-// Scan calls m for every record without producing output, so that a batch whose records are all kept can be forwarded
-// raw. It returns whether any record was changed or dropped, and the number of records that were not dropped. Changes
-// that m makes are discarded. The errors are the same as for Rewrite.
+// Scan calls the function m for every record, without producing output. If m keeps all records unchanged, the caller
+// can forward the batch as it is. It returns whether any record was changed or dropped, and the number of records that
+// were not dropped. Changes that m makes are discarded. The errors are the same as for Rewrite.
 func (rw *Rewriter) Scan(b Batch, m func(*Record) (Verdict, error)) (changed bool, kept int32, err error) {
 	w := processBudget().acquire(rw.MaxDecoded)
 	defer w.release()

@@ -394,8 +394,8 @@ func TestAppendedHeadersDoNotLeakIntoOtherRecords(t *testing.T) {
 	requireSameRecords(t, d.records, refRead(t, pieces[0].Batch, 0))
 }
 
-// Regression test: with encrypted or already compressed values, a codec can find a match and still produce more output
-// than input.
+// Regression test: a rewrite must succeed even if compression makes the data larger. That can happen with encrypted or
+// already compressed values.
 func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
 	t.Parallel()
 	noise := rand.NewChaCha8([32]byte{})

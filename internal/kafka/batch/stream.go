@@ -60,9 +60,8 @@ func (r *Reader) fill(n int) error {
 		if err != nil {
 			return r.failCodec(err)
 		}
-		// Most clients write a snappy payload as one large block. The block may be twice as large as the record size
-		// limit. Snappy needs no decompression window, so the memory that is reserved for a zstd window is available
-		// too.
+		// Most clients write a snappy payload as one large block, so allow a block of up to twice the record size
+		// limit. The extra memory is normally reserved for the zstd window, which snappy does not need.
 		if err = r.reserveUpTo("a decompressed block", size, 2*r.limits.record); err != nil {
 			return err
 		}
@@ -174,9 +173,10 @@ const (
 
 // openZstd returns a zstd stream whose decompression window fits the memory limit.
 //
-// A streaming decoder allocates the window that the frame header declares. High compression levels declare up to 128 MiB, and a single-segment
-// frame declares its whole content, although the data rarely refers that far back. Such a header is replaced by one with the largest allowed
-// window. The decoder rejects a reference beyond its window, so the result is either correct or an error.
+// A streaming zstd decoder allocates the window size that the frame header declares. That can be 128 MiB at high
+// compression levels, or the whole content size in a single-segment frame. The data rarely needs such a large window,
+// so the header is replaced with one that declares the largest allowed window. If the data does need more, the decoder
+// returns an error. It never returns wrong output.
 func (r *Reader) openZstd(payload []byte) (stream, error) {
 	var header zstd.Header
 	if err := header.Decode(payload); err != nil {

@@ -100,9 +100,9 @@ func (a *Admin) denied(needed ACL, err error) error {
 	return a.cfg.Identity().Denied(needed, err)
 }
 
-// HiddenTopics returns an *AuthorizationError for each of the named topics that the principal may not describe. Brokers
-// omit such topics from the list of all topics. They reject a request that names such a topic, whether or not the topic
-// exists.
+// HiddenTopics checks the Describe permission on the named topics, and returns an *AuthorizationError for each denied
+// topic. Brokers omit denied topics when they list all topics. If a request names a denied topic, they return an
+// authorization error, whether or not the topic exists.
 func (a *Admin) HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error) {
 	if len(topics) == 0 {
 		return map[string]error{}, nil
