@@ -161,7 +161,7 @@ func (r *router) handleMissing(m *member, err error, now time.Time) {
 	}
 }
 
-// pairAt returns the fetcher for a broker and an index, and starts it if it does not exist.
+// pairAt returns the fetcher with the given index for a broker. It starts a new fetcher if there is none yet.
 func (r *router) pairAt(ctx context.Context, broker int32, index int) *pair {
 	key := pairKey{broker, index}
 	p := r.pairs[key]

@@ -33,7 +33,7 @@ type loop struct {
 
 	slots    map[route.Partition]*slot
 	active   int     // number of partitions that are not paused
-	dirty    []*slot // idle partitions whose position must be read again from the lane
+	dirty    []*slot // idle partitions whose fetch offset must be refreshed before the next fetch
 	changed  []*slot // partitions that may have to be listed in the next incremental Fetch request
 	gone     []*slot // partitions to remove from the fetch session
 	session  session
@@ -89,7 +89,7 @@ func (l *loop) shutdown() {
 	l.f.health.up(l)
 }
 
-// waitForMessage blocks until another goroutine sends the loop a message or ctx ends.
+// waitForMessage blocks until another goroutine sends a message to the fetch loop, or until ctx ends.
 func (l *loop) waitForMessage(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -121,9 +121,10 @@ func (l *loop) connect(ctx context.Context) bool {
 	return true
 }
 
-// disconnect closes the connection and abandons the fetch session. The next session lists all partitions again, so the
-// state of removed partitions is deleted here. Otherwise the loop would keep reconnecting to a stopped broker that has
-// no partitions left, and would report it as unreachable until the next periodic metadata refresh.
+// disconnect closes the connection and abandons the fetch session. It also deletes the state of removed partitions,
+// because the next session starts with a full partition list. If that state were kept, the loop would keep reconnecting
+// to a stopped broker, even with nothing to fetch. It would also report the broker as unreachable until the next
+// metadata refresh.
 func (l *loop) disconnect() {
 	if l.conn != nil {
 		l.conn.Close()
@@ -168,8 +169,8 @@ func (l *loop) succeeded() {
 	}
 }
 
-// processMailbox handles the queued messages about partitions that were offered to this loop, removed from it, or
-// passed to Wake.
+// processMailbox handles the fetch loop's queued messages. Each message asks the loop to take over a partition, to stop
+// fetching a partition, or to wake a partition up.
 func (l *loop) processMailbox() {
 	for _, message := range l.box.take() {
 		s := l.slots[message.m.p]
@@ -184,8 +185,8 @@ func (l *loop) processMailbox() {
 				l.adopt(message.m)
 			}
 		case msgWoke:
-			// The loop for active partitions also handles Wake for idle partitions, because their own loop may be
-			// blocked in a long poll.
+			// An idle partition is woken up by the fetch loop for active partitions, because the fetch loop for idle
+			// partitions may be blocked in a long poll.
 			if !mine && message.m.steal(l) {
 				l.adopt(message.m)
 			}
@@ -201,7 +202,7 @@ func (l *loop) adopt(m *member) {
 		l.slots[m.p] = s
 	}
 	if s.listed && !m.hasResponse.Load() {
-		l.session.renew() // the lane needs the log offsets, and a session omits unchanged ones (KIP-227)
+		l.session.renew() // start a new fetch session to get the log offsets; an existing session omits unchanged offsets (KIP-227)
 	}
 	s.m = m
 	s.cooling = false
@@ -220,8 +221,8 @@ func (l *loop) drop(s *slot) {
 	}
 }
 
-// markDirty makes the loop read an idle partition's position from its lane before the next fetch. The positions of
-// active partitions are read before every fetch anyway.
+// markDirty makes the loop refresh the fetch offset of an idle partition before the next fetch. The offsets of active
+// partitions are always refreshed before every fetch.
 func (l *loop) markDirty(s *slot) {
 	if !l.hot && !s.dirty {
 		s.dirty = true
@@ -246,9 +247,9 @@ func (l *loop) setPaused(s *slot, paused bool) {
 	}
 }
 
-// queryLanes calls the method Want on the lanes to get their positions and free capacity. The loop for active
-// partitions calls every lane, because their free capacity changes constantly. The loop for idle partitions may have
-// 10,000 lanes, so it calls only the lanes that may have changed.
+// queryLanes asks each partition for its next fetch offset and its free queue space, by calling Lane.Want. Active
+// partitions are all queried, because their free space changes constantly. Idle partitions are queried only if they may
+// have changed, because there can be 10,000 of them.
 func (l *loop) queryLanes(now time.Time) {
 	if l.hot {
 		for _, s := range l.slots {
@@ -310,8 +311,8 @@ func (l *loop) cool(s *slot, now time.Time) {
 	s.cooling = s.m.offer(l, l.pair.cold)
 }
 
-// lagging reports whether the source log has records that are not fetched yet, and the partition's send queue has room
-// for them.
+// lagging reports whether two conditions hold: the source log has unfetched records, and the partition's send queue has
+// room for more records.
 func (s *slot) lagging() bool { return !s.paused && s.want.at.Offset < s.limit }
 
 // limit returns the end of the readable log: the last stable offset or the high watermark.
@@ -357,9 +358,9 @@ func (l *loop) fetch(ctx context.Context) {
 	l.handleResponse(ctx, resp, s)
 }
 
-// hotBytes returns the size limit of a Fetch request for active partitions: the lanes' free capacity, capped at about
-// twice the size of the last response. The cap exists because memory that is reserved for a pending fetch is
-// unavailable to other fetchers.
+// hotBytes returns the size limit of a Fetch request for active partitions. The limit is the free space in the
+// partitions' queues, but at most about twice the size of the last response. This cap keeps a pending fetch from
+// reserving memory that other fetchers need.
 func (l *loop) hotBytes() int64 {
 	var sum int64
 	for _, s := range l.slots {

@@ -13,9 +13,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: a fetch session reports a high watermark only when it changes (KIP-227). Partitions that left a
-// fetch loop and returned before its next request were treated as idle and were fetched one at a time. The test calls
-// the loop's methods directly because this sequence of events is rare.
+// Regression test: a lagging partition must still be fetched as an active partition if it leaves a fetch loop and
+// returns before the next request. The broker does not repeat the high watermark in that case (KIP-227), so such
+// partitions used to be treated as idle. The test calls the loop's methods directly because this sequence of events is
+// rare.
 func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), fast(), 1<<20)
@@ -54,9 +55,9 @@ func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	require.Same(t, p.hot, next(p.cold), "the partition becomes hot")
 }
 
-// Regression test: a fetch session reports a high watermark only when it changes (KIP-227). If the high watermark was
-// reported before an error, or while the partition was not being fetched, the lane never received it. An idle partition
-// then stayed in the halted or starting state until its next record arrived.
+// Regression test: a partition must get its high watermark again after an error or a pause in fetching. A fetch session
+// reports the high watermark only when it changes (KIP-227). An idle partition therefore used to stay in the halted or
+// starting state until its next record arrived.
 func TestLaneWithoutLogOffsetsOpensNewSession(t *testing.T) {
 	t.Parallel()
 	idle := kmsg.NewFetchResponseTopicPartition()

@@ -10,12 +10,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// member is a partition that has been added to the fetchers and not yet removed. At most one fetch loop owns it, and
-// only that loop fetches it. A member without an owner is either waiting to be assigned to a broker, or suspended
-// (parked), usually after an error.
+// member is the fetch state of one source partition. At most one fetch loop owns the partition, and only that loop
+// fetches it. A partition has no owner while it waits to be assigned to a broker. It also has no owner while fetching
+// is suspended (parked), usually after an error.
 //
-// A member moves between loops without a gap in fetching. The offer method names the next loop, and the current owner
-// keeps fetching until the next loop calls take, just before it sends a request.
+// A partition moves between fetch loops without a gap in fetching. First, the method offer chooses the next loop. The
+// current loop keeps fetching. The next loop takes over by calling the method take, just before it sends a request.
 type member struct {
 	p    route.Partition
 	lane Lane
@@ -25,12 +25,12 @@ type member struct {
 	owner     atomic.Pointer[loop]      // changed only with the call mutex held
 	placement atomic.Pointer[placement] // assigned by the router; changed only with the call mutex held
 	failures  atomic.Int32              // number of consecutive retriable errors
-	// hasResponse is true if the lane has received a response since Add or since its last error. It is changed only
-	// with the call mutex held.
+	// hasResponse is true if a Fetch response for the partition has arrived since the partition was added or last
+	// failed. Hold the mutex "call" to change this field.
 	hasResponse atomic.Bool
 	retryStatus atomic.Pointer[RetryStatus]
 
-	call    sync.Mutex // held during calls to the lane, so that Remove can wait for them
+	call    sync.Mutex // held while a method of Lane runs, so that Remove can wait for that call to return
 	removed bool
 	parked  bool  // not fetched until Wake or a retry by the router
 	next    *loop // the fetch loop that the partition is about to move to
@@ -41,7 +41,7 @@ type member struct {
 	routing routing // accessed only by the router
 }
 
-// placement holds the fetcher that a partition is assigned to, and the metadata that was used to choose this fetcher.
+// placement holds a partition's assigned fetcher and the Kafka metadata that the assignment was based on.
 type placement struct {
 	pair   *pair
 	leader int32
@@ -94,9 +94,8 @@ func (m *member) take(l *loop) bool {
 	return true
 }
 
-// steal is called after Wake. It moves a partition from the fetch loop for idle partitions to l, which is the same
-// fetcher's loop for active partitions. If the partition has moved to another fetcher, steal forwards the wake-up there
-// and returns false.
+// steal is called after Wake. It moves an idle partition to l, the fetch loop for active partitions. If the partition
+// now belongs to a different fetcher, steal forwards the wake-up to that fetcher and returns false.
 func (m *member) steal(l *loop) bool {
 	m.call.Lock()
 	owner := m.owner.Load()
@@ -232,9 +231,9 @@ const (
 	reported
 )
 
-// fail suspends fetching of the partition and reports the error to the lane, if fetch loop l owns the partition. l is
-// nil if fetching was already suspended while the error was being checked. Fetching is suspended first because the lane
-// may call Wake immediately.
+// fail suspends fetching of the partition and then reports the error to the partition's Lane. The order matters,
+// because the Lane may call Wake immediately. fail does nothing unless fetch loop l owns the partition. Pass a nil l if
+// fetching is already suspended.
 func (m *member) fail(l *loop, generation uint32, f *route.PartitionError) outcome {
 	m.call.Lock()
 	defer m.call.Unlock()
@@ -249,8 +248,8 @@ func (m *member) fail(l *loop, generation uint32, f *route.PartitionError) outco
 	return reported
 }
 
-// failUnowned is like fail, for a partition that no fetch loop owns. The router uses it for errors that do not depend
-// on the position.
+// failUnowned reports an error for a partition that no fetch loop owns. The router uses it for errors that are
+// unrelated to the fetch offset.
 func (m *member) failUnowned(f *route.PartitionError) bool {
 	m.call.Lock()
 	defer m.call.Unlock()

@@ -15,9 +15,9 @@ const (
 	earliest = -2
 )
 
-// epochTries limits how often a valid offset may fail with OFFSET_OUT_OF_RANGE. After that many errors, the fetcher
-// stops sending the last fetched epoch. A leader returns that error if all leader epochs in its log are lower than the
-// last fetched epoch, for example after a restore from a backup.
+// epochTries is the maximum number of OFFSET_OUT_OF_RANGE errors for an offset that is in fact valid. After that many
+// errors, the fetcher stops sending the last fetched epoch. A leader returns this error if all leader epochs in its log
+// are lower than the last fetched epoch. That can happen after a restore from a backup.
 const epochTries = 3
 
 // outOfRange is a partition for which the leader returned OFFSET_OUT_OF_RANGE.
@@ -29,8 +29,9 @@ type outOfRange struct {
 	probe      probe
 }
 
-// checkOutOfRange lists the log offsets of the partitions and reports the error to the lanes. It retries a partition
-// instead if ListOffsets fails, or if the position is now in range, for example because a new leader has caught up.
+// checkOutOfRange handles OFFSET_OUT_OF_RANGE errors. It calls ListOffsets, and reports the error for each partition
+// whose fetch offset is really outside the log. A partition is fetched again if ListOffsets fails or the offset is now
+// in range, for example because a new leader has caught up.
 func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 	leaders := make(map[route.Partition]int32, len(ranges))
 	for _, r := range ranges {

@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// pair is one fetcher. It fetches the partitions that have the same broker and the same Index, with one loop for active
+// pair is one fetcher, which fetches a share of the partitions on one broker. It has two fetch loops: one for active
 // (hot) partitions and one for idle (cold) partitions.
 type pair struct {
 	f         *Fetchers

@@ -30,7 +30,7 @@ func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 		return
 	}
 	switch {
-	case !at.id.IsZero(): // the broker was upgraded and now reports a topic ID, which detects a later recreation
+	case !at.id.IsZero(): // no check is needed: the broker now reports topic IDs, and a recreated topic gets a new ID
 	case l.hot:
 		id.hotFetch(time.Now(), l.f.cfg.ColdWait)
 	default:
@@ -49,7 +49,7 @@ func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 		return true
 	}
 	if m.owner.Load() != l {
-		l.drop(s) // another fetch loop now owns the partition and its LogIdentity, and fetches the same offset
+		l.drop(s) // the partition has moved to another fetch loop, which fetches the same offset again
 		return false
 	}
 	if s.probe.active {
@@ -66,8 +66,8 @@ func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 	return ok
 }
 
-// probed handles the response to a fetch of a previously read batch. It returns true if the rest of the response can be
-// used as a normal response at the lane's position.
+// probed handles the response to a check for a recreated topic. The check fetches a previously read batch again. probed
+// returns true if the batches after that batch can be processed as a normal Fetch response.
 func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
 	m, offset := s.m, s.sent.at.Offset
 	s.limit = l.limit(x)
@@ -81,8 +81,9 @@ func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 		found = m.identity.inspect(s.probe, b)
 		l.lastData = now
 	case x.End > offset:
-		// Other partitions have filled the response, or compaction has removed all records from the offset on. The loop
-		// keeps fetching this offset until the broker returns a batch.
+		// The broker returned no batch for this partition. Either other partitions have filled the response, or
+		// compaction has removed all remaining records. The loop keeps fetching this offset until the broker returns a
+		// batch.
 		if x.End >= s.probe.position {
 			m.extent(l, x)
 		}
@@ -99,7 +100,7 @@ func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 		m.extent(l, x)
 		return found == sameBatch && b.NextOffset() == s.probe.position
 	case b == nil || result == logTruncated:
-		l.session.renew() // the next fetch must return this partition, but an existing session omits it if nothing has changed
+		l.session.renew() // start a new fetch session, because the existing session omits unchanged partitions
 	}
 	return false
 }

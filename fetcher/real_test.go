@@ -57,15 +57,15 @@ func realTransactions(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	eventually(t, func() bool { ok := false; l.with(func() { ok = l.position == l.extent.End }); return ok }, "the position passes the last transaction marker")
 }
 
-// Regression test: if a partition was removed and added again while a fetch session still contained it, the new lane
-// did not get the log offsets until they changed.
+// Regression test: a partition that is removed and added again must get its log offsets immediately, even if the fetch
+// session still contains the partition.
 func realIdlePartitionThatComesBackHasAnExtent(t *testing.T, c *kafkatest.Cluster, cfg Config) {
 	t.Helper()
 	topic := kafkatest.Name(t, "idle")
 	c.CreateTopic(t, topic, 1, nil)
 	r := newRigAt(t, c.Bootstrap(), cfg, 64<<20)
 	r.produce(topic, 0, 0, 3)
-	for range 5 { // more than two iterations, because each of the two fetch sessions reports the offsets once
+	for range 5 { // the first two iterations could pass by accident, because both fetch sessions are new
 		l := r.add(topic, 0, newLane(3))
 		eventually(t, func() bool { ok := false; l.with(func() { ok = l.extent.End == 3 }); return ok }, "the lane gets the high watermark")
 		r.f.Remove(route.Partition{Topic: topic})
@@ -136,9 +136,9 @@ func realFaults(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	require.Nil(t, a.lastError())
 }
 
-// Regression test: lagging partitions whose records did not fit into the responses were treated as idle and were
-// fetched one at a time (60 of 10,000 per second). The test needs a real broker, which also reports the high watermark
-// of partitions whose records do not fit.
+// Regression test: a lagging partition must not be treated as idle just because its records did not fit into a Fetch
+// response. Such partitions used to be fetched one at a time. The test needs a real broker, which reports a partition's
+// high watermark even if no records fit.
 func TestLaggingPartitionsAreFetchedTogether(t *testing.T) {
 	t.Parallel()
 	const n = 200
@@ -172,7 +172,7 @@ func TestLaggingPartitionsAreFetchedTogether(t *testing.T) {
 		l.inAppend = func() {
 			writing.RLock()
 			defer writing.RUnlock()
-			<-time.After(5 * time.Millisecond) // delivering to all partitions then takes longer than ten times ColdAfter
+			<-time.After(5 * time.Millisecond) // with this delay, one pass over all partitions exceeds the idle timeout (10 × ColdAfter)
 		}
 		r.add(topic, p, l)
 	}

@@ -129,9 +129,9 @@ func (l *loop) warm(s *slot, now time.Time) {
 	}
 }
 
-// warmWaiting moves lagging partitions from the loop for idle partitions to the loop for active partitions. The
-// responses for idle partitions are small, so they would return the backlog one partition at a time. An incremental
-// response may omit the lagging partitions, so all partitions are checked.
+// warmWaiting moves lagging partitions from the fetch loop for idle partitions to the fetch loop for active partitions.
+// The idle loop uses small responses, so it would catch up only one partition at a time. All partitions are checked,
+// because an incremental Fetch response may omit the lagging partitions.
 func (l *loop) warmWaiting(now time.Time) {
 	for _, s := range l.slots {
 		if s.lagging() {
@@ -208,7 +208,8 @@ func (l *loop) handleCorruption(s *slot, at route.Offset, code string, err error
 	l.report(s, &route.PartitionError{Class: route.Corrupt, Code: code, Err: err, LogOffsets: s.extent})
 }
 
-// report passes an error to the lane, unless the lane has been rewound since the request.
+// report passes a fetch error to the partition's Lane. The error is dropped if the fetch offset was rewound after the
+// request was sent.
 func (l *loop) report(s *slot, f *route.PartitionError) {
 	if s.m.fail(l, s.generation, f) != outdated {
 		l.drop(s)

@@ -48,7 +48,8 @@ type routing struct {
 	replicaUntil time.Time
 }
 
-// reset clears the retry state. It keeps the topic ID, because the lane's position is meaningless in a recreated topic.
+// reset clears a partition's retry state. It keeps the expected topic ID, so that the fetch offset is never applied to
+// a recreated topic.
 func (r *routing) reset() {
 	r.replica, r.goneSince, r.goneTimes, r.idChanged = -1, time.Time{}, 0, false
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// While the partition is not being fetched, a real cluster elects a replica that lacks fetched records, and the log
-// then grows past the old position. The test needs ZooKeeper mode, where one of three brokers keeps working alone.
+// This test performs an unclean leader election on a real cluster while fetching is suspended. The new leader lacks
+// some records that were already fetched. Its log then grows past the old fetch offset. The test needs ZooKeeper mode,
+// because a single broker out of three must keep working.
 func TestUncleanElectionWhileStoppedIsReported(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

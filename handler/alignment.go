@@ -23,10 +23,10 @@ type Alignment struct {
 
 // Target returns the target partition of source partition p, which must exist in the source topic.
 //
-// shared is true if other source partitions may write to the same target partition. Partition p then needs its own
-// producer ID, because a broker tracks one sequence per producer ID and partition. The value of shared depends only
-// on the configuration and the partition counts, so it can be true although no other partition writes to that target
-// partition. Both results can change when partitions are added to either topic; call Align again in that case.
+// The result "shared" is true if other source partitions may write to the same target partition. Partition p then needs
+// its own producer ID, because a broker tracks one sequence per producer ID and partition. The check is conservative:
+// it uses only the configuration and the partition counts. Call Align again after partitions are added to either topic,
+// because both results can change.
 func (a Alignment) Target(p int32) (target int32, shared bool) {
 	target = p % a.target
 	alone := p < a.target && int64(p)+int64(a.target) >= int64(a.source)

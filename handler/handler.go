@@ -71,13 +71,13 @@ func New(cfg Config, source, target string) (*Handler, error) {
 	return h, nil
 }
 
-// Replace makes h use the configuration of next. Running partitions keep the Topic and the Alignment that they started
-// with, so the caller must first check their topics with ChangedKey.
+// Replace switches this handler to the configuration of the handler "next". Running partitions keep their old topic and
+// partition mapping. The caller must therefore first use ChangedKey to check that no running topic is affected.
 func (h *Handler) Replace(next *Handler) { h.rules.Store(next.rules.Load()) }
 
-// ChangedKey compares how h and next handle a topic. If the target topic, the filter or the transform differs, it
-// returns the responsible config key, relative to route.topics. It returns "" if there is no difference, or if h cannot
-// map the topic.
+// ChangedKey compares a topic's settings in the current handler and in the handler "next". If the target topic, the
+// filter or the transform differs, it returns the config key that differs, relative to route.topics. It returns "" if
+// there is no difference, or if the current handler cannot map the topic.
 func (h *Handler) ChangedKey(next *Handler, topic string) string {
 	before, after := h.rules.Load(), next.rules.Load()
 	target, err := before.mapping.target(topic)
@@ -113,8 +113,8 @@ func (h *Handler) TargetName(topic string) string {
 }
 
 // Sources returns the source topic names that map to a target topic, whether or not those topics exist or are mirrored.
-// The result mapped lists the source topics that are explicitly mapped to the target topic. The result renamed is the
-// source topic that the rename pattern maps to it, if any.
+// The first result lists the names from explicit mappings. The second result is the name that the rename pattern would
+// turn into the target topic, if there is such a name.
 func (h *Handler) Sources(target string) (mapped, renamed []string) {
 	m := h.rules.Load().mapping
 	if source, ok := m.reverseRename(target); ok && m.table[source] == "" {

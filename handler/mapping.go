@@ -129,8 +129,8 @@ func (m *mapping) target(topic string) (string, error) {
 
 func (m *mapping) renamed(topic string) string { return strings.ReplaceAll(m.rename, "{topic}", topic) }
 
-// shared reports whether any other source topic name maps to the same target topic. It ignores which topics exist,
-// because a worker that has not discovered the other topic yet must get the same result.
+// shared reports whether any other source topic name maps to the same target topic. It ignores whether that other topic
+// exists. All workers must get the same result, even if some have not discovered the other topic yet.
 func (m *mapping) shared(topic, target string) bool {
 	for _, other := range m.sources[target] {
 		if other != topic {

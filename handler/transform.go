@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// Transform inspects one record and may modify it. It must be deterministic, because sequence numbers count the records
-// that are kept, and the next owner of a partition must count the same records.
+// Transform inspects one record and may modify it. It must be deterministic, because producer sequence numbers count
+// only the records that are kept. If the partition moves, the new worker must keep exactly the same records.
 //
 // Transform is called concurrently and must not retain the record. It may replace the record's slices and append
 // headers, but must not write into the slices, which belong to the decoder. An error halts the partition.

@@ -183,7 +183,7 @@ func (s *Server) adminRoutes(mux *router) {
 	}
 }
 
-// command returns a handler that responds 202 without a body if run succeeds.
+// command wraps an admin command in an HTTP handler. If the command succeeds, the handler responds 202 without a body.
 func command(run func(*http.Request, Admin) error) adminHandler {
 	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
 		writeResult(w, http.StatusAccepted, nil, run(r, admin))
@@ -343,7 +343,8 @@ func restore(r *http.Request, admin Admin) error {
 		return err
 	}
 	var saved controller.Saved
-	// Unlike the decode function, json.Unmarshal accepts unknown fields, which a backup from a newer release can have.
+	// Use json.Unmarshal, which accepts unknown fields, because a backup from a newer release may have additional
+	// fields.
 	if err := json.Unmarshal(body, &saved); err != nil {
 		return fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err)
 	}

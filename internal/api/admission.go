@@ -24,8 +24,8 @@ func newAdmission(cfg Config, deps Deps) *admission {
 	}
 }
 
-// maxScans is the number of requests that may read Kafka logs at the same time. Each of them holds a fetch response and
-// decompresses batches, and that memory counts against the same budget as mirroring.
+// maxScans is the maximum number of API requests that may read Kafka logs at the same time. Each such request holds a
+// fetch response and decompressed batches in memory. That memory is then unavailable for mirroring.
 const maxScans = 2
 
 // scan runs a request that reads Kafka logs. It first waits until fewer than maxScans such requests are running.

@@ -74,8 +74,8 @@ func printable(text string) string {
 	}, text)
 }
 
-// shouldLog reports whether to log a write. For a rejected write it also returns the number of rejections that were
-// suppressed since the last logged one.
+// shouldLog reports whether to log a write request. Log lines for rejected requests are rate-limited, so it also
+// returns the number of rejected requests that were not logged since the last such line.
 func (a *audit) shouldLog(admitted bool) (suppressed int, ok bool) {
 	if admitted {
 		return 0, true

@@ -64,9 +64,9 @@ func (g *guard) allows(w http.ResponseWriter, r *http.Request) bool {
 	return g.authenticate(w, r)
 }
 
-// dropWrongToken removes the Authorization header unless it holds this server's token. Before a request is forwarded,
-// the server verifies that the receiving process already knows the token. No such check is possible for other
-// credentials, so they must not be forwarded.
+// dropWrongToken removes the Authorization header unless it holds this server's token. This keeps other credentials
+// from being forwarded to the leader. The server's own token is safe to forward, because the server first verifies that
+// the leader already knows it.
 func (g *guard) dropWrongToken(r *http.Request) {
 	if given, ok := bearerToken(r); ok {
 		if token, err := g.token(); err == nil && constantTimeEqual(given, token) {

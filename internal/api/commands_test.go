@@ -61,8 +61,8 @@ func (f *fakeOperator) PausePartition(_ context.Context, p route.Partition, on b
 	return f.record("pause %s %t", p, on)
 }
 
-// noAdmin supplies the Admin methods that fakeOperator lacks. It is embedded one level deeper, so the methods of
-// fakeOperator take precedence.
+// noAdmin supplies the methods of the Admin interface that fakeOperator does not implement. It adds one level of struct
+// embedding, so that Go uses the methods of fakeOperator where they exist.
 type noAdmin struct{ Admin }
 
 type operatorAdmin struct {

@@ -26,8 +26,8 @@ type DeadLetters struct {
 	Foreign         int64  `json:"foreign"`  // records skipped because they are not dead letters of this topic
 }
 
-// DeadLetter is a record that the target rejected and that has not been replayed. An offset or partition field is -1 if
-// the record in the dead-letter topic does not contain that value.
+// DeadLetter is a record that the target rejected. It has not been replayed yet. A field that holds an offset or a
+// partition is -1 if the value is unknown.
 type DeadLetter struct {
 	DeadLetterTopic     string    `json:"dead_letter_topic"`
 	DeadLetterPartition int32     `json:"dead_letter_partition"`

@@ -28,8 +28,8 @@ func historyMetrics() []string {
 	return []string{"records_per_second", "bytes_per_second", "lag_records", "lag_seconds"}
 }
 
-// Indexes of the lag metrics in sampleValues. The route's value is the sum over its topics for every metric except
-// lagSeconds, for which it is the maximum.
+// These constants are the indexes of the lag metrics in sampleValues. For the whole route, lagSeconds is the maximum
+// over all topics. Every other metric is the sum over all topics.
 const (
 	lagRecords = 2
 	lagSeconds = 3
@@ -122,8 +122,8 @@ func (h *history) add(at time.Time, topics []Topic) {
 	h.total.put(h.tick, total)
 }
 
-// setLagKnown marks the lag as unknown (NaN) if known is false. A non-zero lag in seconds is preserved, because it can
-// be measured even when the lag in records is unknown.
+// setLagKnown sets the sample's lag to NaN if the lag is unknown. It keeps a non-zero lag in seconds, which can be
+// measured even when the lag in records is unknown.
 func (m *sampleValues) setLagKnown(known bool) {
 	if known {
 		return

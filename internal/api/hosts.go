@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// OpenWrites is the warning that the log and `causeway check` print if other hosts can write to the API without a
-// token. OpenWritesFix lists the ways to fix it.
+// OpenWrites is the warning that other hosts can send write requests to the API without a token. It appears in the log
+// and in `causeway check`. OpenWritesFix lists the ways to fix the problem.
 const (
 	OpenWrites    = "the API accepts writes without a token on a non-loopback address"
 	OpenWritesFix = "set server.auth.token_file or server.read_only in the --config file, or listen on 127.0.0.1"
@@ -61,8 +61,8 @@ type HostFilter struct {
 // NewHostFilter returns the filter for a listener at addr. It allows IP addresses, localhost, the machine's host name,
 // and the patterns in allowed. A pattern is a host name, *.DOMAIN, or * for any host.
 func NewHostFilter(addr net.Addr, allowed []string) HostFilter {
-	// After an error the name is empty. That is safe: an empty pattern matches only requests without a Host header, and
-	// browsers always send that header.
+	// If the host name lookup fails, the name is empty. That is safe: an empty pattern matches only requests without a
+	// Host header, and browsers always send that header.
 	machine, _ := os.Hostname()
 	f := HostFilter{loopback: isLoopback(addr)}
 	for _, pattern := range append([]string{"", "localhost", "*.localhost", machine}, allowed...) {
@@ -102,7 +102,7 @@ func isProbe(r *http.Request) bool {
 	return false
 }
 
-// mayRead reports whether the response to a probe may include details, such as topic names and broker addresses.
+// mayRead reports whether the response to a health check may include details, such as topic names and broker addresses.
 func (s *Server) mayRead(r *http.Request) bool {
 	_, authenticated := bearerToken(r) // an invalid token was already removed from the request
 	return r.Context().Value(foreignHostKey{}) == nil && (authenticated || !s.cfg.ProtectReads)

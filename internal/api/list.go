@@ -97,8 +97,8 @@ type keyed[T any] struct {
 	key  string
 }
 
-// after returns the items that follow the item with the key p.after. In the default order, this works even if that item
-// has been removed since the previous page.
+// after returns the items that follow the last item of the previous page (p.after). With the default sort order, this
+// works even if that item has been removed in the meantime.
 func after[T any](items []keyed[T], p page) ([]keyed[T], error) {
 	if p.after == "" {
 		return items, nil

@@ -235,7 +235,7 @@ func bodies() map[string]string {
 	}
 }
 
-// queries returns the query string that makes a read respond with status.
+// queries returns the query string that makes a GET request return the given HTTP status.
 func queries(path string, status int) string {
 	switch {
 	case status == http.StatusUnprocessableEntity:
@@ -254,7 +254,7 @@ func queries(path string, status int) string {
 	return ""
 }
 
-// requestFor returns a request to which the server responds with status.
+// requestFor returns a request that makes the server respond with the given HTTP status.
 func requestFor(t *testing.T, o operation, status int) request {
 	t.Helper()
 	topic := "orders"

@@ -46,15 +46,15 @@ type derivedKey struct {
 	key   []byte
 }
 
-// Verify contacts the process at the URL peer. It returns nil if that process knows the token and advertises exactly
-// this scheme and host. It returns an error that wraps ErrUnverified if the peer responds without a valid proof, or if
-// requireTLS is set and the address is not https. Any other error means that the peer is unreachable.
+// Verify checks that the process at the given URL knows the API token and advertises exactly this scheme and host. The
+// error wraps ErrUnverified if the process responds without a valid proof. It also wraps ErrUnverified if TLS is
+// required and the URL is not https. Any other error means that the process is unreachable.
 func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *url.URL, token string, requireTLS bool) error {
 	address := originOf(peer)
 	if requireTLS && peer.Scheme != "https" {
 		return fmt.Errorf("%w %s: the token is not forwarded from TLS to plain HTTP", ErrUnverified, address)
 	}
-	//nolint:gosec // the address is untrusted; this request has no credentials and exists to verify it
+	//nolint:gosec // the address is not trusted yet, so this verification request carries no credentials
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/healthz", http.NoBody)
 	if err != nil {
 		return err
@@ -73,10 +73,9 @@ func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *
 	return nil
 }
 
-// prove returns the response to an authentication challenge, or "" if the challenge was not computed from this token
-// and this address. Including the address prevents an impostor from relaying the challenge to a real cluster member.
-// Because the challenge is checked first, a caller without the token never receives a MAC that it could use to guess
-// the token offline.
+// prove returns the response to an authentication challenge. It returns "" unless the challenge was computed from this
+// server's token and address. The address check stops an impostor from relaying a challenge to a real cluster member.
+// The token check ensures that an attacker never receives a MAC, which would allow offline guessing of the token.
 func (v *PeerVerifier) prove(challenge, token, address string) string {
 	nonce, mac, _ := strings.Cut(challenge, ".")
 	if !constantTimeEqual(mac, v.mac(token, challengeHeader, address, nonce)) {

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// memberWith starts the API of a controller that is the leader, requires the token for reads too, and knows its own
-// address.
+// memberWith starts the API of a leader controller. The API requires the token for both reads and writes, and it knows
+// its own address.
 func memberWith(t *testing.T, token string) *recordedPeer {
 	t.Helper()
 	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) {

@@ -26,7 +26,8 @@ const (
 	lookupTimeout = 2 * time.Second
 )
 
-// leads reports whether this process handles requests about the route itself, instead of forwarding them to the leader.
+// leads reports whether this process answers requests about the route. If it returns false, those requests are
+// forwarded to the leader.
 func (s *Server) leads() bool {
 	if s.deps.Leadership == nil {
 		return true

@@ -70,8 +70,8 @@ func TestRequestIsForwardedAtMostOnce(t *testing.T) {
 	}
 }
 
-// Regression test: while it was gaining or losing leadership, the controller that was registered as the leader
-// forwarded writes to itself in a loop.
+// Regression test: a controller must not forward write requests to itself in a loop. That used to happen while the
+// controller was gaining or losing leadership.
 func TestControllerDoesNotForwardToItself(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8080"}, unchanged)
 	s.deps.Address = "http://me:8080"

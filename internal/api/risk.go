@@ -11,8 +11,8 @@ func (p *Partition) DegradedOnlyByRisk() bool {
 	return p.State == StateDegraded && p.Risk != "" && p.Reason == p.Risk
 }
 
-// AllAtRisk returns the status reason for a degraded route whose n partitions may all be missing data on the target. It
-// is used if the route has no other problem.
+// AllAtRisk returns the status message for a route in which all n partitions may be missing data on the target. The
+// message is shown only if the route has no other problem.
 func AllAtRisk(n int) string { return "the data of " + allPartitions(n) + " is at risk" }
 
 // riskWarnings counts the partitions that may be missing data on the target, and returns one warning for each of their

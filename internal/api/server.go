@@ -94,8 +94,8 @@ type Deps struct {
 	Address string
 }
 
-// SessionHeader carries a worker's ZooKeeper session. With it, a caller can detect that a different process now listens
-// at the worker's registered address.
+// SessionHeader is the HTTP response header that holds a worker's ZooKeeper session. A caller uses it to detect that a
+// different process now listens at the worker's address.
 const SessionHeader = "Causeway-Session"
 
 // Server serves the HTTP APIs and the web UI.

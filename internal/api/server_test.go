@@ -214,7 +214,7 @@ func TestUnknownTopicLagIsNotReportedAsZero(t *testing.T) {
 	require.Equal(t, int64(3), topics[1].LagRecords)
 }
 
-// Regression test: the status showed `lag 0` while a cluster was unreachable or all partitions were halted.
+// Regression test: the status must not show `lag 0` while a cluster is unreachable or all partitions are halted.
 func TestUnknownRouteLagIsNotReportedAsZero(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -233,7 +233,7 @@ func TestUnknownRouteLagIsNotReportedAsZero(t *testing.T) {
 	}
 }
 
-// Regression test: the route was `mirroring` although all of its partitions were halted or unassigned.
+// Regression test: the route's state must not be `mirroring` if all of its partitions are halted or unassigned.
 func TestRouteStateWhenAllPartitionsAreHaltedOrUnassigned(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -256,7 +256,8 @@ func TestRouteStateWhenAllPartitionsAreHaltedOrUnassigned(t *testing.T) {
 	}
 }
 
-// Regression test: "still 79051 records behind" did not mention that the partitions were halted.
+// Regression test: if a wait for catch-up times out because partitions are halted, the message must mention the halted
+// partitions and not only the lag.
 func TestWaitTimeoutNamesHaltedPartitions(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
@@ -278,8 +279,7 @@ func TestWaitTimeoutNamesHaltedPartitions(t *testing.T) {
 	}
 }
 
-// Regression test: /api/v1/excluded-topics showed why a topic was not mirrored, but the 404 responses for that topic
-// did not.
+// Regression test: the 404 response for an excluded topic must say why the topic is not mirrored.
 func TestNotFoundIncludesExclusionReason(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
@@ -450,7 +450,7 @@ func TestValidateReportsEveryError(t *testing.T) {
 
 func id10(n int64) string { return strconv.FormatInt(n, 10) }
 
-// Regression test: after its listener failed, the server continued to serve existing connections.
+// Regression test: if the listener fails, the server must also stop serving existing connections.
 func TestListenerFailureClosesConnections(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)

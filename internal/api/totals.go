@@ -96,8 +96,8 @@ func stallReasons(parts []Partition) string {
 	return ""
 }
 
-// describeState returns a clause, starting with "; ", that counts the partitions in a state and gives the reason of the
-// first one. It returns "" if there are none.
+// describeState returns message text with the number of partitions in a state, and the reason why the first of them is
+// in that state. The text starts with "; ". It is empty if no partition is in that state.
 func describeState(state string, parts []Partition) string {
 	found, first := 0, -1
 	for i := range parts {

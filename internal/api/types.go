@@ -80,8 +80,8 @@ type Partition struct {
 	TargetEnd  route.Offset `json:"target_end"`
 	LagRecords int64        `json:"lag_records"`
 	LagBytes   int64        `json:"lag_bytes"` // estimate
-	// HeldBackRecords counts the records that open transactions on the source make unreadable. They are not part of the
-	// lag.
+	// HeldBackRecords is the number of source records that cannot be read yet because of open transactions. These
+	// records are not part of the lag.
 	HeldBackRecords  int64   `json:"held_back_records"`
 	LagSeconds       float64 `json:"lag_seconds"`
 	RecordsPerSecond float64 `json:"records_per_second"`
@@ -136,8 +136,8 @@ type Route struct {
 	RecordsPerSecond float64        `json:"records_per_second"`
 	BytesPerSecond   float64        `json:"bytes_per_second"`
 	SpilledBytes     int64          `json:"spilled_bytes"` // bytes buffered on the workers' disks
-	// HeldBackRecords counts the records that open transactions on the source make unreadable. They are not part of the
-	// lag.
+	// HeldBackRecords is the number of source records that cannot be read yet because of open transactions. These
+	// records are not part of the lag.
 	HeldBackRecords int64    `json:"held_back_records"`
 	Warnings        []string `json:"warnings"` // why data may be missing from the target although the route runs
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// Backoff between repeated catch-up checks. The checks are repeated if the mirror has no lag but has another problem,
-// such as a halted partition (see Obstacle). Each check sends requests to the source cluster.
+// These constants set the backoff between catch-up checks, each of which sends requests to the source cluster. A check
+// is repeated if the mirror has no lag but has another problem, such as a halted partition.
 const (
 	minRecheck = 50 * time.Millisecond
 	maxRecheck = 2 * time.Second
 )
 
-// ObstacleError means that the mirror has reached the source's log end offsets but cannot be reported as caught up, for
-// example because a partition is halted (see Obstacle). Mirror.WaitCaughtUp returns it. WaitCaughtUp has skipped its
-// remaining checks in that case, so the API calls it again, even if the problem has been resolved in the meantime.
+// ObstacleError means that the mirror has no lag but has another problem, such as a halted partition. It must then not
+// be reported as caught up. Mirror.WaitCaughtUp returns this error without finishing its other checks. The API must
+// therefore call WaitCaughtUp again, even if the problem has disappeared.
 type ObstacleError struct{ Reason string }
 
 func (e *ObstacleError) Error() string { return e.Reason }
@@ -35,8 +35,8 @@ type waitResult struct {
 
 // awaitCaughtUp waits until the mirror has reached the source's log end offsets and Obstacle reports no other problem.
 //
-// Offsets alone do not prove that the target has the data. For example, a partition that halted because the source log
-// was truncated has a checkpoint past the log end offset, and so has no lag.
+// Offsets alone do not prove that the target has the data. For example, after the source log is truncated, a partition
+// halts with a checkpoint past the log end offset. That partition shows no lag.
 func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (waitResult, error) {
 	var last waitResult
 	for pause := minRecheck; ; pause = min(2*pause, maxRecheck) {
@@ -94,8 +94,8 @@ func Obstacle(s Snapshot, topic string) string {
 	return first
 }
 
-// selectionObstacle returns the reason why a topic that the operator configured is not completely mirrored. An empty
-// topic name checks all topics. It returns "" if there is no such reason.
+// selectionObstacle explains why a configured topic is not completely mirrored. It returns "" if there is no problem.
+// An empty topic name checks all topics.
 func selectionObstacle(s Snapshot, topic string) string {
 	for _, problem := range s.Selection {
 		if problem.Blocking && (topic == "" || topic == problem.Text) {
@@ -105,7 +105,7 @@ func selectionObstacle(s Snapshot, topic string) string {
 	return ""
 }
 
-// unknownTopicHint suggests a correction for a topic that is neither mirrored nor known to exist, or returns "".
+// unknownTopicHint returns a hint for the user who asked for an unknown topic. It returns "" if it has no suggestion.
 func unknownTopicHint(s Snapshot, topic string) string {
 	var names []string
 	for i := range s.Partitions {

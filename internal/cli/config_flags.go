@@ -107,8 +107,8 @@ func (f *settingFlags) loadAny() (config.File, error) {
 	return s, err
 }
 
-// loadFor applies the file and then the flags to the defaults in s, and validates the result. It returns the
-// configuration even if there are errors.
+// loadFor starts from the given defaults, applies the configuration file and then the flags, and validates the result.
+// It returns the configuration even if there are errors.
 func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) error) (config.File, error) {
 	var fileErr error
 	f.readErrs = nil

@@ -56,8 +56,8 @@ func parseErrorReason(kind string, err error) string {
 	}
 }
 
-// withoutValue returns the reason of a parse error without the invalid value. It is for messages that already quote the
-// value.
+// withoutValue returns the reason of a parse error, with the invalid value removed. Use it in messages that already
+// quote the value.
 func withoutValue(err error) string {
 	if invalid, ok := errors.AsType[*conf.ValueError](err); ok {
 		return invalid.Reason

@@ -202,8 +202,8 @@ func readExportFile(file string) (exportFile, error) {
 // exportEntry returns the entry of a partition in an exported file.
 func exportEntry(p *api.Partition) committedOffset {
 	saved := committedOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed}
-	// Export the source topic ID only if the partition has started. Before the start, the API reports the current topic
-	// ID, but the checkpoint may belong to a deleted topic with the same name.
+	// Export the source topic ID only if the partition has started mirroring. Before that, the topic ID from the API
+	// may not match the checkpoint, because the topic may have been recreated.
 	if p.Acked >= 0 {
 		saved.TopicID = p.SourceTopicID
 	}
@@ -231,8 +231,8 @@ func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 	return errors.Join(errs...)
 }
 
-// importWarnings returns two kinds of warnings: an import moves a partition's offset backward, or a topic's ID could
-// not be compared with the topic ID in the file. parts is the state of the partitions before the import.
+// importWarnings warns if an import moves a partition's offset backward. It also warns if the topic ID in the file
+// could not be checked. It takes the state of the partitions before the import.
 func importWarnings(entries []committedOffset, parts []api.Partition) (warnings []string) {
 	copied, handled := map[route.Partition]route.Offset{}, map[string]bool{}
 	for i := range parts {

@@ -65,7 +65,8 @@ func (f *outputFile) flag(cmd *cobra.Command) {
 	cmd.Flags().VarP(f, "output", "o", "write to this `FILE` instead of standard output")
 }
 
-// write replaces the file and returns the text to print: the summary, or the content if no file was named.
+// write saves the output to the file, and returns a summary to print. If no file was given, it returns the output
+// itself.
 func (f *outputFile) write(content []byte, summary string) (string, error) {
 	if *f == "" {
 		return string(content), nil

@@ -165,7 +165,8 @@ func TestWaitTimesOut(t *testing.T) {
 	require.Regexp(t, `^7 records behind the source as of \d\d:\d\d:\d\d\n$`, stdout)
 }
 
-// Regression test: status did not mention a configured topic that does not exist, and showed an unknown lag as zero.
+// Regression test: the status command must mention a configured topic that does not exist. It must not show an unknown
+// lag as zero.
 func TestStatusReportsMissingTopicAndUnknownLag(t *testing.T) {
 	t.Parallel()
 	base, _, mirror := serveAPI(t, 1)
@@ -274,8 +275,8 @@ func TestLongNamesDoNotWidenTables(t *testing.T) {
 	require.Contains(t, stdout, mirror.state.Partitions[0].Topic)
 }
 
-// Regression test: after a worker had died, the route's state was just "mirroring", although half of the partitions
-// were degraded.
+// Regression test: if some partitions are degraded because a worker has died, the status line must say so instead of
+// showing only "mirroring".
 func TestRouteStateCountsStoppedPartitions(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "mirroring", routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateStarting: 1}))

@@ -24,7 +24,8 @@ func requireNoCanary(t *testing.T, output string) {
 	require.NotContains(t, strings.ToLower(output), strings.ToLower(canary))
 }
 
-// TestNoOutputContainsASecret configures a secret in every supported form, and in the forms that typos produce.
+// TestNoOutputContainsASecret checks that no command prints a secret. It configures the secret in every supported way,
+// and also with common typos.
 func TestNoOutputContainsASecret(t *testing.T) {
 	t.Setenv("CANARY_SECRET", canary)
 	ca, err := os.ReadFile(testkit.NewAuthority(t).File)

@@ -113,8 +113,8 @@ func TestConfigShowMasksSecrets(t *testing.T) {
 	}
 }
 
-// Regression test: a configuration file for cluster mode was shown with the defaults of standalone mode, and
-// offsets.store: zookeeper was rejected.
+// Regression test: a configuration file for cluster mode must be shown with the defaults of cluster mode. The setting
+// "offsets.store: zookeeper" must be accepted.
 func TestClusterConfigIsShownWithClusterDefaults(t *testing.T) {
 	t.Parallel()
 	const route = "route: {source: {bootstrap: [a:1]}, target: {bootstrap: [b:1]}}\ncoordination: {zookeeper: zk1}\n"

@@ -90,8 +90,9 @@ func TestSignals(t *testing.T) {
 	}
 }
 
-// requireExitOnSecondSignal blocks the graceful shutdown, sends a second signal, and asserts that the process exits. If
-// soon is true, the second signal follows the first immediately, and must not be lost while the first is being handled.
+// requireExitOnSecondSignal blocks the graceful shutdown, sends a second signal, and asserts that the process exits.
+// The argument "soon" sends the second signal immediately, to check that it is not lost while the first signal is being
+// handled.
 func requireExitOnSecondSignal(t *testing.T, source *kfake.Cluster, args []string, soon bool) {
 	t.Helper()
 	// Use one partition. With more partitions, the delayed response would cause the connection to close, and the

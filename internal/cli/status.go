@@ -29,7 +29,7 @@ type statusView struct {
 
 	RecentEvents []events.Event `json:"recent_events"`
 
-	problems []api.Partition // one partition with a reason for each of the problemStates; shown in the table only
+	problems []api.Partition // one example partition for each problem state; shown only in table output
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
@@ -52,8 +52,8 @@ func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusVi
 	return view, err
 }
 
-// sampleProblems returns one example partition, with its reason, for each of the problemStates that occurs in counts.
-// It reads only one page of partitions per state, so that the status command stays fast for a large route.
+// sampleProblems returns one example partition for each problem state, such as halted or degraded. It reads only one
+// page of partitions per state, so that the status command stays fast for a large route.
 func sampleProblems(ctx context.Context, c *client.Client, counts map[string]int) ([]api.Partition, error) {
 	var samples []api.Partition
 	for _, state := range problemStates {

@@ -81,8 +81,8 @@ func (b block) fit(width int, optional []string) int {
 	return narrowCell + sort.Search(width, func(more int) bool { return b.width(narrowCell+more+1) > width })
 }
 
-// width returns the width of the block if each cell has at most limit characters. Only the start of the last column has
-// to fit.
+// width returns the width of the table rows when each cell is shortened to the given limit. Only the start of the last
+// column is counted.
 func (b block) width(limit int) int {
 	total := -columnGap
 	for i := range b[0] {

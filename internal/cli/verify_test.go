@@ -54,8 +54,8 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	require.Contains(t, stdout, "equal: 3 records in 2 partitions of 1 topic\n")
 }
 
-// Regression test: after a clean shutdown, there are no records after the checkpoints, and `equal: 0 records` looked
-// like a successful check.
+// Regression test: a comparison of zero records must not look like a successful check. This case occurs when verify
+// starts at the checkpoints after a clean shutdown.
 func TestVerifyWithoutRecordsIsNotEqual(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t, "orders")

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// pageSize is the number of items that All requests at once.
+	// pageSize is the number of items per page when a whole list is fetched.
 	pageSize = "1000"
 	// dialTimeout applies separately to the TCP connect and to the TLS handshake.
 	dialTimeout = 10 * time.Second

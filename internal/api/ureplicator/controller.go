@@ -28,8 +28,8 @@ type Controller struct {
 	log  hclog.Logger
 }
 
-// NewController returns the HTTP handler for uReplicator's controller API. Pass the method controller.Controller.Term
-// as the term argument. While that function returns an error, requests get status 503.
+// NewController returns the HTTP handler for uReplicator's controller API. Pass the method Controller.Term as the
+// argument "term". Requests get status 503 whenever that method returns an error.
 func NewController(cfg Config, term func() (*controller.Term, error), log hclog.Logger) *Controller {
 	return &Controller{cfg: cfg, term: term, log: log}
 }

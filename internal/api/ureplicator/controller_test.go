@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// deposed is a fake coordinator that simulates a leader that has lost leadership but has not noticed yet. Every write
-// fails.
+// deposed is a fake coordinator on which every write fails. It simulates a controller that has lost leadership without
+// noticing.
 type deposed struct {
 	coordination.Coordinator
 	coordination.Cluster

@@ -11,7 +11,8 @@ import (
 var errInvalidRate = errors.New("rate must be positive")
 
 // NewRateLimiter returns the REST API of uReplicator's worker: PUT /ratelimiter?messagerate=R, with R in records per
-// second. set is called only with a positive, finite rate. If it returns an error, the client receives the message.
+// second. The callback "set" is called only with a positive, finite rate. If the callback returns an error, the client
+// receives the error message.
 func NewRateLimiter(set func(recordsPerSecond float64) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {

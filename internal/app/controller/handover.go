@@ -20,8 +20,8 @@ const (
 	handoverExpiry   = 10 * handoverInterval  // a partition move is no longer tracked if Started is not called for this long
 )
 
-// handovers finds out whether the new owners of moving partitions have started to mirror them. It queries a worker only
-// if Started was recently called for that worker.
+// handovers tracks partitions that are moving between workers, and finds out whether the new worker has started to
+// mirror them. It queries a worker only if the method Started was recently called for that worker.
 type handovers struct {
 	workers *workerPool
 	log     hclog.Logger

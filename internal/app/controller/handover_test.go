@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 )
 
-// A moving partition counts as started only when its new owner reports that partition. No worker is queried unless a
-// partition is moving.
+// When a partition moves, it counts as started only after the new worker lists it in its status. No worker is queried
+// unless a partition is moving.
 func TestHandoverQueriesTheNewOwner(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32

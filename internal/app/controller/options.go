@@ -116,8 +116,8 @@ func fromOptions(args []string) (settings, error) {
 	return fromValues(v)
 }
 
-// withExamples returns the properties from the file. If -example1 or -example2 is given, the settings of that example
-// are used for the properties that the file does not set.
+// withExamples returns the properties from the file. The options -example1 and -example2 each select a built-in example
+// configuration, which supplies defaults for missing properties.
 func withExamples(v *legacyflags.Values, file map[string]string) map[string]string {
 	example := map[string]string{}
 	if v.IsSet("example1") || v.IsSet("example2") {
@@ -289,7 +289,7 @@ func optionClusters(v *legacyflags.Values, s *settings) error {
 	return errors.Join(errs...)
 }
 
-// optionZooKeeperSecurity reads the credentials and TLS settings for every ZooKeeper address that s already has.
+// optionZooKeeperSecurity reads the credentials and TLS settings for each configured ZooKeeper address.
 func optionZooKeeperSecurity(v *legacyflags.Values, s *settings) error {
 	path := v.String("zookeeperSecurityConfig")
 	security, err := config.LoadZooKeeperSecurity(path)

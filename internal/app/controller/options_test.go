@@ -146,8 +146,8 @@ func TestFederatedModeOptionsCauseAWarning(t *testing.T) {
 	}
 }
 
-// Regression test: until a worker had reported a partition, the API showed the name of the source topic as its target
-// topic.
+// Regression test: the API must not show the source topic's name as the target topic while no worker has reported the
+// partition yet.
 func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 	file := func(topics string) settings {
 		path := filepath.Join(t.TempDir(), "causeway.yaml")

@@ -101,7 +101,7 @@ func fromFile(path string) (settings, error) {
 // routeSettings returns the settings that do not depend on the coordination backend. h may be nil.
 func routeSettings(f *config.File, h *handler.Handler) settings {
 	c := controller.DefaultConfig()
-	c.Replicas = f.Replicas // needed even without hot standbys, so that standbys from an earlier configuration are removed
+	c.Replicas = f.Replicas // always set, so that the controller removes hot standbys that are no longer configured
 	c.Discovery.Interval, c.Discovery.NeedTarget = f.Route.Topics.DiscoverInterval.Duration(), !f.Route.Topics.Create
 	c.Discovery.SameCluster = config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	c.Discovery = withSelection(c.Discovery, f)

@@ -35,8 +35,8 @@ func (t translator) Translate(ctx context.Context, p route.Partition, offset rou
 	return translateAtOwner(ctx, state, clients, p, offset)
 }
 
-// TranslateGroup implements api.Translator. The controller reads the consumer group's offsets itself. If it combined
-// the results of the workers instead, partitions that are moving or have no worker would be missing without an error.
+// TranslateGroup implements api.Translator. The controller reads the consumer group's offsets itself, instead of asking
+// each worker to do so. Asking the workers would silently omit partitions that are moving or unassigned.
 func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
 	if !t.source.known() {
 		return nil, control.ErrNoSource

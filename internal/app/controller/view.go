@@ -133,9 +133,9 @@ func addMeasuredLag(lag controller.Sample, one *api.Partition) {
 	}
 }
 
-// partitionStatus returns the status of a partition. If the partition's owner has reported the partition, it uses the
-// latest report and sets the result reported to true. Otherwise it derives the status from the coordination state, and
-// takes the name of the target topic from any worker that reports the partition.
+// partitionStatus returns the status of a partition. It uses the latest report from the worker that owns the partition,
+// and then returns true as its second result. Without such a report, it derives the status from the coordination state.
+// The target topic name then comes from any other worker's report.
 func (v *view) partitionStatus(s *coordination.State, topic coordination.Topic, p route.Partition, known *reports) (one api.Partition, reported bool) {
 	owner := topic.Owner(p.Partition)
 	last := known.partition(p, owner)
@@ -213,9 +213,9 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 	return present, ok && err == nil, err
 }
 
-// refresh updates the route's status. It runs before the API reports the route as caught up, so that the API can check
-// for halted partitions and possible data loss. It fails if a worker that owns a partition of the topic ("" means any
-// topic) has stopped responding, or if such a worker finds that the target has lost records.
+// refresh updates the route's status before the API reports the route as caught up. The API can then check for halted
+// partitions and possible data loss. refresh checks the workers that own partitions of the topic ("" means all topics).
+// It fails if one of these workers has stopped responding or finds that the target has lost records.
 func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
 	// The poll error is ignored, because only failures of the partitions' owners matter and those are checked below.
 	// For a worker that serves no API, the partition states in Helix are used.

@@ -27,9 +27,8 @@ func (s emptySource) LogEnds(ctx context.Context, parts []route.Partition) (map[
 	return s.Ends(ctx, parts)
 }
 
-// Regression test: if a problem prevented the route from catching up, refresh skipped the check for lost records on the
-// target and returned no error. If the problem disappeared before the API read the status, the wait for catch-up
-// wrongly succeeded.
+// Regression test: a wait for catch-up must never succeed without checking the target for lost records. That check used
+// to be skipped if the route had a temporary problem that disappeared before the API read the status.
 func TestSkippedTargetCheckIsNotASuccess(t *testing.T) {
 	t.Parallel()
 	backend, err := local.Open("")

@@ -23,7 +23,7 @@ const (
 	workerTimeout    = 5 * time.Second
 	translateTimeout = 2 * time.Minute // translating an offset may require scanning a partition's log
 	maxResponseBytes = 64 << 20
-	pageSize         = 100_000 // the API's maximum, because a worker builds and sorts its whole list for each page
+	pageSize         = 100_000 // the largest page size that the API allows; large pages are cheaper, because a worker rebuilds its list for each page
 )
 
 // workerClient is the interface through which the controller queries one worker.
@@ -112,8 +112,8 @@ func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, e
 		return api.Snapshot{}, nil, err
 	}
 	s := api.Snapshot{State: status.Route.State, Reason: status.Route.Reason, Unreachable: status.Route.Unreachable, Partitions: parts}
-	// Ignore the worker's report that all its partitions are at risk. The controller evaluates this condition itself,
-	// for the whole route.
+	// A worker reports itself as degraded if all its partitions may be missing data on the target. Ignore that report,
+	// because the controller evaluates this condition for the whole route.
 	if s.State == api.StateDegraded && s.Reason == api.AllAtRisk(len(parts)) {
 		s.State, s.Reason = api.StateMirroring, ""
 	}
@@ -126,8 +126,8 @@ func (c httpClient) Partitions(ctx context.Context, topic string) ([]api.Partiti
 	return listAll[api.Partition](ctx, c, "/api/v1/partitions", url.Values{"topic": {topic}})
 }
 
-// ConfirmTarget calls the worker's wait endpoint with an unlimited lag, so that the worker only runs the endpoint's
-// other checks, such as the check for lost records on the target.
+// ConfirmTarget makes the worker check the target for lost records. It calls the worker's wait endpoint and allows any
+// lag, so that the endpoint runs its checks without waiting for catch-up.
 func (c httpClient) ConfirmTarget(ctx context.Context, topic string) error {
 	const timeout = workerTimeout * 4 / 5 // the worker must respond before the client gives up
 	query := url.Values{"topic": {topic}, "lag": {strconv.FormatInt(math.MaxInt64, 10)}, "timeout": {timeout.String()}}

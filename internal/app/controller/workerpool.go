@@ -22,8 +22,8 @@ import (
 
 const (
 	maxConcurrentWorkers = 16
-	// maxReportAge is how long the result of a worker poll is reused for load balancing before the workers are polled
-	// again.
+	// maxReportAge is the maximum age of the worker reports that are used for load balancing. If the reports are older,
+	// the workers are polled again.
 	maxReportAge = 2 * pollInterval
 )
 
@@ -81,7 +81,7 @@ type report struct {
 	silent   bool      // the worker did not respond to the latest poll
 	excluded []api.Excluded
 	index    map[route.Partition]*api.Partition
-	spilled  []route.Partition // kept while the worker does not respond, because the spilled records are still on its disk
+	spilled  []route.Partition // partitions with records on the worker's disk; kept even while the worker does not respond
 }
 
 func newReport(s api.Snapshot, excluded []api.Excluded) *report {
@@ -96,9 +96,9 @@ func newReport(s api.Snapshot, excluded []api.Excluded) *report {
 	return r
 }
 
-// partition returns the status of a partition as reported by its owner. While the partition moves, it may be reported
-// only by other workers; the report of the worker whose name sorts first is then used. The result is the zero value if
-// no worker reports the partition.
+// partition returns the status of a partition as reported by the worker that owns it. During a move, the owner may not
+// report the partition yet. In that case the status comes from the first worker, by name, that does report it. The
+// result is the zero value if no worker reports the partition.
 func (r *reports) partition(p route.Partition, owner string) (found api.Partition) {
 	if own := r.byWorker[owner]; own != nil && own.index[p] != nil {
 		return *own.index[p]
@@ -119,8 +119,8 @@ func (r *reports) silentFor(id string) time.Duration {
 	return 0
 }
 
-// health returns why the route is degraded and which cluster is unreachable. Each result is "" if it does not apply.
-// The reason names a worker that cannot reach a cluster if there is such a worker, and otherwise the first affected
+// health returns two values: why the route is degraded, and which Kafka cluster is unreachable. Each is "" if it does
+// not apply. If a worker cannot reach a cluster, the reason names that worker. Otherwise it names the first degraded
 // worker.
 func (r *reports) health() (reason, unreachable string) {
 	first, affected := "", 0
@@ -290,8 +290,8 @@ func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.
 	return rates, nil
 }
 
-// confirmTargets calls ConfirmTarget on each of the given workers that serves an API. It fails if one of these workers
-// has never responded to a poll, because the states of that worker's partitions are then unknown.
+// confirmTargets asks each of the given workers to check the target for lost records. It skips workers that serve no
+// API. It fails if a worker has never responded to a poll, because the state of that worker's partitions is unknown.
 func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool, topic string) error {
 	clients, err := p.clients(ctx)
 	if err != nil {

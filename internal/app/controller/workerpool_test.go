@@ -75,7 +75,7 @@ func (c checkpoints) Load(context.Context, []route.Partition) (map[route.Partiti
 func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
 	t.Parallel()
 	healthy, cut := api.Route{State: api.StateMirroring}, api.Route{State: api.StateDegraded, Reason: "refused", Unreachable: "target"}
-	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"} // a worker of an older release also reports this during a Kafka outage
+	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"} // older releases report "no progress" during a Kafka outage too
 	for name, row := range map[string]struct {
 		w1, w2              api.Route
 		reason, unreachable string
@@ -175,7 +175,8 @@ func TestRatesComeFromWorkerReports(t *testing.T) {
 	require.Empty(t, rates)
 }
 
-// Regression test: the last report of a killed worker was shown until its session expired.
+// Regression test: the controller must stop showing a killed worker's last status without waiting for the worker's
+// ZooKeeper session to expire.
 func TestUnresponsiveWorkerIsSilentAndItsReportIsDropped(t *testing.T) {
 	var down atomic.Bool
 	w1 := serving(t, func(*http.Request) (int, any) {
@@ -222,8 +223,8 @@ func TestUnresponsiveWorkerIsSilentAndItsReportIsDropped(t *testing.T) {
 	require.Len(t, partitionsSeen(c), 1)
 }
 
-// Regression test: a restarted worker responded on the port of the killed worker, so the killed worker's partitions
-// were shown as mirroring.
+// Regression test: a killed worker's partitions must not be shown as mirroring just because a restarted worker responds
+// on the same port.
 func TestRestartedWorkerIsNotMistakenForItsPredecessor(t *testing.T) {
 	var session atomic.Value
 	session.Store("session-w1")

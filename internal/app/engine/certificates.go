@@ -45,8 +45,8 @@ const (
 	expiryTick = 24 * time.Hour
 )
 
-// warnOfExpiry emits a warning for each client certificate that expires soon, at startup and then daily, until ctx
-// ends. It ignores unreadable files, which are reported when a connection is opened.
+// warnOfExpiry warns about client certificates that expire soon. It checks them at startup and then daily, until ctx
+// ends. It ignores unreadable files, because those are reported when a connection is opened.
 func warnOfExpiry(ctx context.Context, log *events.Log, clusters []cluster.Config) {
 	backoff.Every(ctx, expiryTick, func() {
 		for i := range clusters {

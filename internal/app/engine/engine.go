@@ -101,8 +101,8 @@ func (e *Engine) Run(ctx context.Context) error {
 // be enabled in a release binary.
 var shortTimers string
 
-// Config converts the configuration file to a connector configuration. If route.start is a duration, the start time is
-// that long before the parameter now.
+// Config converts the configuration file to a connector configuration. A duration in route.start is subtracted from the
+// given current time to get the start time.
 func Config(f *config.File, now time.Time) (connector.Config, error) {
 	inFlight, err := f.InFlight()
 	if err != nil {
@@ -136,7 +136,8 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	return cfg, nil
 }
 
-// ownership returns a function that determines whether another worker may run a partition of a topic at the same time.
+// ownership returns a function that reports, for a topic, whether two workers may mirror the same partition at the same
+// time.
 func ownership(f *config.File) func(topic string) takeover.Ownership {
 	return func(topic string) takeover.Ownership {
 		switch {

@@ -29,7 +29,7 @@ func TestConnectorConfig(t *testing.T) {
 	require.NoError(t, c.Validate())
 }
 
-// Regression test: the worker rejected a configuration at startup that had passed the validation of the file.
+// Regression test: if a configuration file passes validation, the worker must also accept it at startup.
 func TestValidFileIsAcceptedByTheConnector(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(w *config.Worker){

@@ -22,13 +22,12 @@ const storeRetryInterval = time.Second
 
 // EventFeed reads the events that the workers of a route store. zk.Store implements it.
 type EventFeed interface {
-	// EventsAfter returns the events that were stored after the cursor mark, oldest first, and the cursor for the next
-	// call. An empty cursor returns all events.
+	// EventsAfter returns the events that were stored after the given cursor, oldest first. It also returns the cursor
+	// for the next call. An empty cursor returns all events.
 	EventsAfter(ctx context.Context, mark string) (found [][]byte, next string, err error)
 }
 
-// History is the event log of this process, preceded by the events that earlier processes have stored. It implements
-// api.Events.
+// History combines the stored events of earlier processes with the events of this process. It implements api.Events.
 type History struct {
 	*events.Log
 
@@ -131,8 +130,8 @@ func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Dura
 }
 
 // numberByTime sorts the events of several workers by time. Each worker numbers its events independently, so
-// numberByTime replaces the event IDs with the timestamps in microseconds. These new IDs are usually lower than the IDs
-// of this process's own events. An API client that polled an earlier process therefore receives few events twice.
+// numberByTime replaces each event ID with the event's timestamp in microseconds. These IDs are usually lower than the
+// IDs of this process's own events. That limits the duplicates that a polling API client sees after a restart.
 func numberByTime(stored []events.Event) []events.Event {
 	slices.SortStableFunc(stored, func(a, b events.Event) int { return a.Time.Compare(b.Time) })
 	last := int64(0)

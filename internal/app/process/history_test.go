@@ -55,7 +55,8 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	require.Equal(t, fresh.ID, found[0].ID)
 }
 
-// A client that requests the events after the last ID it saw must not miss the events of the next process.
+// An API client polls for events after the last event ID that it has seen. It must not miss any events when the process
+// restarts.
 func TestEventIDsIncreaseAfterTheClockIsSetBack(t *testing.T) {
 	t.Parallel()
 	store, err := bolt.Open(t.TempDir())

@@ -95,7 +95,8 @@ func (p *Process) LoadHandler(f *config.File) (err error) {
 	return err
 }
 
-// ServeAfter makes requests wait in the listener's backlog until ready is closed.
+// ServeAfter delays serving HTTP until the given channel is closed. Until then, requests wait in the listener's
+// backlog.
 func (p *Process) ServeAfter(ready <-chan struct{}) { p.ready = ready }
 
 // Serve builds the API server. It adds the logger, the identity, the events and the registry to deps.
@@ -116,8 +117,8 @@ func (p *Process) Go(job func(context.Context)) { p.jobs = append(p.jobs, job) }
 // OnClose adds a function that Close calls. Close calls these functions in reverse order of addition.
 func (p *Process) OnClose(release func() error) { p.closers = append(p.closers, release) }
 
-// Run calls the function run, and then calls Close. The context of run is canceled when ctx ends or the API server
-// fails. The API server stops last, so that operators and health checks can watch partitions drain.
+// Run calls the given function and then closes the process. The function's context is canceled when ctx ends or the API
+// server fails. The API server stops last, so that operators and health checks can watch partitions drain.
 func (p *Process) Run(ctx context.Context, run func(context.Context) error) error {
 	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopServing()

@@ -41,9 +41,8 @@ func (e *RestartError) Error() string {
 // functions in order. These functions cannot fail, because the configuration has passed all checks.
 func (p *Process) OnReload(apply func(next *config.File)) { p.reloads = append(p.reloads, apply) }
 
-// ReloadOnSIGHUP makes the process reload its configuration on SIGHUP. The parameter initial is the configuration that
-// the process started with. The parameter load is nil if there is no configuration file. After this call, SIGHUP no
-// longer terminates the process.
+// ReloadOnSIGHUP makes the process reload its configuration on SIGHUP, instead of terminating. It takes the
+// configuration that the process started with, and a Loader. The Loader is nil if there is no configuration file.
 func (p *Process) ReloadOnSIGHUP(initial *config.File, load Loader) {
 	successful := promauto.With(p.Registry).NewGauge(prometheus.GaugeOpts{
 		Name: "causeway_config_last_reload_successful", ConstLabels: prometheus.Labels{"route": p.cfg.Route.String()},

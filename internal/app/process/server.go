@@ -26,9 +26,9 @@ func APIConfig(s config.Server) api.Config {
 	return cfg
 }
 
-// advertisedAddress returns the base URL that other processes use to reach the API listening at the given address. It
-// uses the host in server.listen if possible, because a TLS certificate is issued for a host name. For a wildcard
-// address it uses the parameter hostname, or the name of this machine if that parameter is empty.
+// advertisedAddress returns the base URL that other processes use to reach this API. It uses the host in server.listen
+// if possible, because a TLS certificate is issued for a host name. If the API listens on a wildcard address, it uses
+// the given host name, which defaults to the name of this machine.
 func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	scheme := "http://"
 	if s.TLS.Enabled() {

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// ProbeTimeout limits how long a starting process waits for an unreachable Kafka cluster. After this time, the
-	// process joins its Causeway cluster without that Kafka cluster's ID.
+	// ProbeTimeout limits how long a starting process tries to read the ID of an unreachable Kafka cluster. After this
+	// time, the process continues to start without the ID.
 	ProbeTimeout   = 2 * time.Second
 	retryInterval  = 5 * time.Second
 	requestTimeout = 30 * time.Second
@@ -82,9 +82,9 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 	return c
 }
 
-// Run checks the route and then calls the function join, which takes part in the cluster until its context ends. If the
-// configured route differs from the recorded route, Run returns a *coordination.RouteMismatchError. In that case join
-// is either never called or is stopped first.
+// Run checks the route's configuration and then calls the given function to join the cluster. If the configured route
+// differs from the recorded route, Run returns a *coordination.RouteMismatchError. If the process has already joined by
+// then, it leaves the cluster first.
 func (c Checker) Run(ctx context.Context, join func(context.Context) error) error {
 	c.probe(ctx, ProbeTimeout)
 	if err := c.check(ctx); err != nil || ctx.Err() != nil {
@@ -181,9 +181,9 @@ func confirm(key string, own []string, hasID bool, recorded *string) error {
 	return nil
 }
 
-// Admit is a connector.AdmitFunc. It records the target topic of each source topic that has no recorded target yet. If
-// a topic has a different recorded target, only that topic is rejected, because the other topics must keep running
-// during a rolling change of the topic mapping.
+// Admit is a connector.AdmitFunc. It stores the target topic name for each new source topic. It rejects a source topic
+// if a different target name is already stored. The other topics keep running, which allows a rolling change of the
+// topic mapping.
 func (c Checker) Admit(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -25,7 +25,7 @@ func unreachable(ctx context.Context) (string, error) {
 	return "", ctx.Err()
 }
 
-// recorded returns the checker of a worker that has started to mirror the topic "orders".
+// recorded returns the route checker of a worker. The worker has already started to mirror the topic "orders".
 func recorded(t *testing.T) routecheck.Checker {
 	t.Helper()
 	store, err := local.Open("")
@@ -149,8 +149,8 @@ func TestMappingOfATopicMayBeRemovedTogetherWithItsSelection(t *testing.T) {
 	}
 }
 
-// Regression test: a controller of another route that could not read the cluster IDs became the leader, and replaced
-// this route's topics with its own topics.
+// Regression test: a controller that is configured for another route must not become the leader, even if it cannot read
+// the Kafka cluster IDs. It would replace this route's topics with its own.
 func TestControllerThatCannotReadAClusterIDJoinsOnlyWithAKnownAddress(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	saveFromTimeout   = 5 * time.Second // timeout for saving the producer epoch in a reset command; the data path waits for this write
+	saveFromTimeout   = 5 * time.Second // how long an offset reset waits to save the producer epoch in the stored reset command
 	commandRetryDelay = time.Second
 )
 

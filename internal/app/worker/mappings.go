@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// watchMappingFile adds a job that reports the entries in the topic mapping file whose source topic does not exist. The
-// controller checks all other topic lists, but it may not have this file.
+// watchMappingFile adds a background job that reports nonexistent source topics in the topic mapping file. The worker
+// does this check because the controller may not have the file.
 func (w *Worker) watchMappingFile(p *process.Process, f *config.File) {
 	var lists atomic.Pointer[selection.Lists]
 	read := func(f *config.File) {

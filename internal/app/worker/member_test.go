@@ -35,7 +35,7 @@ type recorder struct {
 	settings map[string]control.Topic
 	done     []string // the commands that were executed
 	reset    map[route.Partition]bool
-	cut      int // number of further resets that return an error after they have been stored
+	cut      int // number of upcoming offset resets that are stored but still return an error
 }
 
 func (r *recorder) Online(_ context.Context, p route.Partition) error {
@@ -167,8 +167,7 @@ func (st *fixture) states(t *testing.T, topic string) []string {
 
 const soon, poll = 20 * time.Second, 5 * time.Millisecond
 
-// Regression test: /readyz did not say why the worker could not join. The reason appeared only in the log, after ten
-// seconds.
+// Regression test: if the worker cannot join the cluster, /readyz must say why.
 func TestZooKeeperConnectionErrorIsReportedImmediately(t *testing.T) {
 	t.Parallel()
 	ports, err := kafkad.FreePorts(1)

@@ -22,8 +22,8 @@ type file struct {
 	all  map[string]string
 }
 
-// open reads the properties file whose path is given in a command-line option. The parameter own lists the keys that
-// the worker interprets. All other keys are Kafka client properties.
+// open reads the properties file whose path is given in a command-line option. The argument "own" lists the worker's
+// own keys. All other keys are Kafka client properties.
 func open(v *legacyflags.Values, option string, own []legacyflags.Option) (*file, error) {
 	path := v.String(option)
 	all, err := cluster.LoadProperties(path)
@@ -132,8 +132,8 @@ func (s *settings) readConsumer(v *legacyflags.Values) error {
 	return errors.Join(errs...)
 }
 
-// producerKeys returns the producer properties that configure the worker itself, and the properties that are overridden
-// because the producer is idempotent.
+// producerKeys returns the producer properties that are not passed to the Kafka connection. Some configure the worker
+// itself. The others are overridden because the producer is idempotent.
 func producerKeys() []legacyflags.Option {
 	return []legacyflags.Option{
 		key("num.of.producers", "2"), key("producer.type", "async"), key("offset.commit.interval.ms", "60000"), key("zookeeper.connect", ""),

@@ -118,8 +118,8 @@ func (w *Worker) join(ctx context.Context) error {
 	return w.route.Run(ctx, member)
 }
 
-// participate runs the function member until ctx ends, and then stops the data path. Leaving the cluster and stopping
-// the data path must together finish within the shutdown timeout.
+// participate keeps the worker in the cluster until ctx ends, and then stops mirroring. The shutdown timeout covers
+// both leaving the cluster and stopping.
 func (w *Worker) participate(ctx context.Context, member func(context.Context) error, stopMirroring func(), mirrored <-chan error) error {
 	var err error
 	left := make(chan struct{})
@@ -179,7 +179,7 @@ func (w *Worker) Snapshot() api.Snapshot {
 	case membership.Session == "":
 		s.State, s.Reason = api.StateStarting, membership.Reason
 	case s.State == api.StateMirroring && isRemote:
-		if err := remote.LastError(); err != nil { // partitions that are waiting for the checkpoint store do not report why they wait
+		if err := remote.LastError(); err != nil { // show the store's error here, because the blocked partitions do not report it
 			s.State, s.Reason = api.StateDegraded, "checkpoint store: "+err.Error()
 		}
 	}

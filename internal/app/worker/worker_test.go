@@ -68,7 +68,8 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	require.Equal(t, api.StateDraining, v.Snapshot().State)
 }
 
-// Regression test: releasing the partitions and stopping the data path could each take the whole shutdown timeout.
+// Regression test: the whole shutdown must finish within one shutdown timeout. Releasing the partitions and stopping
+// the data path used to get a full timeout each.
 func TestPartitionsAndMirrorEndWithinOneShutdownTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

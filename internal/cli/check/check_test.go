@@ -174,8 +174,8 @@ func TestCheckReportsTopicProblems(t *testing.T) {
 	requireFinding(t, r, OK, "target partitions", "3", "grown")
 }
 
-// A route in the opposite direction has stored its loop marker (the record of where a topic came from) on this route's
-// source cluster.
+// Simulate a route in the opposite direction. That route has stored a loop marker on our source cluster, which says
+// where the topic was copied from.
 func TestCheckReportsReplicationLoops(t *testing.T) {
 	t.Parallel()
 	here, there := kfake.ClusterID("here"), kfake.ClusterID("there")

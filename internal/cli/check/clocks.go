@@ -18,7 +18,7 @@ const clockSlack = 30 * time.Second
 // broker's time. A clock that is behind cannot be detected, because its old timestamps look like an idle topic.
 func (p *checker) checkClocks(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	var sources, stamped []*topicInfo
-	bounded := map[int64][]*topicInfo{} // source topics, grouped by the future timestamp limit of their target topic
+	bounded := map[int64][]*topicInfo{} // key: how far in the future the target topic allows timestamps, in ms
 	for _, t := range pairs {
 		sources = append(sources, &t.source)
 		// Only LogAppendTime timestamps come from the clock of the target brokers.
@@ -60,8 +60,8 @@ func (t *topicInfo) maxTimestampAhead() (int64, bool) {
 	return 0, false
 }
 
-// futureTopics returns the topics that have a timestamp at least margin in the future, and the number of partitions
-// that responded.
+// futureTopics returns the topics with a record timestamp that is in the future by at least the given margin. It also
+// returns the number of partitions that responded.
 func (s *clusterInfo) futureTopics(ctx context.Context, topics []*topicInfo, margin time.Duration) (names []string, responded int) {
 	from := time.Now().Add(margin).UnixMilli()
 	listed, _ := s.listOffsets(ctx, topics, from, false) // partitions that did not respond are skipped

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// groupByTarget sets the merged field of each topic pair to the list of all pairs that have the same target topic.
+// groupByTarget groups the source topics by target topic. It stores each group in the "merged" field of the group's
+// members.
 func groupByTarget(pairs []*topicPair) {
 	byTarget := map[string][]*topicPair{}
 	for _, t := range pairs {
@@ -33,9 +34,8 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 	return sources, max(partitions, 1)
 }
 
-// validateCreation sends the CreateTopics request that a worker would send, with ValidateOnly set. If the target would
-// create the topic, it stores the resulting configs in t and returns true. Otherwise it adds a finding to the report,
-// with the key and value from the "at" argument.
+// validateCreation sends a worker's CreateTopics request with ValidateOnly set. If the target would create the topic,
+// it saves the resulting topic configs and returns true. Otherwise it adds a finding to the report.
 func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *topicPair, at result) bool {
 	policy := p.file.Route.Sync.Configs
 	sources, partitions := t.configSources()
@@ -75,8 +75,8 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 	return !losesData
 }
 
-// checkConflicts reports target topic configs that make the target delete data earlier than the source topics do, or
-// reject records from the source topics.
+// checkConflicts reports two kinds of target topic configs: those that delete data earlier than the source does, and
+// those that reject records from the source.
 func (p *checker) checkConflicts(t *topicPair) {
 	if t != t.merged[0] {
 		return // several source topics can share a target topic, which is checked only once

@@ -39,8 +39,8 @@ func (p *checker) checkSpill() {
 	p.add(at)
 }
 
-// availableBytes returns the size of a directory plus the free space of its disk. If the directory does not exist, it
-// uses the disk of the nearest existing parent directory.
+// availableBytes returns the size of a directory plus the free space of its disk. If the directory does not exist yet,
+// the free space is measured at its nearest existing parent.
 func availableBytes(dir string) (float64, error) {
 	available, err := engine.FreeBytes(dir)
 	for above := dir; errors.Is(err, os.ErrNotExist) && above != filepath.Dir(above); {

@@ -426,7 +426,8 @@ func (p *checker) checkReplicas(t *topicPair) {
 	}
 }
 
-// checkLimits finds target topic configs that make the target reject or change records that the source accepts.
+// checkLimits compares the configs of the source and target topics. It reports configs that would make the target
+// reject or change a valid source record.
 func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 	if t.source.configs == nil {
 		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
@@ -450,7 +451,7 @@ func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(
 // checkIDExpiration warns if the target's producer.id.expiration.ms cannot be read. The mirror then assumes one day.
 func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	const key = "target producer.id.expiration.ms"
-	// This check runs last, so it also reports that the overall timeout has expired.
+	// This is the last check, so it is also responsible for reporting an expired overall timeout.
 	err := cmp.Or(ctx.Err(), target.configsErr)
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):

@@ -33,7 +33,7 @@ const (
 // Config holds the flags of the demo.
 type Config struct {
 	Rate     int           // records per second
-	Duration time.Duration // 0 runs until ctx ends, without the final comparison of the clusters
+	Duration time.Duration // if 0, the demo runs until it is interrupted and does not compare the clusters
 	Dir      string        // stores cluster data and checkpoints; if empty, memory and a temporary directory are used
 	Kafka    bool          // use real brokers
 }

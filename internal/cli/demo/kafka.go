@@ -68,8 +68,8 @@ func kafkaInstall() (in kafkad.Install, release string, err error) {
 	return in, release, errors.Join(errs...)
 }
 
-// startReal starts both clusters in subdirectories of dir, and returns when they are ready and have their topics. keep
-// means that dir will be reused. The caller must close the result even after an error.
+// startReal starts two real Kafka clusters in subdirectories of dir. It returns when they are ready and have their
+// topics. Set "keep" if the directory will be reused. The caller must close the result even after an error.
 func startReal(ctx context.Context, in kafkad.Install, dir string, endless, keep bool) (*realClusters, error) {
 	c := &realClusters{keep: keep}
 	configs := map[string]string{}
@@ -183,8 +183,8 @@ func (b *realBroker) checkReady(ctx context.Context) error {
 	return nil
 }
 
-// createTopics creates the topics that do not exist yet, and waits until the broker lists them. It retries, because the
-// controller may not have registered a new broker yet, and the broker learns of a new topic after the controller.
+// createTopics creates the missing topics and waits until the broker lists them. It retries for two reasons. The KRaft
+// controller may not have registered the broker yet. A new topic also reaches the broker's metadata with a delay.
 func (b *realBroker) createTopics(ctx context.Context, topics []Topic, configs map[string]string) error {
 	return b.Until(ctx, func(ctx context.Context) error {
 		return b.administer(ctx, func(ctx context.Context, admin *cluster.Admin) error {

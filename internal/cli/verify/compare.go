@@ -17,9 +17,9 @@ import (
 // pair is one source partition and the target partition that must hold its copy.
 type pair struct {
 	source, target route.Partition
-	// Reading starts at the offsets sourceFrom and targetFrom, and stops at sourceEnd. A running mirror keeps writing,
-	// so the target's end offset is queried first and the source's end offset second. Every target record below
-	// targetEnd then has its original in the source below sourceEnd.
+	// The comparison starts at the offsets sourceFrom and targetFrom, and stops at sourceEnd. The target's end offset
+	// is queried before the source's, because a running mirror keeps writing. This order ensures that the source range
+	// includes the original of every record in the target range.
 	sourceFrom, sourceEnd int64
 	targetFrom, targetEnd int64
 	// olderAllowed means that the source has deleted a prefix of its log, so the target may have older records than the
@@ -57,7 +57,7 @@ type outcome struct {
 type alignment int
 
 const (
-	skipTarget alignment = iota // the source starts later: skip target records until one equals the source's first record
+	skipTarget alignment = iota // the source has deleted its oldest records: skip target records until one matches the first source record
 	skipSource                  // the target starts later: skip source records until one equals the target's first record
 	// sameOffset assumes that a record has the same offset on the source and the target. This strategy is for logs in
 	// which many records have the same content. In such logs, a search by content can match the wrong record.
@@ -117,7 +117,7 @@ type lockstep struct {
 	from, to *partitionReader
 	out      outcome
 
-	skipped  *kgo.Record // the first source record that was skipped because the target starts later
+	skipped  *kgo.Record // the first source record that was skipped because the target has already deleted it
 	retained *kgo.Record // the first skipped record that is within the source's retention.ms
 	complete bool        // all records that both clusters still retain are equal
 }
@@ -154,8 +154,8 @@ func (l *lockstep) expected(ctx context.Context) (*kgo.Record, error) {
 	}
 }
 
-// match compares the target's next record with the expected record. Before the first match, it skips records that exist
-// on only one cluster because the other cluster has deleted them.
+// match compares the target's next record with the expected record. Retention may have deleted the oldest records on
+// one cluster. Until the first match, those records are skipped on the other cluster.
 func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 	for {
 		got, err := l.to.peek(ctx, noEnd)
@@ -200,7 +200,8 @@ func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer 
 	case sameOffset:
 		older, newer = got.Offset < min(want.Offset, l.sourceFrom), want.Offset < min(got.Offset, l.targetFrom)
 	}
-	// The number of records that the target has deleted cannot exceed its log start offset.
+	// The target cannot have deleted more records than its log start offset, so do not skip more source records than
+	// that.
 	return older && l.olderAllowed, newer && l.targetDeleted && l.out.expired < l.targetFrom
 }
 
@@ -212,9 +213,9 @@ func (l *lockstep) skipSource(want *kgo.Record) {
 	}
 }
 
-// finish runs when all source records have been read. Records that the target has deleted count as a difference, unless
-// the source's retention also allows their deletion. Two clusters with the same retention delete their segments at
-// different times.
+// finish runs after the last source record has been read. A record that the target has deleted counts as a difference
+// only if it is still within the source's retention. This tolerance is needed because two clusters with the same
+// retention delete their segments at different times.
 func (l *lockstep) finish(ctx context.Context) error {
 	if l.out.records == 0 && l.skipped != nil {
 		l.differ("source offset %d is missing on the target, which starts at offset %d", l.skipped.Offset, l.targetFrom)

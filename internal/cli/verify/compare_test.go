@@ -51,7 +51,7 @@ func TestVerifyFindsEveryDifference(t *testing.T) {
 	}
 }
 
-// Regression test: records in a target partition without a source partition were not detected.
+// Regression test: verify must report the records in a target partition that has no corresponding source partition.
 func TestVerifyDetectsRecordsInExtraTargetPartitions(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
@@ -109,7 +109,8 @@ func TestVerifyContinuesAfterAnIncomparableTopic(t *testing.T) {
 	check("orders,nothing", true, 1)
 }
 
-// Regression test: if retention deleted records during a comparison, the error was only OFFSET_OUT_OF_RANGE.
+// Regression test: if retention deletes records during a comparison, the error must explain that, instead of showing
+// only OFFSET_OUT_OF_RANGE.
 func TestVerifyExplainsOffsetOutOfRange(t *testing.T) {
 	t.Parallel()
 	c := embedded(t, "orders")

@@ -33,8 +33,8 @@ const (
 	// maxDecompressed limits the bytes that are decompressed from one fetch response. The remaining batches are fetched
 	// again by the next request.
 	maxDecompressed = 64 << 20
-	// emptyFetches is the number of empty fetch responses after which the reader assumes that the log cleaner has
-	// removed the rest of a compacted log.
+	// emptyFetches is the maximum number of empty fetch responses from a compacted log. After that many, the reader
+	// assumes that the log cleaner has removed the remaining records.
 	emptyFetches = 3
 )
 
@@ -67,9 +67,8 @@ func (s *side) read(p route.Partition, from int64) *partitionReader {
 	return &partitionReader{side: s, at: p, next: from}
 }
 
-// peek returns the next data record before the given end offset without consuming it. It returns io.EOF when the end
-// offset is reached, and errIdle if the records before it do not arrive in time. If the end offset is noEnd, errIdle
-// means that no new record arrived within the cluster's idle timeout.
+// peek returns the next data record without consuming it. It returns io.EOF at the given end offset, and errIdle if no
+// record arrives in time. Without an end offset (noEnd), it waits for the cluster's idle timeout.
 func (r *partitionReader) peek(ctx context.Context, end int64) (*kgo.Record, error) {
 	for len(r.buffer) == 0 && r.next < end {
 		timeout := readTimeout

@@ -70,7 +70,7 @@ func applyFilter(r *kgo.Record, filter func(*batch.Record) (batch.Verdict, error
 	}
 	out := *r
 	out.Key, out.Value, out.Headers = in.Key, in.Value, nil
-	if in.Timestamp != r.Timestamp.UnixMilli() { // kgo cannot represent every timestamp, so an unchanged one is not converted
+	if in.Timestamp != r.Timestamp.UnixMilli() { // convert only a modified timestamp, because kgo cannot represent every timestamp exactly
 		out.Timestamp = time.UnixMilli(in.Timestamp)
 	}
 	for _, h := range in.Headers {

@@ -119,7 +119,7 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 
 // keepDifferences removes the keys that are equal on both clusters. It also removes the keys that differ only because
 // of retention (cleanup.policy=compact,delete). Retention deletes only the start of a log. A missing record is
-// therefore accepted only if it is older than the first record that exists on both clusters.
+// therefore tolerated only if it is older than all records that both clusters still have.
 func (t *tableComparison) keepDifferences() {
 	firstSource, firstTarget := int64(noEnd), int64(noEnd)
 	for key, r := range t.rows {
@@ -145,8 +145,8 @@ func (t *tableComparison) keepDifferences() {
 	}
 }
 
-// awaitMirror reads the records that a running mirror is still writing to the target. It returns when all keys are
-// equal on both clusters, or when no further key has become equal within the timeout.
+// awaitMirror reads the records that a running mirror is still writing to the target. It returns when every key has the
+// same value on both clusters. It gives up if the number of differing keys does not decrease within the timeout.
 func (t *tableComparison) awaitMirror(ctx context.Context) error {
 	for progress := time.Now(); len(t.rows) > 0 && time.Since(progress) < t.to.side.idle; {
 		rec, err := t.to.record(ctx, noEnd)

@@ -53,7 +53,7 @@ type Result struct {
 	Records    int64  `json:"records"`
 	Bytes      int64  `json:"bytes"`
 	Older      int64  `json:"older_on_target"`   // records that only the target has, because the source has deleted them
-	Expired    int64  `json:"expired_on_target"` // records that the target has deleted and that are past the source's retention
+	Expired    int64  `json:"expired_on_target"` // records missing on the target, but tolerated because the source may delete them too
 	Tables     int    `json:"table_partitions"`  // compacted partitions, compared by the latest record per key
 	Difference string `json:"first_difference"`
 	// NotCompared lists the topics that could not be compared, each with a reason. Equal is false if there are any.
@@ -190,7 +190,8 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 var errDifferent = errors.New("different")
 
 // plan pairs each source partition with its target partition and lists their offsets. It lists the target's offsets
-// first, so that a running mirror cannot add target records whose originals are beyond the source's end offset.
+// first, because a mirror may be running. Otherwise the target range could include copies of records that are past the
+// end of the source range.
 func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, Result, error) {
 	if err := source.listTopics(ctx); err != nil {
 		return nil, Result{}, err
@@ -234,9 +235,8 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	return pairs, found, v.fromCheckpoints(ctx, pairs)
 }
 
-// selected returns the topics to compare. Topics that cannot be compared or are missing on the target are recorded in
-// the result, and the other topics are still compared. It returns an error if no topic is left to compare or report as
-// missing.
+// selected returns the topics to compare. It skips topics that cannot be compared or are missing on the target, and
+// lists them in the result. It returns an error if there are neither topics to compare nor missing topics to report.
 func (v *verification) selected(ctx context.Context, source, target *side) (map[string]handler.Topic, Result, error) {
 	topics, sharing := map[string]handler.Topic{}, map[string][]string{}
 	found := Result{NotCompared: []string{}}

@@ -18,7 +18,7 @@ import (
 type checker struct {
 	env      func(string) (string, bool)
 	expanded map[*yaml.Node]string         // the original text of each node that contained ${…}
-	unset    map[*yaml.Node][]*DecodeError // the errors of each node that refers to an unset variable
+	unset    map[*yaml.Node][]*DecodeError // errors for the YAML nodes that use an unset environment variable
 	inside   map[*yaml.Node]bool           // the aliases that are being followed, to detect cycles
 	errs     []*DecodeError
 }
@@ -76,9 +76,9 @@ func (c *checker) follow(n *yaml.Node, t reflect.Type, key string) bool {
 	return readable && len(c.errs) == before
 }
 
-// keep removes the invalid children of the YAML node n. The function valid is called for each group of children. size
-// is the group size, such as 2 for a key and its value. keep returns false if all children were removed, because an
-// empty value would have a different meaning than the original value.
+// keep removes the invalid children of a YAML node. It validates the children in groups of the given size, such as 2
+// for a key and its value. It returns false if all children were removed, because an empty list or mapping would change
+// the meaning of the setting.
 func (c *checker) keep(n *yaml.Node, size int, valid func(i int) bool) bool {
 	var kept []*yaml.Node
 	for i := 0; i < len(n.Content); i += size {
