@@ -75,8 +75,8 @@ func (c *Connector) Has(source route.Partition) bool {
 // still owns its partitions. It does not block.
 func (c *Connector) Suspend() { c.setSuspended(true) }
 
-// Resume restarts fetching and sending after Suspend. Before a partition sends, it checks again which sequence numbers
-// the target already has.
+// Resume restarts fetching and sending after Suspend. Before the worker sends a partition's next batch, it checks again
+// which sequence numbers the target already has.
 func (c *Connector) Resume() { c.setSuspended(false) }
 
 func (c *Connector) setSuspended(suspended bool) {

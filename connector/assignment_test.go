@@ -93,8 +93,8 @@ func stateOf(c *connector.Connector, p route.Partition) connector.PartitionStatu
 	return connector.PartitionStatus{}
 }
 
-// If another owner has written to the target in a newer producer epoch, the partition must reload its checkpoint and
-// resume. The partition used to halt after the data loss grace period.
+// Regression test: if another worker has written to the target in a newer producer epoch, this worker must reload the
+// partition's checkpoint and resume. The partition must not halt when the data loss grace period ends.
 func TestLaneResumesFromNewerStoredEpoch(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

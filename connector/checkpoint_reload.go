@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// reloadTick is how often lanes are checked for signs that another owner has started a new producer epoch.
+	// reloadTick is the interval at which the worker checks its partitions for signs that another worker has started a
+	// new producer epoch.
 	reloadTick = 200 * time.Millisecond
 	// reloadAllInterval is how often every checkpoint is reloaded. An idle partition commits nothing, so without the
 	// reload it would not notice that its checkpoint was deleted or overwritten.
@@ -72,8 +73,8 @@ func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads,
 	clear(r.due)
 }
 
-// reload restarts the partitions whose stored checkpoint has a newer epoch or was written by another program. A
-// partition whose checkpoint is missing or corrupt is restarted too, and then halts.
+// reload restarts a partition if its stored checkpoint has a newer producer epoch or was written by another program. It
+// also restarts a partition if the checkpoint is missing or corrupt; that partition then halts.
 func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneCheckpoint) error {
 	stored, err := c.deps.Store.Load(ctx, slices.Collect(maps.Keys(due)))
 	_, storeFailed := errors.AsType[*offsets.StorageError](err)

@@ -16,7 +16,7 @@ import (
 type damagedStore struct {
 	offsets.Store
 
-	without map[string]error // the error of Load, by topic; nil if the checkpoint is missing
+	without map[string]error // the error that Load returns for each topic; nil simulates a missing checkpoint
 }
 
 func (s *damagedStore) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
@@ -37,8 +37,7 @@ func restarted(c *Connector) []string {
 	return c.newStartAttempt().names()
 }
 
-// Regression test: an idle partition commits nothing, so a deleted checkpoint was noticed only when the next record
-// arrived or the partition was restarted.
+// Regression test: the worker must notice a deleted checkpoint even if the partition is idle and commits nothing.
 func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 	t.Parallel()
 	store := &damagedStore{Store: newStore(t), without: map[string]error{}}
@@ -61,9 +60,8 @@ func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 	require.Equal(t, []string{"t", "u"}, reloadAfter(reloadAllInterval+time.Second), "a corrupt checkpoint affects no other")
 }
 
-// Regression test: an operator reset a partition while a reload of its checkpoint was waiting for the store. The
-// checkpoint from before the reset was then compared with the checkpoint from after the reset, and the partition was
-// restarted a second time.
+// Regression test: an operator resets a partition while a reload of its checkpoint is waiting for the store. The reload
+// must not mistake the reset for a change by another worker, and must not restart the partition a second time.
 func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

@@ -12,9 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// claims records the owning worker in each checkpoint. That record is informational and does not fence other workers;
-// sequence numbers prevent duplicates. The updates are batched: one caller reads and writes the checkpoints for all
-// waiting callers.
+// claims stores the name of the owning worker in each checkpoint. The name is informational and does not fence other
+// workers; sequence numbers prevent duplicates. The updates are batched: one caller reads and writes the checkpoints
+// for all waiting callers.
 type claims struct {
 	store  offsets.Store
 	worker string
@@ -53,7 +53,8 @@ func (c *claims) claim(ctx context.Context, p route.Partition) error {
 			return ctx.Err()
 		case c.writer <- struct{}{}:
 		}
-		if !c.serve(ctx) { // on failure, keep the lock during the backoff, because other callers would get the same store error
+		// After a failure, keep the lock during the backoff, because other callers would get the same store error.
+		if !c.serve(ctx) {
 			_ = pause.Wait(ctx) // the select above handles a canceled ctx
 		}
 		<-c.writer

@@ -27,8 +27,9 @@ func (s *betweenStore) Load(ctx context.Context, ps []route.Partition) (map[rout
 	return found, err
 }
 
-// A delayed write of a checkpoint's owner must not restore the Clean flag after another worker has cleared it. If that
-// worker then crashed, the next owner would wrongly assume that no batches were in flight.
+// Worker A records itself as a checkpoint's owner, but its write is delayed. Meanwhile worker B clears the checkpoint's
+// Clean flag. The delayed write must not set the flag again. Otherwise, after a crash of B, the next owner would
+// wrongly assume that no batches were in flight.
 func TestSlowClaimDoesNotRestoreCleanFlag(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

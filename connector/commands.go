@@ -153,8 +153,8 @@ func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 // ErrNotAssigned, or an error of a broker or the store.
 func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (translate.Translation, error) {
 	out, err := c.translate(ctx, p, at)
-	// No partition is discovered while the source is unreachable. Returning ErrNotAssigned would then hide the
-	// connection error.
+	// While the source is unreachable, topic discovery finds nothing, so no partition is assigned. In that case, return
+	// the connection error instead of ErrNotAssigned.
 	if errors.Is(err, ErrNotAssigned) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()

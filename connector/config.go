@@ -32,7 +32,8 @@ type Config struct {
 	Streams     int   // number of goroutines that prepare batches for sending
 	Fetchers    int   // fetchers per source broker
 	MemoryBytes int64 // memory limit for the whole process; 60 % of it is used for buffers
-	// MaxRequestBytes limits the size of Produce requests, except for a single larger record; 0 = only the broker's limit.
+	// MaxRequestBytes limits the size of Produce requests. A single record may exceed the limit. If it is 0, only the
+	// broker's limit applies.
 	MaxRequestBytes int
 	// InFlightBytes limits the bytes in flight to each target broker; 0 means that the limit is tuned automatically.
 	InFlightBytes   int64
@@ -41,7 +42,7 @@ type Config struct {
 	ShutdownTimeout time.Duration // how long to drain partitions at shutdown
 	Isolation       string        // read_committed or read_uncommitted
 	// Start is the start position for the partitions that exist when the route first runs: earliest, latest, or a time
-	// (RFC 3339). With the value target, every partition without a checkpoint resumes after the last record of its
+	// (RFC 3339). If the value is "target", a partition without a checkpoint resumes after the last record of its
 	// target partition.
 	Start        string
 	CreateTopics bool // create missing topics on the target
@@ -65,7 +66,7 @@ type Config struct {
 	// Selection has the patterns that select source topics. They are published in the loop markers for replication loop
 	// detection. Selection is empty if topics are added by name.
 	Selection loops.Selection
-	// DropLoops skips the source batches that another route has copied there from this route's target. If DropLoops is
+	// DropLoops skips source batches that came from this route's target cluster through another route. If DropLoops is
 	// false, a topic that forms a replication loop is rejected.
 	DropLoops bool
 	// LoopInterval is how often the loop markers on both clusters are read, and the target topics are checked for
@@ -173,7 +174,7 @@ var errStart = errors.New("must be earliest, latest, target, or a time such as 2
 // ParseStart returns the ListOffsets timestamp: -2 earliest, -1 latest, else milliseconds since 1970.
 func ParseStart(start string) (int64, error) {
 	switch start {
-	case StartEarliest, StartTarget, "": // with StartTarget, a partition starts at the earliest offset if its target is empty
+	case StartEarliest, StartTarget, "": // with StartTarget, a partition starts at the earliest source offset if its target partition is empty
 		return -2, nil
 	case StartLatest:
 		return -1, nil

@@ -148,8 +148,8 @@ func (c *Connector) buildComponents() {
 	}
 	targetAdmin := newAdmin(deps.Target, "admin")
 	c.sourceAdmin = newAdmin(deps.Source, "source-admin")
-	// Loop detection has its own clients. An Admin runs one call at a time, and a call that waits for a group coordinator
-	// must not block the calls that start partitions.
+	// Loop detection has its own clients. An Admin runs one call at a time, and loop detection may wait a long time for
+	// a group coordinator. With a shared client, that wait would delay the start of partitions.
 	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Standalone: !cfg.Share, Drop: cfg.DropLoops},
 		newAdmin(deps.Source, "loops"), newAdmin(deps.Target, "loops"), deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
@@ -223,7 +223,8 @@ func (c *Connector) reportStoreFailure(err error) error {
 		kind, message = events.RouteDegraded, "stopped because the checkpoint store denies access"
 	}
 	c.deps.Events.Emit(events.Event{Type: kind, Severity: events.Error, Message: message, Reason: storeFailure.Error()})
-	return storeFailure // err repeats this error once for every component that uses the store
+	// Return the store error only once. err contains a copy of it for every component that uses the store.
+	return storeFailure
 }
 
 // startMonitors starts the background checks, which run until ctx ends. Each check has its own goroutine, so that a

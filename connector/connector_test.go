@@ -20,8 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// testConfig is the default configuration with short timers. The timeouts after which a problem is reported keep their
-// defaults, because a busy machine would trigger them. A test that waits for one of those timeouts uses shortTimers.
+// testConfig is the default configuration with short timers. The timeouts for reporting problems keep their defaults,
+// because short values would expire on a busy machine. A test that waits for one of those timeouts uses shortTimers.
 func testConfig() connector.Config {
 	cfg := connector.DefaultConfig()
 	cfg.CommitInterval = 200 * time.Millisecond

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The target rejects the creation of one topic, here because of a name collision. Its partitions must halt. They used
-// to keep retrying and degrade the whole route.
+// Regression test: the target rejects the creation of one topic, here because of a name collision. That topic's
+// partitions must halt. They must not keep retrying, which would degrade the whole route.
 func TestRejectedTopicCreationHaltsOnlyThatTopic(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -34,9 +34,9 @@ func connectZooKeeper(t *testing.T, server string) *zookeeper.Conn {
 	return conn
 }
 
-// If an operator deletes the checkpoint of a running partition, it can no longer commit and must halt immediately. It
-// resumes when the operator writes an offset or resets it. That must also work if the whole checkpoint was deleted,
-// although the target still has sequence numbers for the route's producer ID.
+// If an operator deletes the checkpoint of a running partition, the worker can no longer commit, and the partition must
+// halt immediately. The partition resumes when the operator stores an offset or requests a reset. Resuming must work
+// even if the whole checkpoint was deleted and the target still has sequence numbers for the route's producer ID.
 func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -14,8 +14,8 @@ import (
 )
 
 // A broker expires a producer ID by the timestamp of its last batch, not by the time of the append. If the copied
-// records are old, the route's ID expires at the next check, even right after an acknowledgement. That must not be
-// mistaken for data loss on the target.
+// records are old, the broker expires the route's producer ID at its next check, even right after an acknowledgement.
+// That must not be mistaken for data loss on the target.
 func TestResumesAfterOldTimestampsExpireTheProducerID(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

@@ -19,9 +19,10 @@ const (
 	// slowStartAfter is how long a partition may take to start, without an error, before this is treated as a problem
 	// of the whole route.
 	slowStartAfter = time.Minute
-	// slowTakeoverAfter replaces Timers.NoProgressAfter during a takeover, while a partition checks which records the
-	// target already has. It applies only if the target responds. It is longer than the data loss grace period, because
-	// a partition that exceeds the grace period halts and emits its own event.
+	// slowTakeoverAfter is how long the worker may spend checking which records of a newly assigned partition the
+	// target already has. During that check it replaces Timers.NoProgressAfter, provided that the target responds. It
+	// is longer than the data loss grace period. A partition that exceeds the grace period halts and emits its own
+	// event.
 	slowTakeoverAfter = 90 * time.Second
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Regression test: the target kept rejecting the requests of most partitions. The errors appeared only in the partition
-// list, and the route was not reported as degraded.
+// Regression test: if the target keeps rejecting the requests for most partitions, the route must be reported as
+// degraded. Showing the errors only in the partition list is not enough.
 func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 3)
@@ -42,8 +42,8 @@ func TestPartitionsWithoutProgressDegradeTheRoute(t *testing.T) {
 	require.Contains(t, c.progressProblemLocked(now.Add(c.cfg.Timers.NoProgressAfter)), "partition t2-0 is not making progress")
 }
 
-// A takeover is not failing while it reads a long log, or while it waits to check again for suspected data loss. Such a
-// takeover used to degrade the route, which was then reported as recovered when the partition halted.
+// Regression test: a worker that takes over a partition may need time to read a long log, or to check again for
+// suspected data loss. The route must not be reported as degraded during that time.
 func TestSlowTakeoverHasMoreTime(t *testing.T) {
 	t.Parallel()
 	c, _ := withLanes(t, 1)

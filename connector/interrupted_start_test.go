@@ -32,8 +32,8 @@ func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.BeginRequ
 	return errors.Join(s.Store.BeginAll(ctx, all[:1]), errors.New("cut"))
 }
 
-// `start: latest` skips the records that a topic has when the route first runs. This must hold for all partitions, even
-// if the process stopped after it had stored the first checkpoint of only one partition.
+// `start: latest` skips the records that a topic has when the route first runs. This must apply to all partitions, even
+// if the process stopped after storing the initial checkpoint of only one partition.
 func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "later"))

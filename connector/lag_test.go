@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// A rate-limited topic was reported as caught up while it lagged by thousands of records, because only fetch responses
-// updated the source's end offset.
+// Regression test: the lag of a rate-limited topic must grow even while nothing is fetched. The worker therefore cannot
+// rely only on Fetch responses for the source's end offset.
 func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 	t.Parallel()
 	for _, why := range []string{"limited", "paused", "target down"} {

@@ -66,8 +66,8 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	}
 	lane.Pause(c.pausedLocked(p.source))
 	c.updateSpillHoldLocked(p)
-	// The producer and the fetcher are attached with the lock held. Otherwise a concurrent drain could run before they
-	// are attached, and nothing would ever detach them.
+	// Attach the lane to the producer and the fetcher while holding the lock. Otherwise the partition could be stopped
+	// concurrently just before the lane is attached, and the lane would never be detached.
 	slot.Attach(lane)
 	if partSpill == nil {
 		c.fetch(at, identity, lane)

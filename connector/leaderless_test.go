@@ -60,8 +60,8 @@ func TestPartitionThatCannotStartDoesNotBlockOthers(t *testing.T) {
 	stop()
 }
 
-// A controller assigned more partitions than the source topic has. The existing partitions halted too, each with
-// another partition's error.
+// Regression test: a controller assigns more partitions than the source topic has. Only the nonexistent partitions must
+// halt, each with its own error.
 func TestNonexistentPartitionDoesNotHaltOthers(t *testing.T) {
 	t.Parallel()
 	kc, cl := twoOrders(t)

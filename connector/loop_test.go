@@ -140,8 +140,9 @@ func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 	}
 }
 
-// A batch whose producer ID is not in a loop marker would be copied back to its origin. Nothing is sent until the loop
-// marker is written, and the status shows why.
+// If a batch's producer ID is not listed in a loop marker, the reverse route would copy the batch back to its origin.
+// The worker must therefore send nothing until it has written the loop marker, and the status must show the reason for
+// the wait.
 func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 	t.Parallel()
 	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")

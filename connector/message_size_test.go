@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// After max.message.bytes was lowered, the target rejected the batches of a running partition until the process was
-// restarted. A target whose segment.bytes was below max.message.bytes rejected them forever.
+// Regression test: batches must be split to fit the target topic's current size limit. The test covers a
+// max.message.bytes that is lowered while the partition runs, and a segment.bytes that is below max.message.bytes.
 func TestBatchesAreSplitToTheCurrentTargetLimit(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

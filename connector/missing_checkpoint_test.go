@@ -118,9 +118,9 @@ func (r *recoveryFixture) requireTarget(want []string) {
 	require.Equal(r.t, want, values(r.t, r.k, r.part.Topic, len(want)))
 }
 
-// Regression test: resetting a checkpoint that was restored from a backup reused a producer epoch that the target had
-// already seen. The partition then mistook the old records of that epoch for new copies, and skipped that many source
-// records.
+// Regression test: an operator restores a checkpoint from a backup and then resets the partition. The reset must choose
+// a producer epoch that the target has not seen. Otherwise the worker would mistake the old records of that epoch for
+// new copies, and would skip source records.
 func TestResetOfARestoredCheckpointLosesNothing(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{"200", "target"} {
@@ -144,7 +144,7 @@ func TestResetOfARestoredCheckpointLosesNothing(t *testing.T) {
 	}
 }
 
-// Regression test: after the state directory was lost, all records were copied a second time.
+// Regression test: if the state directory is lost, the records must not be copied a second time.
 func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -204,8 +204,8 @@ func TestLostStateHaltsAfterTheSourceHasDeletedTheCopiedRecords(t *testing.T) {
 	r.requireTarget(append(numbers(0, 100), numbers(120, 150)...))
 }
 
-// Regression test: with start: latest, an idle partition skipped the records that arrived after its checkpoint was
-// lost.
+// Regression test: with `start: latest`, an idle partition must not skip the records that arrive after its checkpoint
+// is lost.
 func TestLostStateHaltsAnIdlePartitionThatWouldSkipRecords(t *testing.T) {
 	t.Parallel()
 	r := newRecovery(t, "lost-idle", nil)
@@ -266,8 +266,8 @@ func TestUnrelatedRecordsOnTheTargetDoNotHaltANewPartition(t *testing.T) {
 	require.True(t, slices.ContainsFunc(r.events.Since(0), func(e events.Event) bool { return e.Type == events.DuplicatesPossible }))
 }
 
-// Regression test: the search for the target's last record ended at the last stable offset, so the records after an
-// open transaction were copied again.
+// Regression test: the search for the target's last record must continue past the last stable offset. Otherwise the
+// records after an open transaction would be copied again.
 func TestStartTargetSeesRecordsAfterAnOpenTransactionOnTheTarget(t *testing.T) {
 	t.Parallel()
 	r := newRecovery(t, "open-on-target", nil)

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 )
 
-// A target outage used to appear in the route's state only after ten seconds, although its partitions were degraded.
+// Regression test: an outage of the source or the target must mark the route as degraded within a few seconds.
 func TestOutageOfEitherClusterIsReportedQuickly(t *testing.T) {
 	t.Parallel()
 	for _, side := range []string{"source", "target"} {
@@ -63,8 +63,8 @@ func (d *gatedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// After a certificate change, the target still responded to metadata requests on an old connection. The route was
-// reported as mirroring for 90 s although no records arrived.
+// Regression test: after a certificate change, the target may reject new connections but still answer Metadata requests
+// on an old connection. The route must quickly be reported as degraded.
 func TestTargetRejectingConnectionsIsReportedQuickly(t *testing.T) {
 	t.Parallel()
 	o, d := newOutage(t), &gatedListener{}
@@ -91,7 +91,8 @@ func TestTargetRejectingConnectionsIsReportedQuickly(t *testing.T) {
 	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
 }
 
-// The cluster responded but one partition leader did not. The route was reported as mirroring for 90 s.
+// Regression test: the route must quickly be reported as degraded if one partition leader fails, even though the rest
+// of the target cluster responds.
 func TestFailingLeaderIsReportedQuickly(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)

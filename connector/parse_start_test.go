@@ -8,8 +8,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 )
 
-// Negative ListOffsets timestamps have special meanings. A start time of 1969-12-31T23:59:59.999Z was sent as -1, which
-// means latest, so existing records were skipped.
+// Regression test: negative ListOffsets timestamps have special meanings. The start time 1969-12-31T23:59:59.999Z must
+// not be sent as -1, because -1 means "latest" and existing records would be skipped.
 func TestStartBefore1970IsNotLatest(t *testing.T) {
 	t.Parallel()
 	for start, want := range map[string]int64{

@@ -16,8 +16,8 @@ import (
 //
 //	starting, halted, stopped ──► running ──► draining ──► removed, or replaced by a new starting partition
 //
-// In the states starting, halted and stopped, the partition has no lane. The worker keeps trying to start the partition
-// in each of these states, and the result of the attempt selects the next state.
+// In the states starting, halted and stopped, the partition has no lane. In each of these states, the worker keeps
+// trying to start the partition. The result of each attempt determines the next state.
 type state int8
 
 const (

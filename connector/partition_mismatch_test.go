@@ -21,9 +21,9 @@ func modulo(cfg *connector.Config, h *handler.Config) {
 	cfg.CreateTopics, h.PartitionMismatch = false, handler.Modulo
 }
 
-// Regression test: records were lost when the source topic gained partitions and the route was not allowed to add
-// partitions to the target topic. Two source partitions then shared a target partition, and one Produce request had two
-// batches for it. The broker appends only one of them.
+// Regression test: the source topic gains partitions, but the route may not add partitions to the target topic. Two
+// source partitions then share a target partition, and no record may be lost. A Produce request must not contain two
+// batches for that target partition, because the broker appends only one of them.
 func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -62,9 +62,9 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	require.Equal(t, a.Offset+b.Offset, copied.Offset)
 }
 
-// After partitions were added to the target topic, a source partition was mapped to another target partition and
-// halted. The target offset and sequence in its checkpoint were compared with the new partition, which looked like data
-// loss.
+// Regression test: after partitions are added to the target topic, a source partition may map to a different target
+// partition. It must not halt. The offset and sequence number in its checkpoint belong to the old target partition, so
+// a mismatch with the new partition is not data loss.
 func TestPartitionMovesAfterTargetPartitionsAreAdded(t *testing.T) {
 	t.Parallel()
 	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "orders-copy"))

@@ -25,8 +25,8 @@ func eventTypes(log *events.Log, p route.Partition) (types []events.Type) {
 	return types
 }
 
-// Regression test: a recreated topic was wrongly reported as caught up if it had as many records as the old topic. The
-// acknowledged offset of the old topic was then equal to the log end offset of the new topic.
+// Regression test: a recreated topic must not be reported as caught up just because it has as many records as the old
+// topic. In that case the old topic's acknowledged offset equals the new topic's log end offset.
 func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -71,7 +71,8 @@ func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	}
 }
 
-// The partition halted, but no event reported that the copied records were lost.
+// Regression test: if the target topic is recreated while the worker is stopped, the partition must halt, and an event
+// must report that the copied records are lost.
 func TestTargetRecreatedWhileStoppedIsReported(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -13,7 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// The controller of a cluster lists only the events that workers have stored.
+// The worker must write the event for a rejected reset to the store, because in cluster mode the controller lists only
+// stored events.
 func TestRejectedResetIsStoredAsAnEvent(t *testing.T) {
 	t.Parallel()
 	l := newConfigFixture(t)

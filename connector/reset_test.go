@@ -144,8 +144,8 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 	require.Equal(t, []string{"5"}, values(t, k, topic, 1))
 }
 
-// If a worker is killed after a reset but before it removes the command, the next owner finds a command that was
-// already executed.
+// A worker may be killed after it has executed a reset command but before it has removed the command. The next owner
+// then finds the same command and must not execute it again.
 func TestInterruptedResetIsNotAppliedTwice(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -11,8 +11,9 @@ import (
 // risk is a reason why a running partition's records may be missing from the target, such as a hanging source
 // transaction or a shorter retention on the target.
 //
-// A partition that may be missing data on the target (a risk) keeps copying. Its status is degraded with the risk as
-// the reason, the API does not report it as caught up, and the readiness check counts it like a halted partition.
+// A partition keeps copying while it has a risk, that is, while records may be missing from the target. Its status is
+// degraded, with the risk as the reason. The API does not report the partition as caught up, and the readiness check
+// treats it like a halted partition.
 type risk struct {
 	kind   string // the label of causeway_partitions_at_risk
 	reason string

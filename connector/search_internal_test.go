@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// A search for the resume offset can read a whole log. It used to continue after its partition went offline, and
-// counted against the worker's small limit of concurrent searches.
+// Regression test: a search for the resume offset must stop when its partition goes offline. The search can read a
+// whole log, and a worker runs only a few searches at a time.
 func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 	t.Parallel()
 	c, broker := idleWithBroker(t)

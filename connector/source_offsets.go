@@ -31,8 +31,8 @@ func (c *Connector) checkTruncation(ctx context.Context) {
 	}
 }
 
-// refreshLag sends ListOffsets for the partitions that are not being fetched. Their reported lag would otherwise not
-// grow.
+// refreshLag sends ListOffsets for the partitions that are not being fetched. Without it, their source end offsets
+// would be stale and their reported lag would be too low.
 func (c *Connector) refreshLag(ctx context.Context) {
 	lanes := c.lanesNotFetching()
 	ends, meta := c.listSourceEnds(ctx, lanes, c.cfg.readCommitted())

@@ -78,8 +78,8 @@ func (c *Connector) spillOf(p *partition) *spill.Partition {
 	return p.spill
 }
 
-// closeSpill closes a partition's spill queue, and discards the state that is used to detect a recreated source topic.
-// The files stay on disk.
+// closeSpill closes a partition's spill queue. It also clears the data that detects a recreated source topic. The spill
+// files stay on disk.
 func (c *Connector) closeSpill(p *partition) {
 	c.mu.Lock()
 	partSpill := p.spill

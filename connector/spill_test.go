@@ -182,7 +182,7 @@ func TestSpillSurvivesSourceRetention(t *testing.T) {
 	}
 }
 
-// A worker that was restarted during a target outage used to stop fetching until the target was available.
+// Regression test: a worker that is restarted during a target outage must keep fetching records to disk.
 func TestSpillSurvivesSourceRetentionAndRestart(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, nil)
@@ -218,7 +218,7 @@ func TestSpillSurvivesSourceRetentionAndKill(t *testing.T) {
 	stop()
 }
 
-// A worker that started during a target outage ignored rate limits and pauses.
+// Regression test: a worker that starts during a target outage must obey rate limits and pauses.
 func TestSpillWithoutLaneObeysLimitsAndPauses(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -260,8 +260,8 @@ func diskOnly(cfg *connector.Config) {
 	cfg.Spill.Limits.MemoryCapacity = 0
 }
 
-// Regression test: when all records were passed through the disk, source errors did not reach the lane. The partition
-// stalled forever but was reported as mirroring.
+// Regression test: source errors must be reported even when all records pass through the spill files. Otherwise the
+// partition would stall forever while its state is still "mirroring".
 func TestRecreatedTopicIsCopiedWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -295,8 +295,8 @@ func (o *outage) awaitCopied(records int64) {
 
 func resend(cfg *connector.Config) { cfg.On.TargetLost = mirror.Resend }
 
-// Regression test: a resend of lost records moved the checkpoint to the source's log start offset, even if that moved
-// the checkpoint forward. The spilled records were then deleted without an event.
+// Regression test: a resend of lost records must never move the checkpoint forward to the source's log start offset.
+// That would delete spilled records without an event.
 func TestRecreatedTargetReceivesSpilledRecords(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -334,8 +334,8 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	stop()
 }
 
-// The controller does not move a partition that has spilled data on disk. The spilled size used to be reported as 0
-// until the spill files were opened.
+// Regression test: the spilled size must be reported even before the spill files are opened. The controller uses that
+// size to avoid moving a partition that has data on disk.
 func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
 	t.Parallel()
 	o := leftOnDisk(t, nil)
@@ -373,8 +373,9 @@ func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt)
 	return o
 }
 
-// Regression test: no batch is acknowledged during a takeover. A change of the source log was reported only after the
-// next acknowledgement, so a spilling partition stalled forever without an event.
+// Regression test: a change of the source log must be reported even while the worker is still taking over a spilling
+// partition. No batch is acknowledged during that phase, so waiting for an acknowledgement would stall the partition
+// forever.
 func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 	t.Parallel()
 	for name, capacity := range map[string]int{"memory and disk": 100, "disk only": 0} {
@@ -408,8 +409,8 @@ func (o *outage) awaitState(c *connector.Connector, state mirror.State) {
 	require.Eventually(o.t, func() bool { return c.Status().Partitions[0].State == string(state) }, time.Minute, 20*time.Millisecond, "not %s", state)
 }
 
-// A fetch session reports unchanged log offsets only once (KIP-227). If that happened before the lane existed, the
-// partition stayed in the starting state until a record arrived.
+// Regression test: a fetch session reports unchanged log offsets only once (KIP-227). An idle partition must start even
+// if that report arrived earlier, while the worker was only spilling to disk.
 func TestIdlePartitionStartsAfterSpillingWithoutLane(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -444,8 +445,9 @@ func (o *outage) deny() *kfake.FaultHandle {
 	return o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
 }
 
-// Regression test: after an error, fetching to disk was retried before the halted partition. That fetch consumed the
-// only Fetch response for an idle partition. The partition then stayed halted until a record arrived.
+// Regression test: an idle partition that halted on a source error must recover without waiting for a new record. The
+// broker sends only one Fetch response for an idle partition, so fetching to disk must not be retried before the halted
+// partition is.
 func TestIdlePartitionRecoversWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
@@ -459,8 +461,8 @@ func TestIdlePartitionRecoversWithDiskOnlySpill(t *testing.T) {
 	o.awaitState(c, mirror.Mirroring)
 }
 
-// Regression test: when a pause ended, fetching to disk resumed before the halted partition was retried. An idle
-// partition stayed halted until a record arrived.
+// Regression test: when a pause ends, a halted partition must be retried before fetching to disk resumes. Otherwise an
+// idle partition would stay halted until a record arrives.
 func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)

@@ -263,8 +263,8 @@ func (a *startAttempt) targets() map[string]string {
 	return targets
 }
 
-// checkLoops requests one phase of the loop check. Topics that would be copied in a loop are removed from this start
-// attempt. So are the partitions that must wait for the result of the check.
+// checkLoops requests one phase of replication loop detection. It removes from this start attempt the topics that would
+// be copied in a loop. It also removes the partitions that must wait for the result.
 func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Identity) {
 	waiting := map[string][]route.Partition{}
 	for _, name := range a.c.loopCheck.Request(step, ends, a.targets()) {

@@ -19,8 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// Regression test: a partition that failed to start was missing from the partition counts by state, and its target
-// partition was shown as "-0".
+// Regression test: a partition that fails to start must be included in the partition counts by state. Its target
+// partition must not be shown as "-0".
 func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
@@ -45,7 +45,8 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	require.Equal(t, events.PartitionRecovered, emitted[1].Type)
 }
 
-// While a cluster was unreachable, the status showed target partition 0 for every partition of a topic.
+// Regression test: while the target partition is unknown, the status must show the source partition's number instead of
+// 0.
 func TestUnknownTargetShowsSourcePartitionNumber(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
@@ -53,8 +54,8 @@ func TestUnknownTargetShowsSourcePartitionNumber(t *testing.T) {
 	require.Equal(t, route.Partition{Partition: 3}, c.Status().Partitions[0].Target)
 }
 
-// Regression test: when one of six new partitions had no leader, six warnings were logged, most of them with another
-// partition's error.
+// Regression test: if new partitions cannot start because one of them has no leader, the worker must log one warning
+// for all of them, not one for each partition.
 func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var logged bytes.Buffer
@@ -86,8 +87,8 @@ func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 	require.Contains(t, logged.String(), "[WARN]")
 }
 
-// Regression test: a worker that started after a topic was deleted from the source stayed degraded for as long as the
-// topic was assigned to it.
+// Regression test: a worker must not stay degraded because an assigned topic was deleted from the source before the
+// worker started.
 func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)

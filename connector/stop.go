@@ -74,7 +74,7 @@ func (c *Connector) drainDeadlines(ctx context.Context) (drain, commit context.C
 }
 
 // release drains a partition's lane and removes it from the data path. It returns an error only if the store has
-// failed. The next owner's takeover determines whether unacknowledged batches were appended.
+// failed. The next owner checks whether the target has appended the unacknowledged batches.
 func (c *Connector) release(drain, commit context.Context, p *partition) error {
 	c.fetchers.Remove(p.source)
 	err := c.mirror.Drain(drain, commit, p.lane)

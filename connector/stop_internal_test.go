@@ -49,7 +49,8 @@ func withLanes(t *testing.T, lanes int) (*Connector, *saveStore) {
 	return c, store
 }
 
-// With an unavailable store, each lane used to wait for its own commit timeout, one after another.
+// Regression test: if the store is unavailable at shutdown, all partitions must share one commit timeout. They must not
+// time out one after another.
 func TestShutdownIsBoundedForAllLanesTogether(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 8)
@@ -87,7 +88,7 @@ func TestOfflineDuringShutdownDoesNotDrainTwice(t *testing.T) {
 	require.Same(t, before, c.parts[p], "drained again after the shutdown")
 }
 
-// If the disk was full at the final commit, the process used to exit successfully.
+// Regression test: if the disk is full at the final commit, the shutdown must return an error.
 func TestStoreFailureAtFinalCommitIsReturned(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 2)

@@ -64,8 +64,8 @@ func topicsOf(parts iter.Seq[route.Partition]) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// restartOutdated restarts the partitions of one target topic whose settings no longer match that topic, unless the
-// restart would fail.
+// restartOutdated restarts the partitions that use outdated settings for the given target topic. It skips a partition
+// if the restart would fail.
 func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sources []string, now topics.Snapshot) {
 	c.mu.Lock()
 	some := slices.ContainsFunc(parts, func(p *partition) bool { return c.outdatedLocked(p, now) })
@@ -110,8 +110,8 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 // checkTargetLoss finds the partitions whose target topic was deleted, recreated or truncated.
 //
 // A partition whose target has a different topic ID is restarted, which applies the target_lost policy immediately. A
-// missing topic or a short log can also be caused by a broker with stale metadata. In those cases the partition repeats
-// its takeover, which determines whether records were really lost.
+// missing topic or a short log can also be caused by a broker with stale metadata. In those two cases the worker checks
+// again which records the target has, to find out whether records were really lost.
 func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, byTarget map[string][]*partition) {
 	var positions []targetloss.Position
 	checked := map[route.Partition]*partition{}

@@ -47,8 +47,8 @@ func awaitChanges(t *testing.T, log *events.Log, want ...string) {
 	require.Equal(t, want, got)
 }
 
-// Topic configs used to be read only at the start. No event reported a change, and after a switch from LogAppendTime to
-// CreateTime the target had other timestamps than the source.
+// Regression test: a change of a target topic's configs must be detected while the route runs, and reported with an
+// event. After a switch from LogAppendTime to CreateTime, copied records must have the source's timestamps.
 func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
@@ -85,8 +85,8 @@ func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
 	awaitChanges(t, log, want...)
 }
 
-// Added target partitions used to be ignored until the next start, so source partitions kept sharing a target
-// partition.
+// Regression test: partitions that are added to the target topic must be used without a restart of the worker. Source
+// partitions must then stop sharing a target partition.
 func TestTargetGrownWhileRunningIsNoticed(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

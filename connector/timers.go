@@ -8,7 +8,8 @@ import (
 
 // Timers are the intervals and grace periods of a Connector. They have no config keys; tests shorten them.
 type Timers struct {
-	// HealthInterval is how often the route's health is evaluated and lanes that need a new epoch are restarted.
+	// HealthInterval is the interval between health checks of the route. At the same interval, the worker restarts the
+	// partitions that need a new producer epoch.
 	HealthInterval time.Duration
 	// PollInterval is how often log end offsets and size limits are requested for the partitions that need them.
 	PollInterval time.Duration

@@ -206,7 +206,7 @@ func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 		require.Equal(t, "orders", found[i].Topic)
 		require.Contains(t, found[i].Reason, want)
 	}
-	// The controller of a cluster lists the events that workers have stored.
+	// The events must be in the store, because in cluster mode the controller lists only stored events.
 	require.Eventually(t, func() bool {
 		stored, err := l.store.Events(t.Context())
 		return err == nil && len(stored) == 3

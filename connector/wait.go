@@ -16,9 +16,10 @@ import (
 
 var errNoLocalPartition = errors.New("none of its partitions is assigned to this worker")
 
-// WaitCaughtUp lists the log end offsets of a source topic once. It then waits until the topic's lag is at most the lag
-// argument, or until ctx ends. The lag is the number of records before those offsets that the target has not
-// acknowledged. remainingLag is the lag on return. In a cluster, only this worker's partitions count.
+// WaitCaughtUp waits until a topic has caught up, or until ctx ends. It first lists the log end offsets of the source
+// topic, once. The lag is the number of unacknowledged records before those offsets. The topic has caught up when its
+// lag is at most the lag argument. remainingLag is the lag on return. In a cluster, only this worker's partitions
+// count.
 func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
 	meta, err := c.source.Metadata(ctx, topic)
 	if err != nil {
@@ -59,8 +60,8 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	if remainingLag = b.count(math.MaxInt64); remainingLag > lag {
 		return remainingLag, false, nil
 	}
-	// An idle partition detects data loss on the target only at the next periodic check. Check now, so that lost
-	// records are not reported as copied.
+	// Check the target for data loss now, so that lost records are not reported as copied. For an idle partition, the
+	// loss would otherwise be found only at the next periodic check.
 	err = c.targetLoss.Confirm(ctx, c.acknowledgedPositions(leaders), leaders)
 	return remainingLag, err == nil, err
 }

@@ -309,8 +309,8 @@ func prepareDir(ctx context.Context, cfg Backup) error {
 	return nil
 }
 
-// push commits the given files on top of the remote branch, which other processes may have advanced, and pushes the
-// commit. All other files in the repository are unchanged.
+// push commits the given files and pushes the commit. It commits on top of the latest remote branch, because other
+// processes may have pushed too. All other files in the repository are unchanged.
 func push(ctx context.Context, dir string, files []string) error {
 	branch, err := git(ctx, dir, "symbolic-ref", "--short", "HEAD")
 	if err != nil {

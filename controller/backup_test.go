@@ -61,7 +61,7 @@ func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
 	require.FileExists(t, path)
 }
 
-// Regression test: a re-elected controller could not push backups after another controller had pushed.
+// Regression test: a re-elected controller must be able to push backups after another controller has pushed.
 func TestBackupsContinueAfterTwoLeaderChanges(t *testing.T) {
 	remote := filepath.Join(t.TempDir(), "remote.git")
 	git := func(args ...string) string {
@@ -85,8 +85,8 @@ func TestBackupsContinueAfterTwoLeaderChanges(t *testing.T) {
 	require.Contains(t, git("show", branch+":causeway-backup-other.json"), "orders")
 }
 
-// Regression test: paused, limited and blacklisted partitions ran briefly between the creation of the topic and the
-// write of their settings.
+// Regression test: a restore must apply pauses, rate limits and blacklist entries before the topic's partitions can
+// run.
 func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	w := &watched{fakeCluster: r.cluster}
@@ -127,7 +127,8 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	require.False(t, term.Save().BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
 }
 
-// Regression test: a restore lost the pinning of partitions to workers, so balancing moved manually placed partitions.
+// Regression test: a restore must keep partitions pinned to their workers. Otherwise balancing would move partitions
+// that an operator placed manually.
 func TestRestoreKeepsPins(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1", "w2").Controller, newFakeCluster(t, "w1", "w2"))
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
@@ -207,8 +208,8 @@ func TestABackupIsPushedIntoARepository(t *testing.T) {
 	require.ErrorContains(t, gone.run(t.Context()), "git clone")
 }
 
-// Regression test: with a relative backup directory, the repository was cloned to the wrong path and no backup was
-// written. The clone also failed if the parent directory did not exist.
+// Regression test: backups must be written to git even if the backup directory is a relative path, or if its parent
+// directory does not exist.
 func TestBackupRepositoryIsClonedIntoARelativeDirectory(t *testing.T) {
 	remote := filepath.Join(t.TempDir(), "remote.git")
 	out, err := exec.Command("git", "init", "--bare", remote).CombinedOutput()

@@ -59,8 +59,8 @@ type Liveness interface {
 	// Spilled returns, by worker, the partitions that had spilled records at the latest poll. These records are on the
 	// worker's disk and not yet on the target. It does no I/O.
 	Spilled() map[string][]route.Partition
-	// Degraded reports whether some workers could not reach the source or the target cluster at the latest poll, and
-	// whether this was true of all workers that have partitions. It does no I/O.
+	// Degraded reports two results of the latest poll. The first is whether any worker could not reach the source or
+	// the target cluster. The second is whether all workers with partitions had that problem. It does no I/O.
 	Degraded() (some, all bool)
 }
 

@@ -113,8 +113,8 @@ func TestCommandsAreStoredForTheWorkers(t *testing.T) {
 	})
 }
 
-// Regression test: if the partition left the ERROR state during the call, Retry failed and stored no command for the
-// worker.
+// Regression test: Retry must succeed and store its command for the worker even if the partition leaves the ERROR state
+// during the call.
 func TestRetryIsStoredEvenIfThePartitionLeavesErrorState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
@@ -149,7 +149,7 @@ func TestPausedTopicIsNotStuck(t *testing.T) {
 	})
 }
 
-// Regression test: in cluster mode, Reset returned success although the worker had rejected the command.
+// Regression test: in cluster mode, Reset must return an error if the worker rejects the command.
 func TestResetReturnsTheRejectionOfTheWorkerOrStaysPending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, ctx, p := newRig(t, DefaultConfig(), "w1"), t.Context(), part("orders", 0)

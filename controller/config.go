@@ -19,7 +19,8 @@ type Config struct {
 	// Replicas returns how many workers mirror each partition of a topic at the same time: 1 or 2. Nil means 1.
 	Replicas func(topic string) int
 	// SingleProcess is true if the route's only worker runs in this process and shares the controller's event log. The
-	// controller then emits no events about workers joining or leaving, and no events that the worker also emits.
+	// controller then emits no events about workers joining or leaving. It also omits the events that the worker emits
+	// itself.
 	SingleProcess bool
 	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
@@ -37,8 +38,8 @@ type Discovery struct {
 	// SkipReason returns why a source topic is not selected, or "" if it is selected. If SkipReason is nil, no topics
 	// are discovered.
 	SkipReason func(topic string) (reason string)
-	// Exclusion returns why a topic must not be mirrored even if it was added by hand, or "". If Exclusion is nil,
-	// topic patterns never stop a topic that is already mirrored, as in uReplicator.
+	// Exclusion returns why a topic must not be mirrored, or "". An exclusion also applies to topics that were added
+	// manually. If Exclusion is nil, topic patterns never stop a topic that is already mirrored, as in uReplicator.
 	Exclusion func(topic string) (reason string)
 	// TargetName returns the name of a topic on the target, or "" if it is unknown. It may be nil.
 	TargetName func(topic string) string

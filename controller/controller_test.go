@@ -45,8 +45,8 @@ func TestNotLeaderBeforeTheElectionAndAfterTheTerm(t *testing.T) {
 	require.ErrorIs(t, err, control.ErrNotLeader)
 }
 
-// Regression test: a manually created ideal state with an invalid topic name was listed and assigned, but could not be
-// removed.
+// Regression test: a manually created Helix ideal state may have an invalid topic name. It must still be possible to
+// remove that topic.
 func TestATopicWhoseNameIsIllegalCanBeRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, discovering("orders"), "w1")
@@ -256,8 +256,8 @@ func TestNothingMovesWhileBalancingIsOff(t *testing.T) {
 	})
 }
 
-// Regression test: after one late response from a worker, its partitions were given the average weight, so they moved
-// away and then back.
+// Regression test: one late response from a worker must not change the weights of its partitions. Otherwise the
+// partitions would move away and then back.
 func TestUnresponsiveWorkerCausesNoMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
@@ -291,8 +291,8 @@ func TestUnresponsiveWorkerCausesNoMoves(t *testing.T) {
 	})
 }
 
-// Regression test: a killed worker appeared live and lightly loaded until its session timed out, so it received
-// partitions from healthy workers.
+// Regression test: a killed worker appears live and lightly loaded until its session times out. It must not receive
+// partitions from healthy workers during that time.
 func TestKilledWorkerGetsNoPartitionsBeforeItsSessionExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2", "w3")
@@ -343,7 +343,7 @@ func TestKilledWorkerGetsNoPartitionsBeforeItsSessionExpires(t *testing.T) {
 	})
 }
 
-// Regression test: a reassignment that was requested during another reassignment was lost.
+// Regression test: a reassignment request must not be lost if it arrives during another reassignment.
 func TestReassignmentRequestedDuringAnotherIsNotLost(t *testing.T) {
 	c, now := &schedule{}, time.Now()
 	c.observe(&coordination.State{Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}}}, now)
@@ -358,7 +358,7 @@ func TestReassignmentRequestedDuringAnotherIsNotLost(t *testing.T) {
 	require.Equal(t, time.Minute, c.untilNext(now), "the earlier request wins")
 }
 
-// Regression test: resets of many partitions delayed the failover of a dead worker's partitions.
+// Regression test: resetting many partitions must not delay the failover of a dead worker's partitions.
 func TestFailoverDoesNotWaitForRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
@@ -437,8 +437,7 @@ func discovering(prefix string) Config {
 	return cfg
 }
 
-// Regression test: a partition that was pinned to a worker stayed there forever, even when that worker could not mirror
-// it.
+// Regression test: a pinned partition must move to another worker if the worker that it is pinned to cannot mirror it.
 func TestAPinnedPartitionIsMirroredWhileItsWorkerCannot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
@@ -516,7 +515,8 @@ func TestADeletedTopicIsNotDiscoveredAgainUntilItIsAdded(t *testing.T) {
 	})
 }
 
-// Regression test: discovery added a topic that an operator had deleted after discovery had listed it.
+// Regression test: if an operator deletes a topic just after discovery has listed it, discovery must not add the topic
+// again.
 func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := discovering("")
@@ -605,7 +605,7 @@ func TestLagIsEndOffsetMinusCommittedOffset(t *testing.T) {
 	})
 }
 
-// Regression test: the lag metric kept its last value for as long as measurements failed.
+// Regression test: the lag metric must not keep its last value indefinitely while measurements fail.
 func TestStaleLagExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
@@ -640,7 +640,7 @@ func TestStaleLagExpires(t *testing.T) {
 	})
 }
 
-// Regression test: without a checkpoint store, waiting for catch-up wrongly reported that the source was not
+// Regression test: if there is no checkpoint store, waiting for catch-up must not report that the source is not
 // configured.
 func TestWaitReportsAMissingCheckpointStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

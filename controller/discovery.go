@@ -205,8 +205,8 @@ func (t *Term) listTopics(ctx context.Context, cluster Kafka) (map[string]int32,
 	return cluster.Counts(ctx)
 }
 
-// newReport creates the report for one run of discovery. It warns once about each deleted source topic, and about each
-// target topic that several source topics are mirrored into.
+// newReport creates the report for one run of discovery. It warns once about each deleted source topic. It also warns
+// once about each target topic that has several source topics.
 func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.State, source map[string]int32) *discoveryReport {
 	before := t.discovery.report.Load()
 	report := &discoveryReport{
@@ -233,8 +233,8 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 		if report.missing[name] = true; before.missing[name] || t.cfg.SingleProcess {
 			continue
 		}
-		// A topic that is missing from the list only because of an ACL was not deleted. checkSelection reports the
-		// missing permission.
+		// The topic is missing from the list because of an ACL, so do not treat it as deleted. checkSelection reports
+		// the missing permission.
 		if hidden, _ := t.deps.Source.HiddenTopics(ctx, name); hidden[name] == nil {
 			t.deps.Events.Emit(events.Event{
 				Type: events.TopicDeleted, Severity: events.Warning, Topic: name, Message: "topic " + name + " is mirrored, but the source does not list it",
@@ -277,8 +277,8 @@ func (d *Discovery) unselected(name string) string {
 }
 
 // stopReason returns why a mirrored topic must be stopped, or "". origin records how the topic was added. An exclude
-// pattern stops any topic that it matches. A topic that no longer matches an include pattern is stopped only if
-// discovery added it. A topic of unknown origin keeps running, because an operator may have added it.
+// pattern stops any topic that it matches. A topic may also stop matching the include patterns. It is then stopped only
+// if discovery added it. A topic of unknown origin keeps running, because an operator may have added it.
 func (d *Discovery) stopReason(name, origin string) string {
 	switch {
 	case d.Exclusion == nil:
@@ -342,8 +342,8 @@ func (t *Term) savePartitionPauses(ctx context.Context, topic coordination.Topic
 }
 
 // adopt adds discovered topics to the route. An operator may have added or removed some of these topics since they were
-// listed. adopt therefore skips the topics that are now excluded, and if a topic already exists, it adds the topics one
-// at a time.
+// listed. adopt therefore skips the topics that are now excluded. If one of the topics already exists, adopt adds the
+// others one at a time.
 func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 	err := t.change(ctx, func(s *coordination.State) error {
 		found = slices.DeleteFunc(found, func(topic coordination.Topic) bool { return s.Excluded[topic.Name] })

@@ -20,8 +20,9 @@ type Sample struct {
 	Records   int64        // End - Committed, at least 0; -1 if either is unknown
 	// HeldBack is the number of records after End that cannot be mirrored yet because of open transactions.
 	HeldBack int64
-	// Time is the lag as a duration. The controller records when it first sees each source end offset. Time is the age
-	// of the oldest such end offset that is still ahead of the committed offset.
+	// Time is the lag as a duration. The controller records when it first sees each source end offset. It then finds
+	// the oldest of these end offsets that the committed offset has not reached. Time is how long ago that end offset
+	// was first seen.
 	Time time.Duration
 	// Stalled is how long the committed offset has not advanced although the source has more records. It is 0 if the
 	// partition is advancing or has no lag.
@@ -128,9 +129,9 @@ func (l *lagTable) setHeldBack(logEnds map[route.Partition]route.Offset) {
 // read is needed because an operator may have reset the partition to an earlier offset.
 const idleReloadInterval = time.Minute
 
-// checkpointsToRead returns the partitions whose checkpoints must be read, and the cached committed offsets of all
-// others. The cache is used for a partition that had no lag and whose end offset has not changed. With thousands of
-// idle partitions, reading every checkpoint in every run would be most of the load on ZooKeeper.
+// checkpointsToRead returns the partitions whose checkpoints must be read. For all other partitions, it returns the
+// cached committed offset. The cache is used if a partition had no lag and its end offset has not changed. With
+// thousands of idle partitions, reading every checkpoint in every run would be most of the load on ZooKeeper.
 func (l *lagTable) checkpointsToRead(parts []route.Partition, ends map[route.Partition]route.Offset, now time.Time) ([]route.Partition, map[route.Partition]route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -211,8 +212,8 @@ func (l *lagTable) addSampleLocked(p route.Partition, end, committed route.Offse
 	return s
 }
 
-// remember stores each source end offset that is still ahead of the committed offset, with the time at which the end
-// offset was first seen.
+// remember stores the source end offsets that the committed offset has not reached yet. For each end offset, it keeps
+// the time when it was first seen.
 func (tr *lagHistory) remember(end, committed route.Offset, now time.Time) {
 	tr.endSamples = slices.DeleteFunc(tr.endSamples, func(m endSample) bool { return m.end <= committed || m.end > end })
 	if end > committed && (len(tr.endSamples) == 0 || tr.endSamples[len(tr.endSamples)-1].end < end) {

@@ -13,9 +13,8 @@ import (
 const (
 	// loadWindow is roughly the period over which a partition's rate is averaged. Workers report the last few seconds.
 	loadWindow = time.Minute
-	// idleWeight is the minimum load that a partition counts as, in bytes per second. Without a minimum, one partition
-	// with very little traffic would count as more load than any number of idle partitions, and balancing would put all
-	// idle partitions on one worker.
+	// idleWeight is the minimum load that a partition counts as, in bytes per second. Without a minimum, idle
+	// partitions would count as no load at all. Balancing could then put all of them on one worker.
 	idleWeight = 4 << 10
 	// warmUpTime is how long a partition's measured rate is misleading after the partition starts on a worker. The rate
 	// is 0 at first, and then too high while the worker copies the backlog.
@@ -103,8 +102,8 @@ func (t *Term) weigh(ctx context.Context) error {
 	return nil
 }
 
-// checkOutage pauses balancing if a worker cannot reach the source or the target cluster, because the measured rates
-// then do not reflect the real load. Stuck partitions are not moved either, unless another worker can reach both
+// checkOutage pauses balancing if a worker cannot reach the source or the target cluster. The measured rates do not
+// reflect the real load during such an outage. Stuck partitions then move only if another worker can reach both
 // clusters.
 func (t *Term) checkOutage(now time.Time) {
 	if t.deps.Liveness == nil {

@@ -273,9 +273,9 @@ func (t *Term) held(s *coordination.State, parts []assign.Partition) []assign.Pa
 	return parts
 }
 
-// spilled returns, for each live worker, the partitions that have spilled records on its disk. The owner keeps these
-// partitions even while it drains, because the source may have deleted the records and only that worker can produce
-// them. If a worker is down, its partitions move even if it has spilled records.
+// spilled returns, for each live worker, the partitions that have spilled records on its disk. The worker keeps these
+// partitions even while it drains. The source may have deleted the records, so the worker's disk may hold the only
+// copy. If a worker is down, its partitions move even if it has spilled records.
 func (t *Term) spilled(s *coordination.State) map[string]map[route.Partition]bool {
 	if t.deps.Liveness == nil {
 		return nil

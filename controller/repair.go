@@ -17,7 +17,7 @@ const (
 	maxResetBackoff = time.Minute
 )
 
-// repairs tracks how often partitions in the ERROR state were reset.
+// repairs counts the resets of each partition that is in the ERROR state.
 type repairs struct {
 	mu    sync.Mutex
 	tries map[route.Partition]*reset

@@ -199,9 +199,10 @@ func rollouts() map[string]rollout {
 		left()
 		pass(5 * time.Second)
 	}
-	// If each worker stops before its replacement starts, the first worker's partitions go to workers that restart
-	// later, and the last worker must be given partitions at the end. If the replacement starts first (a surge), the
-	// controller treats the first new worker as added capacity and gives it partitions immediately.
+	// Both restart orders cause extra partition moves. If each worker stops before its replacement starts, the first
+	// worker's partitions move to workers that restart later. The last worker then needs new partitions at the end. If
+	// the replacement starts first (a surge), the controller treats the first new worker as added capacity and gives it
+	// partitions immediately.
 	return map[string]rollout{"same names": {restart("w"), 2}, "new names": {restart("new"), 2}, "surge": {surge, 1}}
 }
 

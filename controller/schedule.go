@@ -18,8 +18,8 @@ const (
 // schedule decides when partitions are reassigned. It tracks the workers that join and leave.
 //
 // When a worker leaves, a rolling restart may have begun. The worker's partitions move after Rebalance.Delay, but load
-// balancing pauses until no worker has joined or left for Rebalance.SettleTime. The restarted worker therefore still
-// has no partitions when the next worker stops, and it receives exactly the partitions of that next worker.
+// balancing pauses until no worker has joined or left for Rebalance.SettleTime. The restarted worker therefore has no
+// partitions when the next worker stops. It then receives exactly the partitions of that next worker.
 type schedule struct {
 	cfg Rebalance
 
@@ -32,7 +32,8 @@ type schedule struct {
 
 type member struct {
 	live, usable bool
-	delayedUntil time.Time // the worker's last join or departure takes effect on the assignment only after this time
+	// The assignment ignores the worker's latest join or departure until this time.
+	delayedUntil time.Time
 }
 
 // observe returns the workers that joined and left since the last call. In the first call, live workers can receive

@@ -10,7 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: a partition moved while its old owner still had spilled records that the source had already deleted.
+// Regression test: a partition must not move while its owner is live and has spilled records on disk, because the
+// source may already have deleted those records.
 func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1", "w2")
@@ -39,8 +40,8 @@ func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 	})
 }
 
-// Regression test: a hot standby replaced a draining owner that still had spilled records on its disk. If both workers
-// had spilled records, the choice of owner was random.
+// Regression test: a hot standby must not replace a draining owner that still has spilled records on its disk. If both
+// workers have spilled records, the choice of owner must be deterministic.
 func TestOwnerWithRecordsOnDiskIsNotReplacedByItsStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()

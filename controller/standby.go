@@ -104,9 +104,9 @@ func standbyFor(s *coordination.State, topic coordination.Topic, p int32, owner 
 	return slices.MinFunc(all, func(a, b string) int { return cmp.Or(busy[a]-busy[b], cmp.Compare(a, b)) })
 }
 
-// promoteStandbys returns a state in which hot standbys have replaced the owners that cannot run partitions. An owner
-// is not replaced if the function waits returns true for it. The result changed holds the topics that must be written
-// because a standby was promoted, is missing or is no longer configured.
+// promoteStandbys replaces each owner that cannot run partitions with the partition's hot standby, and returns the new
+// state. It keeps an owner if waits(owner) is true. It also returns the topics that must be written, in the map
+// changed. A topic must be written if a standby was promoted, is missing or is no longer configured.
 func promoteStandbys(s *coordination.State, replicas func(topic string) int, waits func(worker string) bool) (next *coordination.State, changed map[string]coordination.Topic) {
 	changed = map[string]coordination.Topic{}
 	for name, topic := range s.Topics {

@@ -92,8 +92,8 @@ func TestHotStandbyReplacesADeadOwner(t *testing.T) {
 	require.Empty(t, changed, "the topic must not be rewritten if no standby is available")
 }
 
-// Covers a topic that had standbys under an earlier configuration, and a topic to which another tool has assigned two
-// workers.
+// This test covers two cases. In the first, a topic had standbys under an earlier configuration. In the second, another
+// tool has assigned two workers to a topic.
 func TestHotStandbyIsRemovedWhenDisabled(t *testing.T) {
 	t.Parallel()
 	others := hot("a", "b")

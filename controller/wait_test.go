@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Regression test: every waiting caller read all checkpoints twice a second. With ten thousand partitions, of which
-// only one was lagging, that was most of the load on ZooKeeper.
+// Regression test: while a caller waits for catch-up, the checkpoints of caught-up partitions must not be read again
+// and again. With ten thousand partitions, those reads would be most of the load on ZooKeeper.
 func TestWaitDoesNotRereadCaughtUpPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")

@@ -9,8 +9,8 @@ type Config struct {
 	Rack          string // client rack for fetching from followers (KIP-392); empty means leader only
 	MaxBytes      int32  // maximum bytes per Fetch request for active partitions
 	ColdBytes     int32  // maximum bytes per Fetch request for all idle partitions together
-	// HotWait is the max wait of a Fetch request for active partitions. It applies while at least one active partition
-	// is omitted from the request because its send queue is full.
+	// HotWait is the max wait of a Fetch request for active partitions. It applies when the request omits an active
+	// partition whose send queue is full.
 	HotWait time.Duration
 	// HotIdleWait is the max wait of a Fetch request that includes all active partitions. A partition that becomes
 	// active waits at most this long to be included in the next request.

@@ -130,7 +130,8 @@ func TestFetchContinuesAcrossLeaderEpochs(t *testing.T) {
 	}
 }
 
-// A replica that was built from a compacted log does not know an epoch whose records had all been removed.
+// Compaction can remove all records of a leader epoch. A replica that is later built from the compacted log does not
+// know that epoch.
 func TestUnknownEpochIsNotDivergence(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))

@@ -155,8 +155,8 @@ func TestAuthorizationErrorParksUntilWake(t *testing.T) {
 	l.requireValues(t, values(0, 3))
 }
 
-// Regression test: the fetcher sent ten Metadata requests per second until Wake was called. This happened if an error
-// suspended a partition while a metadata lookup for that partition was scheduled.
+// Regression test: an error may suspend a partition while a metadata lookup for it is scheduled. The fetcher must not
+// keep sending Metadata requests for the suspended partition.
 func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
@@ -210,7 +210,7 @@ func TestDeletedTopicIsReportedAfterGracePeriod(t *testing.T) {
 	r.add("a", 0, newLane(0)).requireValues(t, values(100, 10))
 }
 
-// Regression test: a partition stays assigned to its fetch loop while the broker is down. The fetcher wrongly treated
+// Regression test: a partition stays assigned to its fetch loop while the broker is down. The fetcher must not treat
 // that assignment as evidence that the topic still exists.
 func TestTopicDeletedWhileLeaderIsDownIsReported(t *testing.T) {
 	t.Parallel()
@@ -279,8 +279,8 @@ func TestUnreachableClusterIsReported(t *testing.T) {
 	require.Error(t, e.Err)
 }
 
-// Regression test: a broker that stopped after all its partitions had moved was reported as unreachable for up to a
-// minute, which degraded the route.
+// Regression test: a broker may stop after all its partitions have moved to other brokers. That broker must not be
+// reported as unreachable, because the report would degrade the route.
 func TestBrokerWithoutPartitionsIsNotReported(t *testing.T) {
 	t.Parallel()
 	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))

@@ -23,9 +23,9 @@ import (
 //	   ▲                        │ last batch is the same               │      ──► diverged: only the last batch differs
 //	   └────────────────────────┴──────────────────────────────────────┘ no evidence of a change
 //
-// A different last batch shows that the log has changed. The first batch distinguishes a new topic from an unclean
-// leader election, which replaces only the end of the log. If retention or compaction has removed a batch, that does
-// not count as a change.
+// If the last batch differs, the log has changed. If the first batch differs too, the topic was recreated. An unclean
+// leader election replaces only the end of the log. If retention or compaction has removed a batch, that does not count
+// as a change.
 //
 // LogIdentity does no I/O. It is safe for concurrent use, and its lock is a leaf.
 type LogIdentity struct {
@@ -66,8 +66,8 @@ const (
 // checkpoint has no fingerprints, they are read from the source log before the first records are delivered.
 func NewLogIdentity(marks route.LogMarks) *LogIdentity { return &LogIdentity{marks: marks} }
 
-// Marks returns the fingerprints of the first and the last fetched batch, to store in the checkpoint. They do not
-// change while the fetcher is still determining why a batch in the log differs.
+// Marks returns the fingerprints of the first and the last fetched batch, to store in the checkpoint. If a refetched
+// batch differs from its fingerprint, the fingerprints stay unchanged until the fetcher has found the cause.
 func (id *LogIdentity) Marks() route.LogMarks {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -95,8 +95,9 @@ func (id *LogIdentity) paused() {
 	id.justProbed = false
 }
 
-// pausedAtLogEnd records that a partition was paused although it has read the whole log. Backpressure is rarely the
-// cause of such a pause, so checking for a recreated topic afterwards is cheap, however short the pause was.
+// pausedAtLogEnd records that fetching of a partition was paused at the end of the log. Even a very short pause of this
+// kind triggers a check for a recreated topic. The check is cheap here, because such a pause is rarely caused by
+// backpressure.
 func (id *LogIdentity) pausedAtLogEnd() {
 	if id == nil {
 		return
@@ -217,8 +218,8 @@ var errLastBatchDiffers = errors.New("the source log has a different batch at th
 // admit decides whether the response to a fetch at the lane's position may be passed to the lane. An error means that
 // the log has diverged. If ok is false, the fetcher must check for a recreated topic and then fetch the records again.
 //
-// Records returned by a long poll need the check for a recreated topic, because a topic can be deleted, recreated and
-// filled during one poll without an error.
+// Check for a recreated topic before delivering records from a long poll. During one poll, a topic can be deleted,
+// recreated and filled without any fetch error.
 func (id *LogIdentity) admit(recordsAfterLongPoll bool) (ok bool, err error) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -246,8 +247,8 @@ func markOf(b batch.Batch) route.BatchMark {
 	return route.BatchMark{Next: b.NextOffset(), CRC: b.CRC(), Timestamp: b.MaxTimestamp()}
 }
 
-// compare compares the stored fingerprint of a batch with the refetched batch b. b is the first batch in the log whose
-// last offset is at least the last offset of the stored batch.
+// compare compares the stored fingerprint of a batch with the refetched batch b. b is the first batch in the log that
+// ends at or after the stored batch's last offset.
 //
 // The log cleaner removes batches and removes records from batches. It never adds a record or moves a record to another
 // batch, and it keeps the offset range of a format 2 batch. The log counts as changed only if compaction cannot explain

@@ -87,7 +87,8 @@ func TestGapBetweenFetchesNeedsAProbeButCannotStarveThePartition(t *testing.T) {
 	require.True(t, probeAfterGap().active)
 }
 
-// A topic can be recreated and filled during a pause that is shorter than the tolerated gap between fetches.
+// A topic can be recreated and filled during a very short pause in fetching. The fetcher must detect that, even if the
+// pause is shorter than the normal threshold for checking.
 func TestShortPauseAtTheLogEndNeedsAProbe(t *testing.T) {
 	t.Parallel()
 	mark := route.BatchMark{Next: 50, CRC: 1}

@@ -127,8 +127,8 @@ func (r *router) retryLookup(m *member, err error, now time.Time) {
 	r.wait(m, now.Add(r.delay(m)))
 }
 
-// handleMissing reports a deleted or recreated topic, but only after at least two Metadata responses have shown that
-// state and a minimum time has passed.
+// handleMissing reports that a topic was deleted or recreated. It first waits until at least two Metadata responses
+// have shown the change and a minimum time has passed.
 //
 // A broker that has just started reports every topic as unknown, so a topic must be missing for GoneAfter. A different
 // topic ID is stronger evidence: at worst it is an old ID from a lagging broker. A different topic ID must therefore

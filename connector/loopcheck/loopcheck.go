@@ -1,9 +1,9 @@
 // Package loopcheck decides whether a topic may start or must wait for replication loop detection. Package loops
 // detects the loops.
 //
-// Loop markers are stored as consumer group offsets, so reading them depends on the group coordinators, which copying
-// records does not need. The checks therefore run in the background, in Checker.Run. The goroutine that starts
-// partitions only queues the checks and reads their results:
+// Loop markers are stored as consumer group offsets, so reading them requires the group coordinators. Copying records
+// does not require the coordinators and should not wait for them. The checks therefore run in the background, in
+// Checker.Run. The goroutine that starts partitions only queues the checks and reads their results:
 //
 //   - A partition with a checkpoint starts at once. If its topic's check then finds a loop, the partition is stopped.
 //   - A new partition waits for the check, for at most Config.Wait. So does every partition of a topic that an earlier

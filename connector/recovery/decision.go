@@ -74,8 +74,8 @@ func (d *decision) emitWhenStored(e events.Event) {
 	d.onStored = append(d.onStored, func() { d.deps.Events.Emit(e) })
 }
 
-// warnIfUnclean warns of possible duplicates once the new checkpoint is stored, unless the previous owner stopped with
-// no batches in flight.
+// warnIfUnclean emits a warning about possible duplicates after the new checkpoint is stored. There is no warning if
+// the previous owner stopped with no batches in flight.
 func (d *decision) warnIfUnclean(reason string) {
 	if !d.at.Clean {
 		d.emitWhenStored(d.inFlightEvent(reason))

@@ -19,8 +19,7 @@ import (
 // the old checkpoint (KIP-98). A new producer ID would not fence them.
 
 // bumpEpoch stores d.next in a new producer epoch. It halts the partition if the target has a newer epoch than the
-// stored checkpoint, because the checkpoint's source offset is then out of date and resuming there would duplicate
-// records.
+// stored checkpoint. The checkpoint's source offset is then out of date, and resuming there would duplicate records.
 func (d *decision) bumpEpoch(ctx context.Context) error {
 	if err := d.chooseEpoch(ctx); err != nil {
 		return err
@@ -64,7 +63,8 @@ func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 		return nil
 	}
 	d.next.ProducerID, err = d.allocateProducerID(ctx)
-	// Epoch 0 is reserved for a partition's first start, which does not report existing records on the target.
+	// Use producer epoch 1. Epoch 0 is reserved for a partition's first start, and in epoch 0 the worker does not
+	// report records that are already on the target.
 	d.next.ProducerEpoch = 1
 	return err
 }

@@ -67,8 +67,8 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	for _, b := range firsts {
 		a.stored[b.Next.Partition] = b.Next
 	}
-	// Warn of duplicates, because records of this route may have gone undetected, for example if retention has deleted
-	// them.
+	// Warn about possible duplicates. This route may have copied records earlier that the search did not find, for
+	// example because retention has deleted them.
 	if len(written) > 0 {
 		a.deps.Events.Emit(events.Event{
 			Type: events.DuplicatesPossible, Severity: events.Warning, Topic: a.pair.Mapping.Source,
@@ -80,8 +80,9 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 }
 
 // locateNewPartitions finds the start offsets of the new partitions and the log end offsets of their target partitions.
-// It succeeds for all partitions or for none. Once one partition has a checkpoint, the others could be mistaken for
-// partitions that were added later (see startOffsets), and would start at a different position.
+// It succeeds for all partitions or for none. A partial result would be harmful: once one partition has a checkpoint,
+// the others look like partitions that were added later (see startOffsets). They would then start at a different
+// position.
 func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartition, err error) {
 	parts := a.newPartitions()
 	if len(parts) == 0 {

@@ -63,8 +63,8 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 			lost(p, result.evidence)
 		}
 	}
-	// If nothing was copied for a partition, the target cannot show that its checkpoint was lost. Treating it as a new
-	// partition could still skip the records that arrived after the loss.
+	// A partition may lose its checkpoint before any record was copied. The target partition then has no evidence of
+	// the loss. Treating the partition as new could still skip the source records that arrived after the loss.
 	for _, p := range parts {
 		if !p.skips || a.missing[p.Source] != nil {
 			continue

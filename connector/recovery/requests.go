@@ -80,8 +80,8 @@ func (d *decision) openTarget(ctx context.Context) (logscan.Log, error) {
 	return log, wrap("target", err)
 }
 
-// producerState returns the last batch that the target partition's leader has appended for a producer ID, replicated or
-// not. Its epoch and sequence are -1 if there is none, and after an error.
+// producerState returns the last batch of a producer ID on the target partition's leader. The batch may not be
+// replicated yet. If there is no such batch, or on an error, the returned epoch and sequence number are -1.
 func (d *decision) producerState(ctx context.Context, id int64) (wire.ActiveProducer, error) {
 	none := wire.ActiveProducer{ID: id, Epoch: -1, LastSequence: -1}
 	broker, err := topics.Leader(d.pair.Target, d.target)

@@ -88,7 +88,7 @@ func (d *decision) resendEvent(reason string) events.Event {
 	return d.event(events.TargetChanged, events.Error, message, reason).Range(first, last)
 }
 
-// checkReplicated returns an error while the target's leader has batches from this route that are not replicated yet.
+// checkReplicated returns an error while the target partition's leader still has unreplicated batches from this route.
 // Those batches would count as lost and be sent twice. It also returns an error if DescribeProducers fails, so that the
 // start is retried. If the broker does not support or allow DescribeProducers, the check is skipped.
 func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error {
@@ -122,7 +122,8 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 		return 0, fmt.Errorf("source: %w", err)
 	}
 	confirmed := last.Digest != 0 && back.Before == last.Digest
-	// The count implies that the source has deleted the original of the target's last record; verify this.
+	// According to the record count, the source has already deleted the record that was last copied to the target.
+	// Verify that the source really no longer has that record.
 	if back.Before == 0 && last.Digest != 0 {
 		has, err := source.Has(ctx, last.Digest, source.Start, d.at.SourceOffset)
 		if err != nil {
@@ -141,12 +142,13 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 // the partition holds misplaced batches: batches that follow the checkpoint and were appended before the loss was
 // noticed.
 //
-// The resend copies the misplaced records again, in order. They are first deleted from the target if they are the first
-// records of its log and the source still has them. The deletion needs the Delete ACL and fails on a compacted topic.
-// The resend continues even if the deletion fails. The caller reports duplicates_possible in both cases, because a
-// consumer may have read the records.
+// The resend copies the misplaced records again, in order. Before the resend, the misplaced records are deleted from
+// the target. That is done only if they are at the start of the target log and the source still has them. The deletion
+// needs the Delete ACL and fails on a compacted topic. The resend continues even if the deletion fails. The caller
+// reports duplicates_possible in both cases, because a consumer may have read the records.
 func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
-	// Sequence 0 proves nothing, because the route's other topics also start at sequence 0 with this producer ID.
+	// A checkpoint at sequence number 0 cannot be used to identify misplaced batches. The route's other topics use the
+	// same producer ID and also start at sequence number 0.
 	if d.at.Sequence == 0 {
 		return false, nil
 	}
@@ -182,7 +184,7 @@ func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 }
 
 // resendAll moves d.next back to the source's log start offset. It is used when the target has lost all acknowledged
-// records, and only newer batches were appended after the loss.
+// records. Any batches that are still on the target were appended after the loss.
 func (d *decision) resendAll(ctx context.Context, reason string) error {
 	if err := d.rewindToLogStart(ctx); err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 // Reset is an operator's request to move a partition's checkpoint.
 type Reset struct {
 	To control.OffsetSpec
-	// From is the partition's producer epoch when an earlier attempt of the same reset began. If the partition is in
-	// another epoch now, the earlier attempt has succeeded.
+	// From is set if an earlier attempt at the same reset was interrupted. It is the producer epoch that the partition
+	// had before that attempt. If the partition has a different epoch now, the earlier attempt succeeded.
 	From *control.Epoch
 	// SaveFrom, if set, persists From before anything is changed, so that an interrupted reset is not applied twice. An
 	// error from it cancels the reset.
@@ -139,7 +139,8 @@ func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error 
 	}
 	switch {
 	case was < 0: // nothing was copied yet, and the start offset was not known
-	case to.IsTarget(): // a reset to the end of the target's copy neither skips nor repeats records
+	// The partition is reset to the offset that follows the last copied record, so no record is skipped or repeated.
+	case to.IsTarget():
 	case now > was:
 		reports = append(reports, d.event(events.RangeSkipped, events.Error,
 			"an operator reset the checkpoint past records that were not copied", reason).Range(was, now-1))

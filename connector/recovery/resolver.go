@@ -49,8 +49,8 @@ type Deps struct {
 	Topics         *topics.Manager // writes dead letters
 	// MarkedProducers returns the producer IDs in the route's loop marker for a source topic, without I/O.
 	MarkedProducers func(topic string) []int64
-	// DiscardSource discards a source partition's spill files, and the state that is used to detect a recreated source
-	// log.
+	// DiscardSource discards a source partition's spill files. It also clears the data that detects a recreated source
+	// topic.
 	DiscardSource func(p route.Partition, reason string) error
 	// Wake requests another call of Resolve, because a background log search has finished. It must not block.
 	Wake func()
@@ -103,8 +103,8 @@ type Resolver struct {
 	histories map[route.Partition]*history
 }
 
-// history records the side effects of earlier attempts that failed before they stored a partition's checkpoint. The
-// next attempt must not repeat them. Only the goroutine that resolves the partition's topic uses it.
+// history records the side effects of a partition's earlier start attempts, which failed before storing a checkpoint.
+// The next attempt must not repeat them. Only the goroutine that resolves the partition's topic uses it.
 type history struct {
 	eventKey   string // identifies the events that were emitted last, so that they are not repeated
 	deadLetter string // identifies the last record that was written to the dead-letter topic
@@ -254,9 +254,9 @@ func (a *attempt) load(ctx context.Context) (err error) {
 	return nil
 }
 
-// CheckClusters returns a *halt.Error if the checkpoints belong to other clusters, because their offsets are
-// meaningless after a bootstrap address is changed to another cluster. It stores cluster IDs that are not stored yet,
-// and returns the route. An empty ID means that the ID is unknown.
+// CheckClusters returns a *halt.Error if the checkpoints belong to other clusters. That happens when a bootstrap
+// address is changed to another cluster, where the stored offsets are meaningless. CheckClusters also stores any
+// cluster ID that is not stored yet, and returns the route. An empty cluster ID means unknown.
 func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (offsets.Route, error) {
 	stored, err := r.deps.Store.Route(ctx)
 	if err != nil {

@@ -44,7 +44,8 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		}
 	case mirror.RecordSkipped, mirror.RecordsDeleted, mirror.ProducerIDForgotten:
 		return d.restartAtCheckpoint(ctx, restart)
-	case mirror.Lost: // the policy is to continue without the lost records, which the lane has reported
+	// The policy is to continue without the lost records. The loss has already been reported.
+	case mirror.Lost:
 		if err := d.moveToTargetEnd(ctx); err != nil {
 			return err
 		}
@@ -62,9 +63,10 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 	return nil
 }
 
-// restartAtCheckpoint handles a restart when the target is known to have exactly the records before the source offset
-// restart.At. If the last commit failed, the stored checkpoint is before restart.At. A new producer epoch would then
-// skip or duplicate the records in between, so the partition keeps its checkpoint and repeats the takeover first.
+// restartAtCheckpoint handles a restart in which the target has all records before the source offset restart.At, and no
+// later records. If the last commit failed, the stored checkpoint is before restart.At. A new producer epoch would then
+// skip or duplicate the records between the two offsets. In that case the worker keeps the checkpoint, and first checks
+// again which records the target has.
 func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.EpochBump) error {
 	switch {
 	case restart.At != d.at.SourceOffset:
@@ -82,8 +84,8 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 	return nil
 }
 
-// writeDeadLetter writes the rejected record to the dead-letter topic, unless an earlier attempt with the same key has
-// written it.
+// writeDeadLetter writes the rejected record to the dead-letter topic. It does nothing if an earlier attempt has
+// already written the record; key identifies the record across attempts.
 func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump, topic, key, reason string) error {
 	if topic == d.target.Topic {
 		return halt.Errorf("dead_letter.topic: %s is the target topic; choose another name", topic)

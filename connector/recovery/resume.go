@@ -240,8 +240,8 @@ func (d *decision) filterChanged(ctx context.Context) error {
 // limit is needed because no record matches if the old transform changed the records.
 const digestSearchBytes = 64 << 20
 
-// matchByDigest compares record hashes to find the source records that follow the checkpoint but are already on the
-// target. It moves d.next past those records.
+// matchByDigest finds the source records after the checkpoint that the target already has. It identifies them by
+// comparing record hashes, and moves d.next past them.
 func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched bool, err error) {
 	target, err := d.openTarget(ctx)
 	// A target that ends before the checkpoint has lost records. Keep the old target offset, so that the lane detects
@@ -268,8 +268,8 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 		return false, wrap("source", err)
 	}
 	d.next.SourceOffset, d.next.LeaderEpoch, d.next.TargetOffset = after.Offset, after.LeaderEpoch, target.End
-	// Clear this so that the first acknowledgement in the new producer epoch triggers a check for late batches of the
-	// old epoch.
+	// Clear AckedAt. After the first acknowledgement in the new producer epoch, the worker then checks whether batches
+	// of the old epoch arrived late.
 	d.next.AckedAt = time.Time{}
 	return true, nil
 }

@@ -28,8 +28,8 @@ func TestRecreatedSourceHaltsByPolicyWithOneEvent(t *testing.T) {
 	require.Equal(t, []any{events.TopicRecreated, events.Error}, []any{emitted[0].Type, emitted[0].Severity})
 }
 
-// A broker with stale metadata reported the ID that a topic had before it was recreated. That counted as another
-// recreation, and the topic was copied twice.
+// Regression test: a broker with stale metadata may report the old ID of a recreated topic. That must not count as
+// another recreation, or the topic would be copied twice.
 func TestStaleSourceTopicIDIsRetried(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -70,7 +70,7 @@ func TestRecreatedTargetContinuesByPolicy(t *testing.T) {
 	require.Equal(t, events.TargetChanged, f.emitted()[0].Type)
 }
 
-// Regression test: a changed topic mapping was reported as a recreated target topic. The message must name both
+// Regression test: a changed topic mapping looks the same as a recreated target topic. The message must name both
 // possible causes.
 func TestOtherTargetTopicIDNamesBothCauses(t *testing.T) {
 	t.Parallel()
@@ -176,7 +176,8 @@ func TestNewEpochStartsAfterDeletedRecords(t *testing.T) {
 	require.Equal(t, next, again, "the restart was already applied")
 }
 
-// Regression test: when a new producer epoch could not be stored, its event was emitted anyway, and again on the retry.
+// Regression test: if a new producer epoch cannot be stored, its event must not be emitted until a retry has stored the
+// epoch.
 func TestFailedEpochBumpEmitsNothing(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -215,7 +216,7 @@ func TestFingerprintRecordsTheTargetPartition(t *testing.T) {
 	require.Equal(t, fingerprintParts{processing: "1:ab>x"}, parseFingerprint("1:ab>x"))
 }
 
-// Regression test: a reset was reported twice if storing its checkpoint failed once and then succeeded.
+// Regression test: a reset must be reported only once, even if storing its checkpoint fails at first and then succeeds.
 func TestRetriedResetIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

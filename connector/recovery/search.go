@@ -60,7 +60,8 @@ func (s *search) finished() bool {
 
 type searchFunc func(context.Context, *targetSearcher) (searchResult, error)
 
-// startSearch starts a search for a partition, unless one of that kind is running or has a result that is still valid.
+// startSearch starts a log search for a partition. It does nothing if a search of the same kind is running, or has
+// finished with a result that is still valid.
 func (a *attempt) startSearch(ctx context.Context, p *Partition, kind searchKind, run searchFunc) {
 	old := p.searches[kind]
 	if old != nil && (!old.finished() || time.Now().Before(old.expires)) {

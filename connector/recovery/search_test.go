@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// At every start attempt, a partition without a checkpoint searches the target for previously copied records. That must
-// not replace the running search of a reset with `--to target`.
+// If a partition has no checkpoint, every start attempt searches the target for previously copied records. A reset with
+// `--to target` runs a different search, and the start attempt must not replace that running search.
 func TestSlowResetToTargetSurvivesTheNextStartAttempt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

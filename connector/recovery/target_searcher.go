@@ -29,7 +29,7 @@ type targetSearcher struct {
 	// mirroring tool, which may have used transactions.
 	target, committed logscan.Log
 	// ours holds the producer IDs that this route may have used for this source partition. others holds the producer
-	// IDs of other source partitions that are copied into the same target partition.
+	// IDs of the other source partitions that share this target partition.
 	ours, others map[int64]bool
 	// producerLimit is how many bytes of the target log are searched for batches with this route's producer IDs.
 	producerLimit int64
@@ -79,16 +79,16 @@ type knownProducers struct {
 	lost   []int64        // IDs that are in the route's loop marker on the target, but not in the store
 	stored map[int64]bool // IDs in the store: the route's own ID and the IDs in the topic's checkpoints
 	// predatesStore is set if the loop marker has a producer ID that is older than the current checkpoints. This shows
-	// that earlier checkpoints were lost. Unlike the field lost, predatesStore stays set after another partition's
-	// checkpoint has been recovered. A recovered checkpoint reuses the old producer ID, and is recognized by its
+	// that earlier checkpoints were lost. Recovering another partition's checkpoint can remove the ID from the field
+	// lost, but predatesStore stays set. A recovered checkpoint reuses the old producer ID, and is recognized by its
 	// producer epoch, which is never 0.
 	predatesStore bool
 }
 
 func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
-	// A producer ID is stored in a checkpoint before it is added to the loop marker, so the loop marker must be read
-	// first. There may be no loop marker. Before a new partition starts, loop detection has read the loop markers or
-	// has reported why it could not.
+	// Read the loop marker before the checkpoints, because workers write a producer ID to a checkpoint first and to the
+	// loop marker afterwards. The loop marker may not exist. By the time a new partition starts, loop detection has
+	// either read the loop markers or reported an error.
 	marked := a.deps.MarkedProducers(a.pair.Mapping.Source)
 	r, err := a.deps.Store.Route(ctx)
 	if err != nil {
@@ -109,7 +109,8 @@ func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
 	return knownProducers{lost: lost, stored: stored, predatesStore: predatesStore}, nil
 }
 
-// last finds the last record that this route wrote or, if there is none, the last record of any other writer.
+// last finds the last record that this route wrote to the target partition. If there is none, it finds the last record
+// from any other producer, unless the topic is mirrored in both directions.
 func (s *targetSearcher) last(ctx context.Context) (result searchResult, err error) {
 	result.targetEnd = s.target.End
 	if len(s.ours) > 0 {

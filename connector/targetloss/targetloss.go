@@ -96,9 +96,9 @@ func (c Checker) leader(topic wire.TopicMetadata, p Position) (int32, error) {
 	return broker, nil
 }
 
-// Confirm returns nil only if the target still has all acknowledged records of the given positions, or if retention
-// explains why they are gone. All positions must belong to one source topic. The caller passes the leaders of that
-// topic's partitions.
+// Confirm verifies that the target still has all acknowledged records of the given partitions. Records that retention
+// has deleted do not count as lost. Confirm returns nil only if the verification succeeds. All positions must belong to
+// one source topic, and the caller passes the leaders of that topic's partitions.
 func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeaders map[route.Partition]int32) error {
 	if len(positions) == 0 {
 		return nil
@@ -158,9 +158,9 @@ func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceL
 	return nil
 }
 
-// withRecordsSince looks for source records that were already copied and whose timestamp is at or after the given
-// ListOffsets timestamp. It returns the partitions that still have such a record. It also returns the offset of the
-// first such record in each partition.
+// withRecordsSince searches the already copied part of each source partition for a record at or after the given
+// timestamp. It returns the partitions that have such a record, and the offset of the first such record in each
+// partition.
 func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders map[route.Partition]int32, at int64) (
 	[]Position, map[route.Partition]wire.ListedOffset, error,
 ) {

@@ -59,8 +59,8 @@ type cachedTopic struct {
 	raisedTo string // the max.message.bytes value that RaiseLimit set; that change is not reported again
 }
 
-// Track returns the snapshot of a pair's target topic, and caches it for ReportChanges. It does not replace a cached
-// snapshot of the same topic, because ReportChanges would then miss a change made since its last call.
+// Track returns the snapshot of a pair's target topic, and caches it for ReportChanges. If the topic already has a
+// cached snapshot, that snapshot is kept. Otherwise ReportChanges would miss the changes since its last call.
 func (m *Manager) Track(p *Pair) Snapshot {
 	now := NewSnapshot(p.Target, p.Configs)
 	m.mu.Lock()
@@ -71,7 +71,7 @@ func (m *Manager) Track(p *Pair) Snapshot {
 	return now
 }
 
-// Retain removes the target topics from the cache for which keep returns false.
+// Retain calls keep for each cached target topic, and removes the topic from the cache if keep returns false.
 func (m *Manager) Retain(keep func(target string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -69,8 +69,9 @@ type attempt struct {
 
 // Create creates topics and returns a result for each name. A topic that exists already is not an error.
 //
-// If the target rejects some configs, the topic is created with the others. The exception is a topic that could then
-// delete data earlier than its source. It is not created, because a later config change cannot restore deleted data.
+// If the target rejects some configs, the topic is created with the remaining configs. There is one exception: without
+// a rejected config, the target topic might delete data earlier than the source topic. Such a topic is not created,
+// because a later config change cannot restore deleted data.
 func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 	attempts := make([]*attempt, len(topics))
 	for i, t := range topics {
@@ -173,8 +174,8 @@ func (c Creator) recordValidation(a *attempt, key string, err error) bool {
 		a.Err = err
 		return false
 	}
-	// A config value that only disables a limit is not reported when the target rejects it. A broker that does not know
-	// the config does not enforce the limit anyway.
+	// Do not report a rejected config if its value only disables a limit. A broker that does not know the config does
+	// not enforce that limit anyway.
 	if value := a.spec.Configs[key]; value != topicconfig.Unlimited || c.Policy.Overrides[key] != "" {
 		a.Rejected = append(a.Rejected, Rejection{Key: key, Value: value, Err: cluster.RejectionReason(err)})
 	}

@@ -170,12 +170,12 @@ func retriable(err error) bool {
 // Describe fills in each pair's target metadata and configs, and maps its source partitions to target partitions. It
 // returns the errors of single pairs by source topic. The second error applies to all pairs.
 //
-// If the target denies DescribeConfigs, a pair has no configs, and its partitions learn the size limits from rejected
-// batches. A retriable error fails the pair instead, because its partitions would use wrong settings until the next
-// periodic check.
+// If the target denies DescribeConfigs, the pair has no configs. The worker then learns the size limits from rejected
+// batches. If DescribeConfigs fails with a retriable error, Describe returns that error for the pair. Otherwise the
+// partitions would use wrong settings until the next periodic check.
 func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Metadata) (map[string]error, error) {
-	// Describe only existing topics; otherwise the error for a missing topic would also apply to topics without the
-	// DescribeConfigs ACL.
+	// Request configs only for topics that exist. The call returns one error for all topics. A missing topic would make
+	// that error retriable, even for topics that only lack the DescribeConfigs ACL.
 	var existing []string
 	for _, p := range pairs {
 		if p.Target = target.Topics[p.Mapping.Target]; len(p.Target.Partitions) > 0 {

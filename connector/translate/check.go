@@ -36,9 +36,9 @@ func checkOpened(side string, p route.Partition, id route.TopicID, log logscan.L
 	return nil
 }
 
-// check compares the checkpoint with both logs. confirmed is true only if a topic ID or a record proves that the
-// checkpoint belongs to the current target log. If there is neither proof nor a mismatch, confirmed is false and err is
-// nil.
+// check compares the checkpoint with both logs. confirmed is true if the checkpoint is proven to belong to the current
+// target log, by a matching topic ID or a matching record. If there is neither proof nor a mismatch, confirmed is false
+// and err is nil.
 func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 	at := &l.from
 	if at.TargetOffset < 0 {

@@ -143,8 +143,8 @@ func (l *lookup) findBySequence(ctx context.Context, first route.Offset, digest 
 // maxDistance is the largest distance, in records, that sequence numbers can express, because they wrap around.
 const maxDistance = 1 << 30
 
-// sentBefore returns the target offset of the record that was sent n records before the checkpoint. It returns NoOffset
-// if that record's hash differs from digest.
+// sentBefore counts back n records from the checkpoint in the target log, and returns the offset of that record. It
+// returns NoOffset if the record's hash differs from digest.
 func (l *lookup) sentBefore(ctx context.Context, n int64, digest uint64) (route.Offset, error) {
 	latest := l.from.TargetOffset - route.Offset(n)
 	if n >= maxDistance || latest < l.target.Start {

@@ -11,8 +11,8 @@ import (
 // UnknownWeight is the Weight of a partition whose load has not been measured.
 const UnknownWeight = -1
 
-// Worker is a process that can mirror partitions. Callers must also list dead workers, because a standby worker
-// receives partitions only as a replacement for a listed worker that is unusable.
+// Worker is a process that can mirror partitions. Callers must also list dead workers. A standby worker receives
+// partitions only when it replaces an unusable worker in the list.
 type Worker struct {
 	ID       string
 	Live     bool // the worker is connected to the coordination backend
@@ -89,8 +89,8 @@ type Move struct {
 type Plan struct {
 	Owners map[route.Partition]string // the owner of every assigned partition, including blacklisted partitions
 	Moves  []Move                     // the changes of owner, sorted by partition
-	// Waiting lists, in sorted order, the partitions that no worker mirrors under this plan. Either they must stay with
-	// an owner that cannot run them (see Partition.Held), or no worker is available.
+	// Waiting lists, in sorted order, the partitions that no worker mirrors under this plan. A partition waits if no
+	// worker is available, or if it must stay with an owner that cannot run it (see Partition.Held).
 	Waiting []route.Partition
 }
 

@@ -56,7 +56,7 @@ func moves(plan Plan) []string {
 	return lines
 }
 
-// Regression test: balancing moved partitions to and from a worker that was not responding.
+// Regression test: balancing must not move partitions to or from an unresponsive worker.
 func TestSilentWorkerNeitherGainsNorLosesPartitions(t *testing.T) {
 	t.Parallel()
 	workers := fleet("w1", "w2", "w3")

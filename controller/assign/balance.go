@@ -21,8 +21,8 @@ func (b band) outside(load float64) float64 { return max(0, b.low-load, load-b.h
 const minGain = 1e-9
 
 // balance moves partitions from the most loaded worker to the least loaded worker, one at a time. It stops when the
-// loads of all workers are within the allowed range, or when no single move improves the balance. The loop terminates
-// because each move lowers the higher load of the two workers involved, so the sorted list of loads decreases strictly.
+// loads of all workers are within the allowed range, or when no single move improves the balance. Each move lowers the
+// higher of the two workers' loads, so the loop always terminates.
 func (p *pool) balance() {
 	for _, w := range p.active {
 		p.measure(w)

@@ -211,8 +211,9 @@ func TestEvenPartitionsAreBalancedByTheFewestMoves(t *testing.T) {
 	})
 }
 
-// A worker's load may exceed the threshold only if no single partition move would improve the balance. So a worker's
-// load may exceed the lowest load by no more than the load of that worker's smallest partition.
+// A worker's load may exceed the threshold only if no single partition move would improve the balance. In that case,
+// the gap between this worker's load and the lowest worker load is at most the load of this worker's smallest
+// partition.
 func TestWeightsAreBalancedAsFarAsPartitionsAllow(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
