@@ -160,7 +160,7 @@ func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.O
 		defer cancel()
 		if _, err := c.source.Metadata(ctx, p.Topic); err != nil {
 			return out, fmt.Errorf("translate an offset of %s: the source cluster is unreachable, "+
-				"and offset translation must read both clusters: %w", p, err)
+				"but offset translation needs to read from both clusters: %w", p, err)
 		}
 	}
 	return out, err

@@ -133,7 +133,7 @@ func (c Config) Validate() error {
 		bad("in_flight", c.InFlightBytes, "must be auto or a number of bytes")
 	}
 	if c.AckWindow < 1 || c.AckWindow > maxAckWindow {
-		bad("ack_window", c.AckWindow, "must be 1 to 10000 batches")
+		bad("ack_window", c.AckWindow, "must be between 1 and 10000 batches")
 	}
 	if c.CommitInterval < 10*time.Millisecond {
 		bad("commit_interval", c.CommitInterval, "must be at least 10ms")
@@ -145,7 +145,7 @@ func (c Config) Validate() error {
 		bad("transaction_stall_timeout", c.TransactionStallTimeout, "must be positive")
 	}
 	if c.DropLoops && c.On.ForeignWriter == mirror.Halt {
-		bad("on.foreign_writer", mirror.Halt, "cannot be combined with loops: drop, because other producers write to both clusters")
+		bad("on.foreign_writer", mirror.Halt, "cannot be combined with the setting \"loops: drop\", because in two-way mirroring other producers write to both clusters")
 	}
 	if c.ShutdownTimeout <= 0 {
 		bad("shutdown_timeout", c.ShutdownTimeout, "must be positive")
@@ -160,7 +160,7 @@ func (c Config) Validate() error {
 		bad("start", c.Start, err.Error())
 	}
 	if c.Limits.RecordsPerSecond < 0 || c.Limits.BytesPerSecond < 0 {
-		bad("limits", c.Limits, "must not be negative; 0 = none")
+		bad("limits", c.Limits, "must not be negative; 0 means no limit")
 	}
 	if c.spills() {
 		errs = append(errs, c.Spill.Validate())

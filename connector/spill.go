@@ -90,7 +90,7 @@ func (c *Connector) closeSpill(p *partition) {
 	}
 	c.fetchers.Remove(p.source)
 	if err := partSpill.Close(); err != nil {
-		c.deps.Log.Error("failed to close the spill", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
+		c.deps.Log.Error("failed to close the spill queue on disk", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
 	}
 }
 
@@ -107,7 +107,7 @@ func (c *Connector) discardSource(source route.Partition, reason string) error {
 		return nil
 	}
 	if err := c.spill.SetAside(source, reason); err != nil {
-		return fmt.Errorf("quarantine the spill of %s: %w", source, err)
+		return fmt.Errorf("quarantine the spilled batches of %s: %w", source, err)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (c *Connector) spillWithoutLanes(ctx context.Context, parts []*partition, s
 			continue
 		}
 		if err := c.spillWithoutLane(p, r.SourceCluster, at); err != nil {
-			c.deps.Log.Error("failed to spill the partition", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
+			c.deps.Log.Error("failed to spill the partition to disk", "topic", p.source.Topic, "partition", p.source.Partition, "error", err)
 		}
 	}
 }

@@ -332,7 +332,7 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	}
 	for _, at := range result.Checkpoints {
 		if at.ProducerID < 0 && c.cfg.DropLoops {
-			return halt.Errorf("loops: drop: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
+			return halt.Errorf("the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
 		}
 	}
 	if err := c.loopCheck.Announce(ctx, t.Mapping.Source, result.ProducerIDs, result.NewProducerID); err != nil {

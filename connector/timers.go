@@ -63,7 +63,7 @@ func (t *Timers) all() []*time.Duration {
 
 func (t *Timers) validate() error {
 	if slices.ContainsFunc(t.all(), func(d *time.Duration) bool { return *d < time.Millisecond }) {
-		return errors.New("timers: each must be at least 1ms")
+		return errors.New("timers: every duration must be at least 1ms")
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func (m *transactionMonitor) update(extents map[route.Partition]route.LogOffsets
 		}
 		if now.Sub(t.since) >= m.stallTimeout {
 			t.risk = fmt.Sprintf("an open transaction on the source holds back %d records: "+
-				"the last stable offset has been %d for more than %s", heldBack(x), x.LastStable, m.stallTimeout)
+				"the last stable offset has stayed at %d for more than %s", heldBack(x), x.LastStable, m.stallTimeout)
 		}
 		after[p] = t
 	}

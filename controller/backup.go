@@ -111,7 +111,7 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 	}
 	if saved.BalancingOff && t.cluster.State().Balancing {
 		if err := t.cluster.SetBalancing(ctx, false); err != nil {
-			return fmt.Errorf("disable balancing, which is disabled in the backup: %w", err)
+			return fmt.Errorf("restore the backup's setting that disables balancing: %w", err)
 		}
 	}
 	for _, id := range saved.Draining {

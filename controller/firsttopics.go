@@ -39,7 +39,7 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 			return err
 		}
 		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Checkpoints, r, first); err != nil {
-			return fmt.Errorf("store the result of the first topic discovery in the offset store before adding topics: %w", err)
+			return fmt.Errorf("save the result of the first topic discovery to the offset store (required before topics are added): %w", err)
 		}
 	}
 	t.discovery.firstSaved.Store(true)

@@ -28,7 +28,7 @@ func newMetrics(reg prometheus.Registerer, route string) *metrics {
 			Name: "causeway_rebalance_moves_total", Help: "Partitions that were reassigned, by reason.", ConstLabels: labels,
 		}, []string{"reason"}),
 		rebalanceSeconds: with.NewHistogram(prometheus.HistogramOpts{
-			Name: "causeway_rebalance_seconds", Help: "Duration of rebalances that moved at least one partition, up to the last write of the assignment.", ConstLabels: labels,
+			Name: "causeway_rebalance_seconds", Help: "Duration of a rebalance, measured until the new assignment is completely written. Rebalances that move no partition are not counted.", ConstLabels: labels,
 			Buckets: prometheus.ExponentialBuckets(0.005, 2, 12),
 		}),
 		lagRecords: with.NewGaugeVec(prometheus.GaugeOpts{
@@ -38,7 +38,7 @@ func newMetrics(reg prometheus.Registerer, route string) *metrics {
 			Name: "causeway_controller_job_errors_total", Help: "Failed runs of the leader's periodic jobs, by task.", ConstLabels: labels,
 		}, []string{"task"}), // Prometheus reserves the label "job"
 		topics: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "causeway_controller_topics", Help: "Number of mirrored topics (state=all), and of topics whose external view differs from the ideal state in partition count (state=error).", ConstLabels: labels,
+			Name: "causeway_controller_topics", Help: "Number of mirrored topics. state=all counts every topic. state=error counts topics whose Helix external view and ideal state have different partition counts.", ConstLabels: labels,
 		}, []string{"state"}),
 		partitions: with.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "causeway_controller_partitions", Help: "Number of partitions, by the state that the workers report.", ConstLabels: labels,

@@ -183,7 +183,7 @@ func summary(moves []assign.Move) string {
 	var parts []string
 	for i, kind := range order {
 		if i == maxSummaryGroups {
-			parts = append(parts, fmt.Sprintf("and %d more groups of moves", len(order)-i))
+			parts = append(parts, fmt.Sprintf("and %d more groups of partition moves", len(order)-i))
 			break
 		}
 		what := strconv.Itoa(len(kinds[kind]))

@@ -24,5 +24,5 @@ func TestRebalanceSummaryNamesWorkersAndReasons(t *testing.T) {
 	for n := range int32(maxSummaryGroups + 2) {
 		many = append(many, move(n, fmt.Sprintf("w%02d", n), "w1", assign.Drained))
 	}
-	require.True(t, strings.HasSuffix(summary(many), "; orders-9 from w09 to w1 (drained); and 2 more groups of moves"), summary(many))
+	require.True(t, strings.HasSuffix(summary(many), "; orders-9 from w09 to w1 (drained); and 2 more groups of partition moves"), summary(many))
 }

@@ -82,7 +82,7 @@ func (t *Term) reset(ctx context.Context, worker, topic string, partitions []int
 	err := t.cluster.Reset(ctx, worker, topic, partitions...)
 	switch {
 	case err == nil:
-		t.deps.Log.Warn("reset partitions that were in the ERROR state", "topic", topic, "partitions", partitions, "worker", worker)
+		t.deps.Log.Warn("partitions in the ERROR state were reset", "topic", topic, "partitions", partitions, "worker", worker)
 	case errors.Is(err, coordination.ErrNotFailed) && len(partitions) > 1:
 		for _, p := range partitions {
 			t.reset(ctx, worker, topic, []int32{p})

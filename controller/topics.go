@@ -22,7 +22,7 @@ func checkTopic(topic string, partitions int32) error {
 		return &control.InvalidError{Key: "topic", Value: topic, Reason: "is not a valid topic name"}
 	}
 	if partitions < 0 || partitions > coordination.MaxPartitions {
-		return &control.InvalidError{Key: "partitions", Value: partitions, Reason: "must be 0 to 100000"}
+		return &control.InvalidError{Key: "partitions", Value: partitions, Reason: "must be between 0 and 100000"}
 	}
 	return nil
 }

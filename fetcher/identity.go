@@ -213,7 +213,7 @@ func (id *LogIdentity) beyondLogEnd() (probe bool) {
 }
 
 // errLastBatchDiffers is the cause of a divergence that the broker did not report.
-var errLastBatchDiffers = errors.New("the source log has a different batch at the last fetched offset")
+var errLastBatchDiffers = errors.New("the source log now has a different batch at the last fetched offset")
 
 // admit decides whether the response to a fetch at the lane's position may be passed to the lane. An error means that
 // the log has diverged. If ok is false, the fetcher must check for a recreated topic and then fetch the records again.

@@ -49,7 +49,7 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 		} else {
 			r.m.recordFailure(kerr.OffsetOutOfRange.Message)
 			if err == nil && known && r.at.LeaderEpoch >= 0 && r.m.failures.Load() >= epochTries {
-				f.deps.Log.Warn("source leader does not know the last fetched epoch; continuing without the divergence check",
+				f.deps.Log.Warn("source leader does not know the leader epoch of the last fetched batch; continuing without the divergence check",
 					"topic", r.m.p.Topic, "partition", r.m.p.Partition, "offset", int64(r.at.Offset), "epoch", r.at.LeaderEpoch)
 				r.m.omitEpoch(r.at)
 			}

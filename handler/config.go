@@ -137,7 +137,7 @@ func (c Config) Validate() error {
 	errs = append(errs, validateMapping("mapping", c.Mapping))
 	for _, topic := range slices.Sorted(maps.Keys(c.Overrides)) {
 		if reason := invalidNameReason(topic); reason != "" {
-			errs = append(errs, &ConfigError{Key: "overrides", Value: topic, Reason: "must be the exact name of one topic: it " + reason})
+			errs = append(errs, &ConfigError{Key: "overrides", Value: topic, Reason: "must be the exact name of one topic: the name " + reason})
 		}
 		if n := c.Overrides[topic].Replicas; n < 0 || n > maxReplicas {
 			errs = append(errs, &ConfigError{Key: "overrides." + topic + ".replicas", Value: strconv.Itoa(n), Reason: "must be 1, or 2 for a hot standby"})
@@ -186,7 +186,7 @@ func validateMapping(configKey string, table map[string]string) error {
 	var errs []error
 	for _, source := range slices.Sorted(maps.Keys(table)) {
 		if reason := invalidNameReason(source); reason != "" {
-			errs = append(errs, &ConfigError{Key: configKey, Value: source, Reason: "is not a valid source topic name: it " + reason})
+			errs = append(errs, &ConfigError{Key: configKey, Value: source, Reason: "is not a valid source topic name: the name " + reason})
 		}
 		if reason := invalidNameReason(table[source]); reason != "" {
 			errs = append(errs, &MappingError{Topic: source, Key: configKey + "." + source, Value: table[source], Reason: reason})

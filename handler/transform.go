@@ -72,7 +72,7 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 		errs = append(errs, &ConfigError{Key: configKey + ".tombstones", Value: cfg.Tombstones, Reason: "must be " + KeepTombstones + " or " + DropTombstones})
 	}
 	if cfg.Header == nil && cfg.Key == nil && cfg.Tombstones != DropTombstones {
-		errs = append(errs, &ConfigError{Key: configKey, Reason: "must set header, key or tombstones: " + DropTombstones})
+		errs = append(errs, &ConfigError{Key: configKey, Reason: "must set \"header\" or \"key\", or set \"tombstones\" to " + DropTombstones})
 	}
 	return f, errors.Join(errs...)
 }

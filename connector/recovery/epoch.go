@@ -35,7 +35,7 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, offsets.ErrConflict)
 	}
 	return halt.Errorf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
-		"is probably from an old backup: restore the newest state, or run `causeway partitions reset --to target`",
+		"is probably from an old backup: restore the newest checkpoints, or run `causeway partitions reset --to target`",
 		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1)
 }
 

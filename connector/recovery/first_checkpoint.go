@@ -72,7 +72,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	if len(written) > 0 {
 		a.deps.Events.Emit(events.Event{
 			Type: events.DuplicatesPossible, Severity: events.Warning, Topic: a.pair.Mapping.Source,
-			Message: "partitions are starting without a checkpoint on a non-empty target; no records of this route were found there",
+			Message: "partitions are starting without a checkpoint on a non-empty target; none of the target's records was found to come from this route",
 			Reason:  fmt.Sprintf("%d partitions, such as %s", len(written), written[0]),
 		})
 	}

@@ -83,7 +83,7 @@ func (d *decision) rewindToLogStart(ctx context.Context) error {
 func (d *decision) resendEvent(reason string) events.Event {
 	message, first, last := "the records that the target has lost are copied again", d.next.SourceOffset, d.at.SourceOffset-1
 	if first > last {
-		message, last = "continued without a resend: the target may have lost records, but the source no longer has any of them", first
+		message, last = "continued without a resend: the target may have lost records, but they cannot be copied again because the source has deleted them", first
 	}
 	return d.event(events.TargetChanged, events.Error, message, reason).Range(first, last)
 }
@@ -102,7 +102,7 @@ func (d *decision) checkReplicated(ctx context.Context, last logscan.Last) error
 	case !last.Known:
 		return halt.Errorf("target partition %s has producer state for the route's producer ID, but no record with that ID was found in its log; run `causeway partitions reset`", d.target)
 	}
-	return fmt.Errorf("target: %s has a record of this route with sequence %d in epoch %d that is not replicated yet",
+	return fmt.Errorf("target: %s has a record of this route that is not replicated yet (sequence %d, producer epoch %d)",
 		d.target, state.LastSequence, state.Epoch)
 }
 
@@ -176,7 +176,7 @@ func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 	}
 	logger := d.deps.Log.With("topic", d.target.Topic, "partition", d.target.Partition, "records", int64(prefix))
 	if err != nil {
-		logger.Warn("failed to delete records that were written to the target after it lost data; the resend will store these records twice", "error", err)
+		logger.Warn("failed to delete records that were written to the target after it lost data; they will be copied again, so the target will have duplicates", "error", err)
 	} else {
 		logger.Info("deleted records that were written to the target after it lost data; they will be copied again in order")
 	}

@@ -39,7 +39,7 @@ type RangeError struct {
 
 // Error names the offset and the range.
 func (e *RangeError) Error() string {
-	return fmt.Sprintf("to: %d: must be from %d to %d, the offset range of the source partition", e.To, e.Start, e.End)
+	return fmt.Sprintf("field \"to\": offset %d must be from %d to %d, the offset range of the source partition", e.To, e.Start, e.End)
 }
 
 // ResetRejected reports whether err means that the offset of a reset is invalid. Such a reset must not be retried.

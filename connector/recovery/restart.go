@@ -27,7 +27,7 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		if restart.At < d.at.SourceOffset {
 			d.seek(restart.At)
 			d.emitWhenStored(d.event(events.SourceDiverged, events.Warning,
-				"the source log has diverged; resumed at the first offset that differs, and the target keeps the records that the source has lost",
+				"the source log has diverged; copying resumed at the first offset that differs. Records that the source has lost remain on the target",
 				restart.Reason).Range(restart.At, d.at.SourceOffset-1))
 			return nil
 		}

@@ -211,7 +211,7 @@ func parseFingerprint(fingerprint string) fingerprintParts {
 // the checkpoint that were sent with the old filter. The new filter forwards different records, so sequence numbers no
 // longer show where to resume. The contents of the source and target records are compared instead.
 func (d *decision) filterChanged(ctx context.Context) error {
-	const reason = "the filter, transform or isolation was changed"
+	const reason = "the filter, transform or isolation setting was changed"
 	sameIsolation := strings.Contains(d.at.Fingerprint, uncommittedMark) == strings.Contains(d.next.Fingerprint, uncommittedMark)
 	if d.at.TargetOffset < 0 || !sameIsolation {
 		d.warnIfUnclean(reason)

@@ -169,7 +169,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		return result, nil
 	}
 	if !result.tail.Found {
-		return result, noMatch("the target partition, which ends at offset %d, has no record that could be a copy", s.target.End)
+		return result, noMatch("the target partition (log end offset %d) has no record that could be a copy of a source record", s.target.End)
 	}
 	match, err := s.source.Locate(ctx, result.tail, logscan.Unlimited)
 	switch {

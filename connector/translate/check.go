@@ -81,7 +81,7 @@ func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 		return route.NoOffset, fmt.Errorf("target: %w", err)
 	}
 	if at < 0 {
-		return route.NoOffset, untranslatable("the checkpoint has no target offset, and the target does not have the last copied record")
+		return route.NoOffset, untranslatable("the checkpoint has no target offset, and the last copied record was not found on the target")
 	}
 	return at + 1, nil
 }

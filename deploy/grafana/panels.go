@@ -69,7 +69,7 @@ func overview() row {
 			"Routes that cannot reach a cluster or are making no progress. Alert: CausewayRouteDegraded.", good, bad),
 		graph("Rejected configuration reloads", "short", "1 while a process runs with its old configuration because the last reload failed.",
 			query{"1 - causeway_config_last_reload_successful" + ofRoute, "{{instance}}"}),
-		graph("Partitions by state", "short", "As reported by workers and standalone processes.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
+		graph("Partitions by state", "short", "Number of partitions in each state, as reported by workers and standalone processes.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
 		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
 			query{"sum by (route) (causeway_lag_records" + ofRoute + ")", "{{route}}"},
 			query{"sum by (route) (causeway_controller_lag_records" + ofRoute + ")", "{{route}} (controller)"}),
@@ -83,9 +83,9 @@ func overview() row {
 func topics() row {
 	return row{"Topics", []panel{
 		graph("Lag", "short", "Records that the target has not acknowledged yet, for the top ten topics.", query{"topk(10, sum by (topic) (causeway_lag_records" + ofTopic + "))", "{{topic}}"}),
-		graph("Lag in bytes", "bytes", "Estimated from the average size of earlier records, for the top ten topics.",
+		graph("Lag in bytes", "bytes", "Lag in bytes for the top ten topics, estimated from the average size of earlier records.",
 			query{"topk(10, sum by (topic) (causeway_lag_bytes" + ofTopic + "))", "{{topic}}"}),
-		graph("Time lag", "s", "The longest time that a partition of the topic has been lagging without catching up, for the top ten topics.", query{"topk(10, max by (topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}}"}),
+		graph("Time lag", "s", "Time since a lagging partition last caught up. Shows the worst partition of each of the top ten topics.", query{"topk(10, max by (topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}}"}),
 		graph("Records blocked by open transactions", "short", "Records that wait for an open transaction on the source, for the top ten topics. Alert: CausewayTransactionStalled.",
 			query{"topk(10, sum by (topic) (causeway_held_back_records" + ofTopic + "))", "{{topic}}"}),
 		graph("Partitions at risk", "short", "Partitions whose data on the target is at risk. Alert: CausewayDataAtRisk.",
@@ -96,7 +96,7 @@ func topics() row {
 			query{`sum by (topic) (rate(causeway_batches_total{route=~"$route",topic=~"$topic",path="raw"}` + rate + `)) / sum by (topic) (rate(causeway_batches_total` + ofTopic + rate + `))`, "{{topic}}"}),
 		graph("Skipped offsets", "short", "Source offsets that were not mirrored, by reason. Alert: CausewayDataSkipped.",
 			query{"sum by (topic, reason) (increase(causeway_skipped_records_total" + ofTopic + rate + ")) > 0", "{{topic}}: {{reason}}"}),
-		graph("Records filtered in two-way topics", "short", "Records per second that came from the reverse route and are not mirrored back. This should match the reverse route's throughput.",
+		graph("Records filtered in two-way topics", "short", "Records per second that are not mirrored back because the reverse route wrote them. This rate should match the reverse route's throughput.",
 			query{"topk(10, sum by (topic) (rate(causeway_returned_records_total" + ofTopic + rate + ")))", "{{topic}}"}),
 		{
 			kind: "table", title: "Partitions with the highest lag", help: "Records that the target has not acknowledged yet.", unit: "short", width: columns, height: height,
@@ -125,7 +125,7 @@ func dataPath() row {
 		graph("In-flight requests", "short", "By target broker.", query{"sum by (broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}}"}),
 		graph("Buffers", "bytes", "Memory reserved for batches.", query{"causeway_buffer_bytes" + ofProcess, "{{instance}}"}),
 		graph("Checkpoint commit age", "s", "Age of the oldest checkpoint that has not been stored yet. Alert: CausewayCommitOld.", query{"causeway_commit_age_seconds" + ofProcess, "{{instance}}"}),
-		graph("Duplicates avoided", "short", "Records that were already on the target after an interruption, and were not sent again.",
+		graph("Duplicates avoided", "short", "Records that were not sent again after an interruption, because the target already had them.",
 			query{"sum by (instance) (increase(causeway_duplicates_avoided_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
 		graph("Slow partitions", "short", "Partitions that were moved to a separate connection because their responses were slow.",
 			query{"sum by (instance) (increase(causeway_slow_partitions_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
@@ -136,10 +136,10 @@ func spill() row {
 	return row{"Spill", []panel{
 		graph("Spill size", "bytes", "Data on disk that is waiting for the target, including quarantined data. The limit is worker.spill.max_bytes.",
 			query{"sum by (instance) (causeway_spill_bytes" + ofProcess + ")", "{{instance}}"}),
-		graph("Batches per second", "short", "The spill shrinks while more batches are drained than written.",
+		graph("Batches per second", "short", "Batches written to the spill queue on disk and drained from it. The queue shrinks while more are drained than written.",
 			query{"sum(rate(causeway_spill_put_items_total" + ofProcess + rate + "))", "written"},
 			query{"sum(rate(causeway_spill_taken_items_total" + ofProcess + rate + "))", "drained"}),
-		graph("Corrupt batches on disk", "short", "These batches are fetched from the source again.",
+		graph("Corrupt batches on disk", "short", "Corrupt batches in the spill queue are fetched from the source again.",
 			query{"sum by (instance) (increase(causeway_spill_lost_items_total" + ofProcess + rate + "))", "{{instance}}"}),
 	}}
 }
@@ -171,7 +171,7 @@ func coordination() row {
 		graph("Suspended workers", "short", "Workers that have lost contact with ZooKeeper. Alert: CausewaySuspended.", query{"sum by (route) (causeway_helix_suspended" + ofRoute + ")", "{{route}}"}),
 		graph("Failed controller tasks", "short", "Failures of the leader's background tasks. Alert: CausewayControllerTaskFails.",
 			query{"sum by (task) (increase(causeway_controller_job_errors_total" + ofRoute + rate + "))", "{{task}}"}),
-		graph("Rebalance duration", "s", "Time from the decision to the last write, for rebalances that moved partitions.",
+		graph("Rebalance duration", "s", "Time from the decision to rebalance until the new assignment is written. Only rebalances that moved partitions are counted.",
 			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_rebalance_seconds_bucket" + ofRoute + rate + ")))", "p99"}).wide(),
 		graph("Topics in error state", "short", "Topics for which the workers do not report all partitions.",
 			query{`sum by (route) (causeway_controller_topics{route=~"$route",state="error"})`, "{{route}}"}).wide(),

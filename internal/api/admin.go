@@ -267,9 +267,9 @@ func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	switch {
 	case err != nil:
 	case body.Topic == "":
-		err = fmt.Errorf("%w: topic is missing", control.ErrInvalid)
+		err = fmt.Errorf("%w: field \"topic\" is required", control.ErrInvalid)
 	case body.Partitions < 0:
-		err = fmt.Errorf("%w: partitions: %d: must be at least 1", control.ErrInvalid, body.Partitions)
+		err = fmt.Errorf("%w: field \"partitions\" is %d, but must be at least 1", control.ErrInvalid, body.Partitions)
 	case body.Partitions == 0:
 		body.Partitions, err = admin.AddFromSource(r.Context(), body.Topic)
 	default:
@@ -291,7 +291,7 @@ func checkPartitionCount(ctx context.Context, admin Admin, topic string, partiti
 	case err != nil:
 		return err
 	case partitions > n:
-		return fmt.Errorf("%w: partitions: %d: the source topic has only %d", control.ErrInvalid, partitions, n)
+		return fmt.Errorf("%w: field \"partitions\" is %d, but the source topic has only %d", control.ErrInvalid, partitions, n)
 	}
 	return nil
 }
@@ -312,7 +312,7 @@ func expandTopic(r *http.Request, admin Admin) error {
 	case err != nil:
 		return fmt.Errorf("%w: topic %q is not mirrored", control.ErrNotFound, name)
 	case body.Partitions < topic.Partitions:
-		return fmt.Errorf("%w: partitions: %d: the topic already has %d, and the partition count cannot be reduced", control.ErrInvalid, body.Partitions, topic.Partitions)
+		return fmt.Errorf("%w: field \"partitions\" is %d, but the topic already has %d, and the partition count cannot be reduced", control.ErrInvalid, body.Partitions, topic.Partitions)
 	}
 	if err := checkPartitionCount(r.Context(), admin, name, body.Partitions); err != nil {
 		return err
@@ -328,7 +328,7 @@ func movePartition(r *http.Request, admin Admin, p route.Partition) error {
 		return err
 	}
 	if body.Worker == nil {
-		return fmt.Errorf("%w: worker is missing; use an empty string to unpin the partition", control.ErrInvalid)
+		return fmt.Errorf("%w: field \"worker\" is required; use an empty string to unpin the partition", control.ErrInvalid)
 	}
 	return admin.Move(r.Context(), p, *body.Worker)
 }

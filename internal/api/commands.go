@@ -77,7 +77,7 @@ func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition)
 	if at, ok := to.Offset(); ok {
 		for _, partition := range s.deps.Mirror.Snapshot().Partitions {
 			if partition.id() == p && at < partition.SourceStart {
-				return fmt.Errorf("%w: to: offset %d is below the log start offset %d of the source", control.ErrInvalid, at, partition.SourceStart)
+				return fmt.Errorf("%w: field \"to\": offset %d is below the log start offset %d of the source", control.ErrInvalid, at, partition.SourceStart)
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func readResetTarget(r *http.Request) (control.OffsetSpec, error) {
 		return control.OffsetSpec{}, err
 	}
 	if len(body.To) == 0 {
-		return control.OffsetSpec{}, fmt.Errorf("%w: to is missing: must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", control.ErrInvalid)
+		return control.OffsetSpec{}, fmt.Errorf("%w: field \"to\" is required and must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", control.ErrInvalid)
 	}
 	text := string(body.To)
 	if text[0] == '"' {

@@ -172,14 +172,14 @@ func TestInvalidCommandsAreRejectedWithReason(t *testing.T) {
 	t.Parallel()
 	const part = "/api/v1/topics/orders/partitions/2"
 	for _, row := range []struct{ method, path, body, want string }{
-		{"POST", part + "/reset", ``, "to is missing: must be earliest"},
-		{"POST", part + "/reset", `{}`, "to is missing"},
+		{"POST", part + "/reset", ``, `field \"to\" is required and must be earliest`},
+		{"POST", part + "/reset", `{}`, `field \"to\" is required`},
 		{"POST", part + "/reset", `{"to":null}`, "to: null: must be earliest"},
 		{"POST", part + "/reset", `{"to":"yesterday"}`, "to: yesterday: must be earliest, latest, target, an offset, or a time such as"},
 		{"POST", part + "/reset", `{"to":-1}`, "to: -1: an offset must not be negative"},
 		{"POST", part + "/reset", `{"to":1.5}`, "to: 1.5: must be"},
 		{"POST", part + "/reset", `{"to":["earliest"]}`, `to: [\"earliest\"]: must be`},
-		{"POST", part + "/reset", `{"to":99}`, "to: offset 99 is below the log start offset 100"},
+		{"POST", part + "/reset", `{"to":99}`, `field \"to\": offset 99 is below the log start offset 100`},
 		{"POST", part + "/reset", `{"from":"latest"}`, `unknown field \"from\"`},
 		{"POST", part + "/reset", `{"to"`, "invalid request body"},
 		{"POST", "/api/v1/topics/orders/partitions/x/reset", `{"to":"latest"}`, `partition \"x\" is not a number`},

@@ -28,7 +28,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	after, err3 := parseNumber(q, "after", 0)
 	wait, err4 := s.parseWait(q, "wait", 0)
 	if query.sort != "" && query.sort != "id" {
-		err = errors.Join(err, fmt.Errorf("sort %q: must be id or -id", query.sort))
+		err = errors.Join(err, fmt.Errorf("query parameter sort %q: must be id or -id", query.sort))
 	}
 	if err = errors.Join(err, err2, err3, err4, validateEventType(q.Get("type"))); err != nil {
 		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
@@ -62,7 +62,7 @@ func validateEventType(kind string) error {
 		names[i] = string(t)
 	}
 	slices.Sort(names)
-	return fmt.Errorf("type %q: must be one of %s", kind, strings.Join(names, ", "))
+	return fmt.Errorf("query parameter type %q: must be one of %s", kind, strings.Join(names, ", "))
 }
 
 // eventFilter selects the events that a client requested.

@@ -215,7 +215,7 @@ func (s *Server) parseWait(q url.Values, key string, fallback time.Duration) (ti
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 || d > s.cfg.MaxWait {
-		return 0, fmt.Errorf("%s %q: must be a duration from 0s to %s, such as 30s", key, text, s.cfg.MaxWait)
+		return 0, fmt.Errorf("query parameter %s %q: must be a duration from 0s to %s, such as 30s", key, text, s.cfg.MaxWait)
 	}
 	return d, nil
 }
@@ -227,7 +227,7 @@ func parseNumber(q url.Values, key string, fallback int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%s %q: must be a non-negative integer", key, text)
+		return 0, fmt.Errorf("query parameter %s %q: must be a non-negative integer", key, text)
 	}
 	return n, nil
 }

@@ -181,7 +181,7 @@ func (h *history) trend(topic string, metric int) []*float64 {
 func metricIndex(key, name string) (int, error) {
 	metric := slices.Index(historyMetrics(), name)
 	if metric < 0 {
-		return 0, fmt.Errorf("%s %q: must be one of %s", key, name, strings.Join(historyMetrics(), ", "))
+		return 0, fmt.Errorf("query parameter %s %q: must be one of %s", key, name, strings.Join(historyMetrics(), ", "))
 	}
 	return metric, nil
 }
@@ -239,5 +239,5 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	if back, err := time.ParseDuration(text); err == nil && back >= 0 {
 		return now.Add(-back), nil
 	}
-	return time.Time{}, fmt.Errorf("since %q: must be an RFC 3339 time or a duration such as 15m", text)
+	return time.Time{}, fmt.Errorf("query parameter since %q: must be an RFC 3339 time or a duration such as 15m", text)
 }

@@ -30,7 +30,7 @@ func parsePage(q url.Values) (page, error) {
 	if text := q.Get("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > maxLimit {
-			return p, fmt.Errorf("limit %q: must be a number from 1 to %d", text, maxLimit)
+			return p, fmt.Errorf("query parameter limit %q: must be a number from 1 to %d", text, maxLimit)
 		}
 		p.limit = n
 	}
@@ -60,7 +60,7 @@ func (l lister[T]) list(items []T, p page) (List[T], error) {
 	if p.sort != "" {
 		var known bool
 		if order, known = l.sorts[p.sort]; !known {
-			return List[T]{}, fmt.Errorf("sort %q: must be one of %s", p.sort, strings.Join(l.sortNames(), ", "))
+			return List[T]{}, fmt.Errorf("query parameter sort %q: must be one of %s", p.sort, strings.Join(l.sortNames(), ", "))
 		}
 	}
 	matching := make([]keyed[T], 0, len(items))
@@ -112,7 +112,7 @@ func after[T any](items []keyed[T], p page) ([]keyed[T], error) {
 	}
 	at := slices.IndexFunc(items, func(k keyed[T]) bool { return k.key == p.after })
 	if at < 0 {
-		return nil, fmt.Errorf("after %q: the item is not in the list; start again from the first page", p.after)
+		return nil, fmt.Errorf("query parameter after %q: the item is not in the list; start again from the first page", p.after)
 	}
 	return items[at+1:], nil
 }

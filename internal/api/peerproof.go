@@ -52,7 +52,7 @@ type derivedKey struct {
 func (v *PeerVerifier) Verify(ctx context.Context, via http.RoundTripper, peer *url.URL, token string, requireTLS bool) error {
 	address := originOf(peer)
 	if requireTLS && peer.Scheme != "https" {
-		return fmt.Errorf("%w %s: the token is not forwarded from TLS to plain HTTP", ErrUnverified, address)
+		return fmt.Errorf("%w %s: a token received over TLS is not forwarded over plain HTTP", ErrUnverified, address)
 	}
 	//nolint:gosec // the address is not trusted yet, so this verification request carries no credentials
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/healthz", http.NoBody)

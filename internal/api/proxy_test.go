@@ -180,8 +180,8 @@ func TestPartitionCountAboveSourceIsRejected(t *testing.T) {
 		code       int
 		message    string
 	}{
-		{"/api/v1/topics", `{"topic":"orders","partitions":50}`, 422, "partitions: 50: the source topic has only 3"},
-		{"/api/v1/topics/orders/expand", `{"partitions":99}`, 422, "partitions: 99: the source topic has only 3"},
+		{"/api/v1/topics", `{"topic":"orders","partitions":50}`, 422, `field \"partitions\" is 50, but the source topic has only 3`},
+		{"/api/v1/topics/orders/expand", `{"partitions":99}`, 422, `field \"partitions\" is 99, but the source topic has only 3`},
 		{"/api/v1/topics", `{"topic":"unreachable","partitions":1}`, 503, "the source is unreachable"},
 		{"/api/v1/topics", `{"topic":"absent","partitions":9}`, 201, ""},
 		{"/api/v1/topics", `{"topic":"orders","partitions":3}`, 201, ""},

@@ -58,11 +58,11 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 	switch singleOffset := topic != "" && offset >= 0; {
 	case err != nil || err2 != nil:
 	case partition > math.MaxInt32:
-		err = fmt.Errorf("partition: %d: must be at most %d", partition, math.MaxInt32)
+		err = fmt.Errorf("query parameter partition: %d: must be at most %d", partition, math.MaxInt32)
 	case group == "" && !singleOffset:
-		err = errors.New("either group, or topic and offset, is required") //nolint:err113 // only used as a message
+		err = errors.New("set either the query parameter \"group\", or both \"topic\" and \"offset\"") //nolint:err113 // only used as a message
 	case group != "" && (topic != "" || offset >= 0 || q.Has("partition")):
-		err = errors.New("group cannot be combined with topic, partition or offset") //nolint:err113 // only used as a message
+		err = errors.New("query parameter \"group\" cannot be combined with \"topic\", \"partition\" or \"offset\"") //nolint:err113 // only used as a message
 	}
 	if err = errors.Join(err, err2, rejectRepeated(q)); err != nil {
 		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())

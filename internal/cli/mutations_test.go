@@ -163,7 +163,7 @@ func TestRejectedCommandsPrintTheServerError(t *testing.T) {
 		"topics add nope":                               `topic "nope" does not exist in the source cluster (not_found, http 404)`,
 		"topics remove nope":                            `topic "nope" is not known (not_found, http 404)`,
 		"topics expand nope --partitions 2":             `topic "nope" is not mirrored (not_found, http 404)`,
-		"topics expand orders --partitions 2":           `partitions: 2: the topic already has 4, and the partition count cannot be reduced (invalid, http 422)`,
+		"topics expand orders --partitions 2":           `field "partitions" is 2, but the topic already has 4, and the partition count cannot be reduced (invalid, http 422)`,
 		"topics pause nope":                             `topic "nope" is not known (not_found, http 404)`,
 		"topics resume nope":                            `topic "nope" is not known (not_found, http 404)`,
 		"partitions pause --topic orders --partition 9": `partition "orders-9" is not known (not_found, http 404)`,

@@ -224,7 +224,7 @@ func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 		p := &parts[i]
 		if id := exportedIDs[p.Topic]; id != "" && p.SourceTopicID != "" && p.SourceTopicID != id {
 			errs = append(errs, fmt.Errorf("source topic %s has the ID %s, but the file has source_topic_id %s: the topic was "+
-				"recreated or is on another cluster; remove its entries from the file", p.Topic, p.SourceTopicID, id))
+				"recreated or is on another cluster; remove the topic's entries from the file", p.Topic, p.SourceTopicID, id))
 			delete(exportedIDs, p.Topic)
 		}
 	}

@@ -60,7 +60,7 @@ func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (a
 	if r.Replayed > 0 || r.Rejected > 0 {
 		o.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", result.DeadLetterTopic, "replayed", r.Replayed, "rejected", r.Rejected)
 		if err != nil {
-			err = fmt.Errorf("after %d records were written and %d were rejected again: %w", r.Replayed, r.Rejected, err)
+			err = fmt.Errorf("the replay failed after %d dead letters were written and %d were rejected again: %w", r.Replayed, r.Rejected, err)
 		}
 	}
 	return result, err

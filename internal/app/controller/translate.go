@@ -114,7 +114,7 @@ func translateAtOwner(ctx context.Context, s *coordination.State, clients map[st
 	}
 	owner := s.Topics[p.Topic].Owner(p.Partition)
 	if clients[owner] == nil {
-		return api.Translation{}, fmt.Errorf("the partition has no live worker with an API (owner: %q)", owner)
+		return api.Translation{}, fmt.Errorf("the partition is not assigned to a live worker that serves the API (owner: %q)", owner)
 	}
 	one, err := clients[owner].Translate(ctx, p, offset)
 	if err != nil {

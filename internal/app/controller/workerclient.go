@@ -146,7 +146,7 @@ func (c httpClient) Translate(ctx context.Context, p route.Partition, offset rou
 	var list struct{ Items [1]api.Translation }
 	err := c.get(ctx, translateTimeout, "/api/v1/offsets/translate?"+query.Encode(), &list)
 	if err == nil && list.Items[0].Topic != p.Topic {
-		err = fmt.Errorf("the response has no translation of %s", p)
+		err = fmt.Errorf("the worker's response has no translated offset for %s", p)
 	}
 	return list.Items[0], err
 }

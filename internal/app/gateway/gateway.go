@@ -53,7 +53,7 @@ func Run(ctx context.Context, cfg Config, log hclog.Logger, announce func(format
 		return err
 	}
 	if cfg.Proxy.Upstream.TLS.HasClientCertificate() && cfg.Proxy.TLS.ClientCAFile == "" {
-		log.Warn("anonymous clients use the gateway's client certificate on the brokers", "listen", cfg.Listen)
+		log.Warn("anonymous clients are authenticated to the brokers with the gateway's client certificate", "listen", cfg.Listen)
 	}
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -176,7 +176,7 @@ func confirm(key string, own []string, hasID bool, recorded *string) error {
 		*recorded = strings.Join(own, ",")
 	case *recorded != "" && !slices.ContainsFunc(strings.Split(*recorded, ","), isOwn):
 		return fmt.Errorf("%s: cannot read the cluster ID from %s, and the recorded route uses other addresses (%s); "+
-			"the controller joins when it can read the cluster ID and that ID matches the recorded route", key, strings.Join(own, ","), *recorded)
+			"the controller waits until it can read the cluster ID, which must match the ID in the recorded route", key, strings.Join(own, ","), *recorded)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func (h *clusterHandler) run(ctx context.Context, commands coordination.Commands
 	case err == nil:
 		log.Info("command executed")
 	case errors.Is(err, control.ErrConflict):
-		log.Info("command was replaced or removed")
+		log.Info("the admin command was replaced or removed in the meantime")
 	default:
 		log.Warn("command failed; retrying", "error", err, "backoff", commandRetryDelay)
 		backoff.Sleep(ctx, commandRetryDelay)

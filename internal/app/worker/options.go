@@ -95,7 +95,7 @@ func (s *settings) readZooKeeperSecurity(v *legacyflags.Values) error {
 func (s *settings) readServer(v *legacyflags.Values) error {
 	port := v.Int("worker_port")
 	if port < 0 || port > 65535 {
-		return legacyflags.Invalid("worker_port", strconv.Itoa(port), "must be 0 to 65535")
+		return legacyflags.Invalid("worker_port", strconv.Itoa(port), "must be between 0 and 65535")
 	}
 	s.noHTTP = port == 0
 	s.Server.Listen = net.JoinHostPort("", strconv.Itoa(port))
@@ -107,7 +107,7 @@ func (s *settings) readServer(v *legacyflags.Values) error {
 func (s *settings) readGraphite(v *legacyflags.Values) error {
 	port := v.Int("graphite_port")
 	if port < 0 || port > 65535 {
-		return legacyflags.Invalid("graphite_port", strconv.Itoa(port), "must be 0 to 65535")
+		return legacyflags.Invalid("graphite_port", strconv.Itoa(port), "must be between 0 and 65535")
 	}
 	host := v.String("graphite_host")
 	if port == 0 || host == "" || !v.Bool("enable_graphite_report") {

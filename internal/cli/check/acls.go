@@ -35,8 +35,8 @@ func (p *checker) checkRequestSize(target *clusterInfo, t *topicPair) {
 	if largest, known := t.source.intConfig("max.message.bytes"); err == nil && known && limit < largest {
 		p.add(result{
 			Warning, "target " + wire.MaxRequestSizeKey, decimal(limit),
-			fmt.Sprintf("the source accepts records of up to %d bytes; a record above this limit halts its partition", largest),
-			"increase it on the target brokers and restart them",
+			fmt.Sprintf("the source accepts records of up to %d bytes; a record larger than the target's request size limit halts its partition", largest),
+			"increase this setting on the target brokers and restart them",
 		}, t.Source)
 	}
 }

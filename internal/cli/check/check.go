@@ -81,13 +81,13 @@ func (p *checker) checkStateDir(dir string) {
 	case errors.Is(err, os.ErrNotExist):
 		at.Reason = "does not exist yet; the mirror will start at route.start (" + p.file.Route.Start + ")"
 	case err != nil:
-		at.Severity, at.Reason, at.Fix = Error, err.Error(), "give the mirror's user read and write permission on it"
+		at.Severity, at.Reason, at.Fix = Error, err.Error(), "give the mirror's user read and write permission on the directory"
 	case !info.IsDir():
 		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory for the checkpoints"
 	default:
 		at.Reason = "exists; the mirror will resume from the checkpoints in it"
 		if free, freeErr := engine.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
-			at.Severity, at.Reason = Warning, fmt.Sprintf("only %.0f MB are free on its disk", free/1e6)
+			at.Severity, at.Reason = Warning, fmt.Sprintf("only %.0f MB are free on the state directory's disk", free/1e6)
 			at.Fix = "free up disk space; the mirror stops if it cannot write checkpoints"
 		}
 	}

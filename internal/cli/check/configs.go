@@ -55,7 +55,7 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 	created := creator.Create(ctx, []topics.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
 	_, losesData := errors.AsType[*topics.DataLossError](created.Err)
 	if created.Err != nil && !losesData {
-		p.add(target.creationRejected(at, created.Err, "Create on the topic or the cluster"), t.Target)
+		p.add(target.creationRejected(at, created.Err, "the Create ACL on the topic or the cluster"), t.Target)
 		return false
 	}
 	for _, r := range created.Rejected {
@@ -65,7 +65,7 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 		}
 		if losesData {
 			found.Severity = Error
-			found.Reason = fmt.Sprintf("the topic would not be created, because it could lose data without the configs that the target rejects: %v", r.Err)
+			found.Reason = fmt.Sprintf("the topic would not be created: the target rejects some of its configs, and without them the topic could lose data: %v", r.Err)
 		} else if policy.Overrides[r.Key] != "" {
 			found.Severity, found.Key, found.Fix = Error, "route.sync.configs.overrides."+r.Key, "correct or remove the override"
 		}

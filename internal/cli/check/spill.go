@@ -29,7 +29,7 @@ func (p *checker) checkSpill() {
 		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory"
 	default:
 		available, availableErr := availableBytes(cfg.Dir)
-		at.Reason = fmt.Sprintf("%.0f MB are available on its disk, and worker.spill.max_bytes is %.0f MB", available/1e6, float64(cfg.MaxBytes)/1e6)
+		at.Reason = fmt.Sprintf("%.0f MB are available on the spill directory's disk, and worker.spill.max_bytes is %.0f MB", available/1e6, float64(cfg.MaxBytes)/1e6)
 		if availableErr != nil {
 			at.Reason = "failed to read the free disk space: " + availableErr.Error()
 		} else if available < float64(cfg.MaxBytes)+minFreeBytes { // checkpoints may be on the same disk

@@ -354,7 +354,7 @@ func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 	}
 	// Problems with the default replication factor are only warnings. A dedicated KRaft controller uses its own
 	// default.replication.factor, which can differ from the broker's value that is checked here.
-	key, fix := "target default.replication.factor", "increase it, set route.topics.replication_factor, or create the topic manually"
+	key, fix := "target default.replication.factor", "increase the default replication factor, set route.topics.replication_factor, or create the topic manually"
 	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
 	if n := p.file.Route.Topics.ReplicationFactor; n > 0 {
 		key, fix, replicas, err = "route.topics.replication_factor", "increase it", int64(n), nil
@@ -402,7 +402,7 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 		return
 	}
 	if err := target.admin.TryPartitions(ctx, t.Target, want); err != nil {
-		at = target.creationRejected(at, err, "Alter on the topic")
+		at = target.creationRejected(at, err, "the Alter ACL on the topic")
 		if alignErr == nil {
 			at.Severity = Warning // several source partitions then share a target partition
 		}
@@ -435,13 +435,13 @@ func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 	}
 	from, to := &t.source, &t.target
 	if s, d := from.configs["compression.type"], to.configs["compression.type"]; d != "" && d != "producer" && d != s {
-		p.add(result{Warning, "target compression.type", d, "the target brokers recompress every batch, which costs CPU", "set it to producer"}, t.Target)
+		p.add(result{Warning, "target compression.type", d, "the target brokers recompress every batch, which costs CPU", "set compression.type=producer on the target topic"}, t.Target)
 	}
 	if from.configs["compression.type"] == "zstd" && target.versions[kmsg.Produce] < zstdVersion {
 		p.add(result{Warning, "source compression.type", "zstd", "target brokers before Kafka 2.1 do not support zstd, so every batch is rewritten", "upgrade the target brokers"}, t.Source)
 	}
 	if to.configs["message.timestamp.type"] == "LogAppendTime" && from.configs["message.timestamp.type"] != "LogAppendTime" {
-		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "the target replaces the original timestamps with the append time", "set it to CreateTime"}, t.Target)
+		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "the target replaces the original timestamps with the append time", "set message.timestamp.type=CreateTime on the target topic"}, t.Target)
 	}
 	p.checkConflicts(t)
 }

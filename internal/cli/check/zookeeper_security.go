@@ -55,22 +55,22 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 		at.Severity, at.Reason = Error, err.Error()
 		at.Fix = "see the ZooKeeper section of docs/security.md"
 	case security.Digest == nil:
-		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open: %s", tree.Path, exposure)
+		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open to everyone: %s", tree.Path, exposure)
 		at.Fix = "set it and run `causeway zookeeper secure`, or restrict network access to ZooKeeper"
 	case len(report.Open) > 0:
-		at.Reason = fmt.Sprintf("%d of %d existing nodes are open, such as %s: %s", len(report.Open), report.Nodes, report.Open[0], exposure)
+		at.Reason = fmt.Sprintf("%d of %d existing nodes are open to everyone, such as %s: %s", len(report.Open), report.Nodes, report.Open[0], exposure)
 		at.Fix = "run `causeway zookeeper secure`"
 	case err != nil:
 		at.Reason = fmt.Sprintf("failed to check the ACLs in %s: %v", tree.Path, err)
 		at.Fix = "run the check again"
 	default:
-		at.Severity, at.Reason = OK, fmt.Sprintf("can write to %s, and no node in it is open", tree.Path)
+		at.Severity, at.Reason = OK, fmt.Sprintf("can write to %s, and none of its nodes is open to everyone", tree.Path)
 	}
 	p.add(at)
 	if security.Digest != nil && security.TLS == nil {
 		p.add(result{
 			Warning, security.TLSKey, "", "is not set, so the ZooKeeper password is sent in clear text",
-			"set it and connect to the servers' secureClientPort",
+			"configure TLS for ZooKeeper and connect to the servers' secureClientPort",
 		})
 	}
 }
