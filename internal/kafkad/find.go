@@ -13,8 +13,8 @@ import (
 // oldest is the oldest supported Kafka release. It is the first release in which KRaft is production ready (KIP-833).
 const oldest = "3.3"
 
-// Cache returns the directory for downloaded jars: override if it is set, otherwise causeway in the user's cache
-// directory.
+// Cache returns the directory for downloaded jars. That is the argument override, if it is set. Otherwise it is the
+// subdirectory "causeway" of the user's cache directory.
 func Cache(override string) (string, error) {
 	if override != "" {
 		return filepath.Abs(override)

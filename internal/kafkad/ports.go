@@ -26,7 +26,7 @@ func ListenFree() (net.Listener, error) {
 
 // FreePorts returns n different ports that were free a moment ago.
 func FreePorts(n int) ([]int, error) {
-	held := make([]net.Listener, 0, n) // keep them open until the end, so that the ports are distinct
+	held := make([]net.Listener, 0, n) // keep the listeners open until the function returns, so that the ports are distinct
 	defer func() {
 		for _, l := range held {
 			_ = l.Close()

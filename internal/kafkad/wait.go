@@ -36,8 +36,8 @@ func (p *Process) Until(ctx context.Context, probe func(context.Context) error) 
 	return nil
 }
 
-// FailedTransiently reports whether the log shows a startup failure that a retry might avoid: the port was in use, or
-// the machine was so busy that the ZooKeeper session expired during startup.
+// FailedTransiently reports whether the server's log shows a startup failure that a retry might avoid. There are two
+// such failures: a port was in use, or the ZooKeeper session expired because the machine was busy.
 func (p *Process) FailedTransiently() bool {
 	log := p.Log()
 	return strings.Contains(log, "Address already in use") || p.LostSession()

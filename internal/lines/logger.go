@@ -41,7 +41,7 @@ type limited struct {
 // of lost records.
 const eventPrefix = "event: "
 
-// Log writes a line unless its message has been repeated too often.
+// Log writes a line, unless the same message has already been logged too many times in the current interval.
 func (l limited) Log(level hclog.Level, msg string, args ...any) {
 	if level < l.GetLevel() {
 		return

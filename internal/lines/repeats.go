@@ -10,11 +10,11 @@ import (
 const (
 	repeatWindow = time.Minute
 	maxRepeats   = 10   // maximum log lines with the same message per repeatWindow
-	maxKinds     = 1000 // maximum distinct messages counted per repeatWindow; the rest share one counter
+	maxKinds     = 1000 // maximum distinct messages counted per interval; further messages share one counter
 )
 
-// repeats counts how often each message is logged in a time window. Its timer runs only while a summary of suppressed
-// lines is pending, so it does not need to be closed.
+// repeats counts how many times each message is logged in an interval. Its timer runs only while a summary of
+// suppressed lines is pending, so it does not need to be closed.
 type repeats struct {
 	log hclog.Logger // not rate-limited
 

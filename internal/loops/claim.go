@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// claim is a stored record of one producer ID that a route uses to copy a source topic. Loop markers are stored as
-// committed offsets, which have no compare-and-set, so the workers of a cluster can overwrite each other's loop
-// markers. Each producer ID is therefore also stored as a separate loop marker in its own consumer group.
+// claim is a stored entry that says that a route copies a source topic with a certain producer ID. Loop markers are
+// stored as committed offsets, which have no compare-and-set, so the workers of a cluster can overwrite each other's
+// loop markers. Each producer ID is therefore also stored as a separate loop marker in its own consumer group.
 //
 // A stored producer ID record (claim) is never deleted, and every worker writes the same content for it. A delayed
 // write therefore cannot remove a producer ID.
@@ -34,8 +34,8 @@ func (c claim) group() string {
 	return name
 }
 
-// text encodes a producer ID record as a loop marker without timestamps. Without timestamps, every worker writes the
-// same text, and loop detection treats the loop marker as expired and ignores it.
+// text encodes the stored producer ID as a loop marker without timestamps. Omitting the timestamps has two effects.
+// Every worker writes the same text. Also, loop detection treats this loop marker as expired and ignores it.
 func (c claim) text() string {
 	return encode(Marker{Version: version, Hops: []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}}})
 }
@@ -76,8 +76,8 @@ func Claim(ctx context.Context, target MarkerStore, route, topic string, id int6
 }
 
 // isUnrequestedClaim reports whether a consumer group can be skipped when loop markers are read. Some groups exist only
-// to store one producer ID, and there can be one such group for each partition. Such a group is read only while a
-// filter is looking up its producer ID.
+// to store one producer ID, and there can be one such group for each partition. Such a group is skipped unless a filter
+// is looking up its producer ID.
 func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool {
 	_, suffix, _ := strings.Cut(group, claimSeparator)
 	number, _, _ := strings.Cut(suffix, "@")
@@ -93,8 +93,8 @@ func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool 
 	return true
 }
 
-// usesClaims reports whether each producer ID must also be stored in its own consumer group. That is necessary if the
-// reverse route needs the IDs and other workers can overwrite this route's loop markers.
+// usesClaims reports whether each producer ID must also be stored in its own consumer group. That is necessary if two
+// conditions hold: the reverse route needs the IDs, and other workers can overwrite this route's loop markers.
 func (w *Watch) usesClaims() bool { return w.cfg.Drop && !w.cfg.Standalone }
 
 // maybeClaim stores each producer ID in its own consumer group on the target, if the route needs that. It also rewrites
@@ -134,7 +134,7 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 		if failed == nil {
 			failed = w.target.SaveGroupMetadata(ctx, group, markers)
 		}
-		if failed != nil { // continue, so that the other stored producer IDs do not expire
+		if failed != nil { // continue after the error, so that the remaining producer IDs are still renewed
 			unrenewedGroups, err = append(unrenewedGroups, group), cmp.Or(err, failed)
 		}
 	}

@@ -61,8 +61,9 @@ func (w clusters) reverse(t *testing.T) (*mirror, *hookedStore) {
 	return m, source
 }
 
-// One worker is paused between reading and writing the loop marker, while another worker stores a producer ID. Neither
-// worker calls Review afterwards, because Review could repair the loop marker and hide a lost update.
+// No producer ID may be lost when two workers update a loop marker concurrently. The test pauses one worker between its
+// read and its write, while the other worker stores a producer ID. Neither worker calls Review afterwards, because
+// Review could repair the loop marker and hide a lost update.
 func TestRacingWorkersLoseNoID(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -92,7 +93,8 @@ func TestRacingWorkersLoseNoID(t *testing.T) {
 	}
 }
 
-// Every write is delivered a second time in reverse order, as can happen to requests that timed out and were retried.
+// Delayed writes must not remove a stored producer ID. The test delivers all writes a second time, in reverse order.
+// That can happen to requests that timed out and were retried.
 func TestLateWritesLoseNoID(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -250,8 +252,8 @@ func TestSourceTimeoutIsNotReportedAsTargetError(t *testing.T) {
 	})
 }
 
-// Regression test: a route's new producer ID was mistaken for the ID of an application, and the route's records were
-// copied back to their source.
+// Regression test: a loop marker must not count as deleted when ListGroups omits its consumer group. The bug made a
+// route's producer ID look like an application's ID, so the route's records were copied back to their source.
 func TestUnlistedMarkerIsNotTreatedAsDeleted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Candidate is a topic that a route is about to copy and that must be checked for a replication loop.
+// Candidate is a topic that a route is about to copy. It must first be checked for a replication loop.
 type Candidate struct {
 	Hop    // Hop.Upstream lists the routes that copy into the source topic
 	Target ClusterTopic
@@ -45,9 +45,10 @@ func (e *LoopError) describePath(origin Hop, routes []string) string {
 
 // Detect returns an error if the candidate must not be copied, and nil otherwise.
 //
-// A replication loop is a chain of routes that copies records back into the topic that they came from. It is also a
-// loop if the records return to another topic of the same cluster, and the same routes would copy that topic again. Two
-// routes in opposite directions are not a loop if each route drops the batches that the other has copied.
+// A replication loop is a chain of routes that copies records back into the topic that they came from. There is a
+// second kind of loop: the records return to their original cluster under another topic name, and the same routes copy
+// that topic too. Two routes in opposite directions are not a loop if each route skips the batches that the other route
+// wrote.
 //
 // When several routes form a loop, only the most recently started route rejects the topic. Routes that cannot read the
 // loop markers on their source are not counted, because they do not see the loop and would continue to copy. Every
@@ -75,9 +76,9 @@ func (c *Candidate) walk(hops, path []Hop) *LoopError {
 	return nil
 }
 
-// dropped reports whether the next route in the chain drops all batches that the route of h has copied. The next route
-// does so if it leads back to the source of h and both routes use `loops: drop`. The next route is the last element of
-// path, or the candidate if path is empty.
+// dropped reports whether the next route in the chain skips all batches written by a given route (the entry h). That
+// needs two conditions: the next route copies back to the given route's source, and both routes use `loops: drop`. The
+// next route is the last element of path, or the candidate if path is empty.
 func (c *Candidate) dropped(h Hop, path []Hop) bool {
 	next, to := &c.Hop, c.Target
 	if n := len(path); n == 1 {

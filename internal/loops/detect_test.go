@@ -106,11 +106,12 @@ func TestDetect(t *testing.T) {
 	}
 }
 
-// Exactly one route of a loop is rejected, for any number of clusters and any route that starts first.
+// Exactly one route of a loop must be rejected. This must hold for any number of clusters, whichever route starts
+// first.
 func TestOneRouteOfEachLoopIsRejected(t *testing.T) {
 	t.Parallel()
 	for n := 2; n <= 6; n++ {
-		for first := range n { // the routes start in order, beginning with the route at index first
+		for first := range n { // first is the index of the route that starts first; the other routes follow in order
 			name := func(i int) string { return string(rune('A' + (i+n)%n)) }
 			since := func(i int) int64 { return int64((i + 2*n - first) % n) }
 			rejected := 0

@@ -9,9 +9,9 @@
 // their source are not considered (see Detect). The other routes, and the other topics of that route, are not affected.
 // docs/adr/012-loop-markers.md explains the design.
 //
-// With `loops: drop`, a route from cluster A to cluster B skips the batches that another route has copied from B to A.
-// It recognizes those batches by their producer ID. Each producer ID is also stored in its own consumer group
-// (claim.go), so that no worker can overwrite an ID that another worker has stored.
+// With `loops: drop`, a route from cluster A to cluster B does not copy batches back to B if they came from B. It
+// recognizes those batches by their producer ID. Each producer ID is also stored in its own consumer group (claim.go),
+// so that no worker can overwrite an ID that another worker has stored.
 //
 // Marker, Hop and Detect do no I/O. Watch reads and writes through a MarkerStore and starts no goroutines. The package
 // must not import the data path, wire, or any package that depends on them.

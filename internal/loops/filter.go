@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// Filter identifies the batches in a source topic that were written by the reverse route, which copies from this
-// route's target back to its source. Filter needs only the producer ID in the batch header.
+// Filter identifies the batches that the reverse route wrote to a source topic. The reverse route copies from this
+// route's target back to this route's source. Filter needs only the producer ID in the batch header.
 //
 // Before a route produces with a new producer ID, it stores the ID in a loop marker on its target cluster and waits for
 // the acknowledgement. So when a batch of that route is fetched, the batch's producer ID is already stored. One lookup
@@ -35,8 +35,8 @@ func newFilter(wake chan<- struct{}) *Filter {
 	return &Filter{wake: wake, mirrored: map[int64]bool{}, ordinary: map[int64]bool{}, pending: map[int64]bool{}}
 }
 
-// Copies reports whether a producer ID belongs to a route that copies from this route's target topic. known is false
-// until the ID has been looked up.
+// Copies reports whether a producer ID belongs to a reverse route, that is, a route that copies from this route's
+// target topic. The result "known" is false until the ID has been looked up.
 func (s *Filter) Copies(id int64) (copies, known bool) {
 	if id < 0 {
 		return false, true // routes with `loops: drop` always use a producer ID
@@ -68,13 +68,13 @@ func (s *Filter) pendingIDs() map[int64]bool {
 	return maps.Clone(s.pending)
 }
 
-// update records the producer IDs that other routes use according to their loop markers. The argument requested lists
-// the producer IDs whose lookup was requested before the loop markers were read. If no route uses a requested ID, that
-// ID belongs to an application.
+// update caches the producer IDs of other routes, as listed in their loop markers. The argument "requested" holds the
+// IDs that were already waiting for a lookup when the loop markers were read. If such an ID is in no loop marker, it
+// belongs to an application.
 func (s *Filter) update(copies ids, requested map[int64]bool) {
 	s.mu.Lock()
 	for _, id := range copies {
-		s.mirrored[id] = true // a route's producer ID is never removed, because its batches can outlive its loop marker
+		s.mirrored[id] = true // keep a route's producer IDs forever, because its batches can outlive its loop marker
 	}
 	if len(s.ordinary)+len(requested) > maxOrdinaryIDs {
 		clear(s.ordinary)
@@ -106,7 +106,8 @@ func (i ids) with(more ...int64) ids {
 	return slices.Compact(all)
 }
 
-// Filter returns the filter for a source topic that Admit has accepted, or nil if the route does not use `loops: drop`.
+// Filter returns the filter for a source topic. Admit must have accepted the topic. The result is nil if the route does
+// not use `loops: drop`.
 func (w *Watch) Filter(topic string) *Filter {
 	if !w.cfg.Drop {
 		return nil
@@ -132,8 +133,9 @@ func (w *Watch) pendingLookups() map[string]map[int64]bool {
 }
 
 // updateFilters gives each filter the producer IDs of the reverse routes, which copy from the target topic to the
-// source topic. The argument requested lists the producer IDs whose lookup was requested before the loop markers were
-// read. Reverse routes without `loops: drop` are included too; in that case, one of the two routes rejects the topic.
+// source topic. The argument "requested" holds the IDs that were already waiting for a lookup when the loop markers
+// were read. Reverse routes without `loops: drop` are included too; in that case, one of the two routes rejects the
+// topic.
 func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
 	for topic, s := range w.filters {
 		c := w.topics[topic]
@@ -175,13 +177,13 @@ func (w *Watch) lookUp(ctx context.Context) bool {
 // be unable to recognize the batches that this route copies.
 var ErrUnannounced = errors.New("loops: drop: cannot store the producer IDs in a loop marker")
 
-// Announce registers producer IDs with which a source topic is about to be written to the target. The caller must not
+// Announce registers the producer IDs that the route is about to use for copying a source topic. The caller must not
 // produce with an ID before Announce has returned nil. With `loops: drop`, the IDs are stored in the topic's loop
 // marker by then. If other workers can overwrite that marker, each ID is also stored in its own consumer group.
 //
 // A *LoopError or ErrUnannounced is permanent. Other errors are retriable.
 func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) error {
-	if !w.cfg.Drop { // the next Review writes the IDs; waiting for ioMu here would delay the partitions
+	if !w.cfg.Drop { // the next call of Review stores the IDs; waiting for the I/O lock here would delay mirroring
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.announced[topic] = w.announced[topic].with(producers...)

@@ -33,8 +33,8 @@ func (m *mirror) isMirrored(t *testing.T, topic string, id int64) bool {
 	return copies
 }
 
-// A new producer ID of the reverse route is recognized at its first lookup, and is remembered after the loop marker
-// expires.
+// The filter must recognize a new producer ID of the reverse route at the first lookup. It must remember the ID after
+// the loop marker expires.
 func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -120,7 +120,8 @@ func TestAnnounceFailsIfMarkerCannotBeWritten(t *testing.T) {
 	})
 }
 
-// If one of two routes in opposite directions turns off `loops: drop`, that route rejects the topic.
+// Two routes copy a topic in opposite directions. If one route turns off `loops: drop`, that route must reject the
+// topic.
 func TestRouteThatStopsDroppingIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -21,8 +21,8 @@ func Group(route string) string { return GroupPrefix + route }
 // MaxBytes is the maximum size of a loop marker. It is the default of the broker config offset.metadata.max.bytes.
 const MaxBytes = 4096
 
-// maxDepth is the length of the longest chain of routes that a loop marker records. It also limits loop detection in a
-// loop whose topic names get longer with each copy.
+// maxDepth is the length of the longest chain of routes that a loop marker records. It also stops loop detection from
+// running forever when each copy makes the topic name longer.
 const maxDepth = 16
 
 // version is the version of the loop marker format.
@@ -41,8 +41,8 @@ type Selection struct {
 	Rename  string   `json:"rename,omitempty"`  // a pattern with {topic}; empty if unknown
 }
 
-// Matches reports whether a route with this selection copies a topic. A nil selection is unknown and matches every
-// topic. So does an invalid include pattern.
+// Matches reports whether a route with this selection copies a topic. If the selection is nil (unknown) or its include
+// pattern is invalid, every topic matches.
 func (s *Selection) Matches(topic string) bool {
 	if s == nil {
 		return true
@@ -77,13 +77,13 @@ type Hop struct {
 	// Renewed is when the route last renewed this entry, in Unix milliseconds. It is 0 in the nested entries of
 	// upstream routes.
 	Renewed int64 `json:"renewed,omitempty"`
-	// Producers are the known producer IDs with which the route writes or has written the topic. With `loops: drop`,
-	// the list is complete.
+	// Producers lists the known producer IDs that the route has used to write the topic. With `loops: drop`, the list
+	// is complete.
 	Producers []int64 `json:"producers,omitempty"`
 	// Drop is set if the route uses `loops: drop`, and so skips the batches that the reverse route has written.
 	Drop bool `json:"drop,omitempty"`
-	// DroppedIDs are the producer IDs whose batches the route omits. They are stored here because the other route's
-	// loop marker can expire while its batches are still in the log.
+	// DroppedIDs lists the producer IDs of the reverse route. This route skips batches with these IDs. The IDs are
+	// stored here because the reverse route's loop marker can expire while its batches are still in the log.
 	DroppedIDs []int64 `json:"leaves,omitempty"`
 	// CannotReadSource is set if the route cannot read the loop markers on its source, and therefore cannot detect a
 	// loop.
@@ -95,7 +95,8 @@ type Hop struct {
 // From returns the cluster and the topic that the route copies from.
 func (h *Hop) From() ClusterTopic { return ClusterTopic{h.Cluster, h.Topic} }
 
-// Marker is a loop marker. It lists the chains of routes by which records are copied into one target topic.
+// Marker is a loop marker. It belongs to one target topic, and lists the chains of routes that copy records into that
+// topic.
 type Marker struct {
 	Version   int   `json:"v"`
 	Hops      []Hop `json:"hops"`          // one for each source topic; the order has no meaning
@@ -167,8 +168,8 @@ func encode(m Marker) string {
 	return strings.TrimSuffix(out.String(), "\n")
 }
 
-// mapHops returns a copy of a tree of loop marker entries, with the function change applied to each entry. It omits the
-// entries for which change returns false.
+// mapHops copies a tree of loop marker entries and calls the function "change" on each entry. If the function returns
+// false, the entry is omitted from the copy.
 func mapHops(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) []Hop {
 	var out []Hop
 	for _, h := range hops {
@@ -182,7 +183,7 @@ func mapHops(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) [
 	return out
 }
 
-// withoutCycles returns a copy of a tree of loop marker entries in which no entry is nested inside itself. If a
+// withoutCycles copies a tree of loop marker entries, and omits any entry that is nested inside itself. If a
 // replication loop is already running, the loop markers would otherwise grow each time they are updated.
 func withoutCycles(hops, ancestors []Hop, depth int) []Hop {
 	if depth == maxDepth {

@@ -57,7 +57,7 @@ func (b timeoutStore) SaveGroupMetadata(ctx context.Context, group string, marke
 // Intervals and timeouts. By default, brokers expire the offsets of an empty group a week after the commit.
 const (
 	renewAfter     = 12 * time.Hour
-	staleAfter     = 3 * 24 * time.Hour // an older loop marker is assumed to belong to a route that no longer exists
+	staleAfter     = 3 * 24 * time.Hour // a loop marker that is not renewed for this long belongs to a route that is assumed to be gone
 	requestTimeout = 10 * time.Second   // also how long the first topics wait for an unreachable cluster
 	minWait        = 3 * time.Second    // how long topics that start later wait for an unreachable cluster
 	retryInterval  = 200 * time.Millisecond
@@ -68,8 +68,8 @@ const (
 type Config struct {
 	Route     string     // as in route.Route.String
 	Selection *Selection // nil if the route may select any topic
-	// Standalone is set if the route has no other workers. The loop markers of topics that are no longer mirrored are
-	// then deleted, and producer IDs are not also stored in separate consumer groups.
+	// Standalone is set if the route has no other workers. The worker then deletes a topic's loop marker when it stops
+	// mirroring the topic. It also does not store producer IDs in separate consumer groups.
 	Standalone bool
 	// Drop makes the route skip the batches that the reverse route has written, instead of rejecting the topic as a
 	// replication loop.
@@ -169,8 +169,8 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 }
 
 // Declare writes the first loop markers of the topics that Admit has accepted, and returns the rejected topics. Call it
-// after the target topics exist. After writing, it reads the loop markers and checks for loops again, so that at least
-// one of two routes that start at the same time sees the other.
+// after the target topics exist. After writing, it reads the loop markers and checks for loops again. If two routes
+// start at the same time, at least one route therefore sees the other.
 func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
@@ -206,8 +206,8 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 	}
 	w.ends.Producer = producer
 	_ = w.readSourceMarkers(ctx) // readSourceMarkers reports the error and keeps the previous result
-	// Starting partitions wait for ioMu. One timeout covers both requests to the target, so that an unavailable
-	// coordinator delays them only once.
+	// Partitions cannot start while the I/O lock (ioMu) is held. Both requests to the target therefore share one
+	// timeout, so that an unavailable group coordinator delays the partitions only once.
 	round, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_ = w.readOwnMarkers(round) // readOwnMarkers reports the error
@@ -323,8 +323,8 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	return w.Rejected(), nil
 }
 
-// readOwnMarkersIfAny reads the route's own loop markers if its consumer group exists. It lists the groups first,
-// because looking up a group's coordinator can make the brokers create __consumer_offsets.
+// readOwnMarkersIfAny reads the route's own loop markers, if the route's consumer group exists. It checks that with
+// ListGroups first, because a FindCoordinator request can make the brokers create __consumer_offsets.
 func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
 	own := Group(w.cfg.Route)
 	groups, err := w.target.Groups(ctx, own)
@@ -336,14 +336,15 @@ func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
 	return err
 }
 
-// fetchUpstream reads all loop markers on the source, and the consumer groups that record the requested producer IDs.
+// fetchUpstream reads all loop markers on the source. It also reads the consumer groups that store the requested
+// producer IDs.
 func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int64]bool) (map[string][]Hop, error) {
 	groups, err := w.source.Groups(ctx, GroupPrefix)
 	if err != nil {
 		return nil, err
 	}
-	// ListGroups silently omits a group whose coordinator is unavailable. Reading the known groups explicitly turns
-	// that into an error, so their loop markers are not assumed to be deleted.
+	// ListGroups silently omits a group whose coordinator is unavailable. The group's loop markers would then appear to
+	// be deleted. To get an error instead, also read every group that is already known.
 	for _, hops := range w.upstream {
 		for _, h := range hops {
 			groups = append(groups, Group(h.Route))
@@ -435,8 +436,8 @@ func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 	}
 }
 
-// changedMarkers returns the loop markers of these topics that differ from the stored markers, by target topic. If
-// prune is true, it also removes the entries of topics that are no longer mirrored.
+// changedMarkers returns the loop markers that need to be rewritten for the given topics. The result is keyed by target
+// topic. If prune is true, it also removes the entries of topics that are no longer mirrored.
 func (w *Watch) changedMarkers(topics map[string]string, prune bool) map[string]string {
 	rejected := w.Rejected()
 	hops := map[string][]Hop{}
@@ -485,8 +486,9 @@ func (w *Watch) marker(target string, hops []Hop) string {
 	return text
 }
 
-// abandoned reports whether a stored loop marker entry has this route's current producer ID. Such an entry does not
-// belong to another deployment with the same route name, so it can be removed if its topic is no longer mirrored.
+// abandoned reports whether a stored loop marker entry has this route's current producer ID. That ID proves that this
+// deployment wrote the entry, and not another deployment with the same route name. The entry can therefore be removed
+// once its topic is no longer mirrored.
 func (w *Watch) abandoned(h Hop) bool {
 	return w.ends.Producer >= 0 && slices.Contains(h.Producers, w.ends.Producer)
 }
@@ -515,7 +517,8 @@ func (w *Watch) write(ctx context.Context, markers map[string]string) error {
 	return nil
 }
 
-// The messages of loops_unseen events. Each also identifies an operation in Watch.failures.
+// These are the messages of loops_unseen events. Each message is also the key of the failing operation in
+// Watch.failures.
 const (
 	msgSourceRead  = "cannot read the loop markers on the source; this route cannot detect replication loops"
 	msgOwnRead     = "cannot read this route's loop markers on the target; if a replication loop is found after a restart, this route is treated as the newest route in the loop"

@@ -153,7 +153,8 @@ func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 		require.Empty(t, seen)
 		require.Equal(t, []string{"t"}, back.review(t.Context()))
 
-		// The topic stays rejected after a restart, and starts when the other route no longer copies it.
+		// A topic that would form a loop stays rejected after a restart. Mirroring starts once the other route no
+		// longer copies the topic.
 		back = w.mirror("B", "A", "t", "own")
 		require.Len(t, back.start(t.Context()), 1)
 		forward = w.mirror("A", "B", "u")
@@ -197,14 +198,14 @@ func TestRoutesStartingAtTheSameTime(t *testing.T) {
 	})
 }
 
-// Three routes form a loop that none of them sees when it starts. Each call of Review copies the upstream routes into
-// the next loop marker, until the loop is detected.
+// Three routes form a loop, but no route can detect it at startup. Each call of Review adds the known upstream routes
+// to the route's own loop marker. Eventually one route detects the loop.
 func TestLoopAmongRunningRoutesIsDetected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
 		all := []*mirror{w.mirror("A", "B", "t"), w.mirror("C", "A", "t"), w.mirror("B", "C", "t")}
-		for _, m := range all { // the loop marker on B does not show yet that the topic on A comes from C
+		for _, m := range all { // the loop marker on cluster B does not mention the route from C to A yet
 			require.Empty(t, m.start(t.Context()))
 			time.Sleep(time.Second)
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Errors that Await returns if no frame has started to arrive.
+// Await returns one of these errors if no frame has started to arrive.
 var (
 	ErrStopped = errors.New("reading was stopped")           // Stop was called
 	ErrNoFrame = errors.New("timed out waiting for a frame") // no frame started within the limit
@@ -43,7 +43,7 @@ type Frames struct {
 	conn   net.Conn
 	limits Limits
 
-	mu      sync.Mutex // guards the stopped field, and changes to the read deadline between frames
+	mu      sync.Mutex // guards the stopped field; also held to change the read deadline between frames
 	stopped bool
 }
 
@@ -67,7 +67,8 @@ func (f *Frames) Await(head []byte, limit time.Duration) (left int, err error) {
 	if err = f.arm(limit); err != nil {
 		return 0, err
 	}
-	// Read only one byte under this deadline. The rest of the frame is subject to ReadTimeout.
+	// The timeout for waiting between frames applies only to the first byte. ReadTimeout applies to the rest of the
+	// frame.
 	if _, err = io.ReadFull(f.conn, head[:1]); err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			err = ErrNoFrame
@@ -161,8 +162,9 @@ const chunk = 64 << 10
 // chunks holds the buffers for Forward. All connections share it, because a buffer is borrowed for only one frame.
 var chunks = sync.Pool{New: func() any { return new([chunk]byte) }} //nolint:gochecknoglobals // see above
 
-// Forward streams a frame to another connection. It writes prefix, which was already read, and then copies the rest of
-// the frame as it arrives. left is the size of that rest in bytes. prefix must not exceed 64 KiB.
+// Forward streams a frame to another connection. The argument prefix holds the bytes that were already read, at most 64
+// KiB. Forward writes these bytes first, and then copies the rest of the frame as it arrives. The argument left is the
+// number of unread bytes.
 func (f *Frames) Forward(to *Frames, prefix []byte, left int) error {
 	buffer := chunks.Get().(*[chunk]byte) //nolint:errcheck,forcetypeassert // nothing else is in the pool
 	defer chunks.Put(buffer)

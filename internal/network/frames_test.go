@@ -138,7 +138,7 @@ func TestWriteTimesOutIfPeerDoesNotRead(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
-// The client declares a 2 GiB frame but sends only 1,000 bytes.
+// The client declares a 2 GiB frame but sends only 1,000 bytes. The server must not allocate the declared size.
 func TestDeclaredFrameSizeIsNotPreallocated(t *testing.T) {
 	client, f := framed(t, Limits{Frame: 1<<31 - 1, ReadTimeout: 50 * time.Millisecond, WriteTimeout: limit})
 	send(t, client, append([]byte{0x7f, 0xff, 0xff, 0xff}, make([]byte, 1000)...))
@@ -195,7 +195,8 @@ type eagerEOFConn struct {
 
 func (p eagerEOFConn) Read(b []byte) (int, error) { return p.last.Read(b) }
 
-// Regression test: the last request of an acks=0 producer, and a broker's last response, used to be dropped.
+// Regression test: a frame that arrives together with EOF must be delivered. The bug dropped the last request of an
+// acks=0 producer, and the last response of a broker.
 func TestLastFrameBeforeEOFIsForwarded(t *testing.T) {
 	t.Parallel()
 	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}

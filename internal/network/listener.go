@@ -91,8 +91,8 @@ func (p *connTracker) SetIdle(nc net.Conn, idle bool) {
 	}
 }
 
-// admit counts a new connection if the quotas allow it. If it evicts an idle connection, the caller must close that
-// connection.
+// admit counts a new connection if the quotas allow it. It may evict an idle connection to make room. The caller must
+// then close the evicted connection.
 func (p *connTracker) admit(c *conn) (evicted *conn, admitted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

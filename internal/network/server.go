@@ -11,8 +11,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
-// Handle serves one connection. When stop is canceled, it must stop reading requests and return once the in-flight
-// requests are complete. When ctx is canceled, it must return immediately. Serve closes the connection afterwards.
+// Handle serves one connection. When the context "stop" is canceled, the handler must stop reading requests, finish the
+// in-flight requests and return. When ctx is canceled, it must return immediately. Serve closes the connection
+// afterwards.
 type Handle func(ctx, stop context.Context, conn net.Conn)
 
 // Serve accepts connections and handles each in its own goroutine, until ctx is canceled. It then closes the listener,

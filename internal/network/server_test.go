@@ -71,7 +71,7 @@ func TestHandlersAreCanceledAfterDrainTimeout(t *testing.T) {
 	requireClosed(t, c)
 }
 
-// Connections on one listener count toward the quota of the other.
+// Two listeners share their quotas, so connections on either listener count toward the same limit.
 func TestListenersShareQuotas(t *testing.T) {
 	t.Parallel()
 	l, end := serve(t, Quotas{PerAddress: 2, Total: 10}, time.Millisecond, func(ctx, _ context.Context, _ net.Conn) { <-ctx.Done() })

@@ -38,7 +38,8 @@ func (s *model) end(o *modelOperation, outcome Outcome, at time.Duration) {
 	}
 }
 
-// each calls do for the operations that watch key, and returns how many of them ended.
+// each calls the given function for every operation that watches the key. It returns how many of those operations
+// ended.
 func (s *model) each(key int, do func(*modelOperation)) (n int) {
 	for _, o := range append([]*modelOperation(nil), s.waiting...) {
 		if o.keys[key] {
@@ -150,8 +151,9 @@ func compare(t *testing.T, random *rand.Rand) {
 // start is the initial time of the synctest clock.
 func start() time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-// Adds, signals, cancellations and timeouts run concurrently. An operation that became ready and was signalled must
-// complete, unless it could also expire or be cancelled.
+// The test adds, signals and cancels operations concurrently, while other operations time out. An operation must
+// complete once it is ready and signalled. The exceptions are operations that the test allows to expire or be
+// cancelled.
 func TestEachOperationEndsExactlyOnce(t *testing.T) {
 	t.Parallel()
 	const keys, adders = 8, 4
@@ -161,7 +163,7 @@ func TestEachOperationEndsExactlyOnce(t *testing.T) {
 	}
 	p := newPurgatory()
 	probes := make([][]probe, adders)
-	var added [adders]atomic.Int64 // for each goroutine that adds operations, the number of its operations that may be made ready
+	var added [adders]atomic.Int64 // per goroutine: how many operations it has started to add; the test may make these ready
 	var wg, cancellers sync.WaitGroup
 	for a := range adders {
 		probes[a] = make([]probe, each)

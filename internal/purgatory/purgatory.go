@@ -86,8 +86,8 @@ func (p *Purgatory[K]) add(op Operation, keys []K) (e *entry[K], completed bool)
 	}
 	p.addLocked(e, keys)
 	p.mu.Unlock()
-	// Check the operation again. A signal that arrived after the first check, but before the operation was added to the
-	// watch lists, would otherwise be missed.
+	// Check the operation again. A signal may have arrived between the first check and the insertion into the watch
+	// lists. That signal would otherwise be missed.
 	return e, p.attempt(e)
 }
 
@@ -272,7 +272,7 @@ func (p *Purgatory[K]) watching(key K) (found []*entry[K]) {
 	if l == nil {
 		return nil
 	}
-	l.fired = false // the caller is about to check these operations, which handles all earlier signals
+	l.fired = false // clear the pending signal, because the caller is about to check these operations
 	found = make([]*entry[K], 0, l.len)
 	for w := l.first; w != nil; w = w.next {
 		found = append(found, w.entry)

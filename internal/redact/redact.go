@@ -45,7 +45,7 @@ func URL(text string) string {
 		scheme, rest = "", text
 	}
 	at, query := strings.LastIndexByte(rest, '@'), strings.IndexByte(rest, '?')
-	if query >= 0 && query < at { // either a password with a question mark or a query with an at sign
+	if query >= 0 && query < at { // the boundary between password and query is ambiguous, so mask everything after the scheme
 		return scheme + Mask
 	}
 	if query >= 0 {
@@ -71,7 +71,8 @@ func SecretFile(name string, err error) (string, error) {
 	return Mask, fmt.Errorf("%w in %s (the name is masked because it can be the secret itself)", pathErr.Err, dir)
 }
 
-// looksLikePath reports whether name exists, or is in a directory that exists, or begins like a path.
+// looksLikePath reports whether name is probably a file path. That is the case if the file exists, if its directory
+// exists, or if the name begins like a path.
 func looksLikePath(name string) bool {
 	if filepath.IsAbs(name) || strings.HasPrefix(name, "./") || strings.HasPrefix(name, "../") {
 		return true

@@ -1,7 +1,7 @@
 package route
 
-// CodeTopicRecreated is the error code for a source topic that was recreated on brokers without topic IDs. It is
-// reported when the log no longer contains the batches that LogMarks identifies.
+// CodeTopicRecreated is the error code for a source topic that was recreated on brokers without topic IDs. The worker
+// detects this when the source log no longer contains the two batches recorded in LogMarks.
 const CodeTopicRecreated = "TOPIC_RECREATED"
 
 // BatchMark identifies one record batch of a source log. The zero value identifies no batch.

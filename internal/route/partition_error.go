@@ -61,9 +61,9 @@ type LogOffsets struct {
 	Start, LastStable, End Offset
 }
 
-// Position is the next offset to fetch from a source log, with the leader epoch of the preceding record, or -1 if that
-// is unknown. The pair is used to detect log divergence (KIP-320). The epoch must be exact or -1, because a wrong epoch
-// would be mistaken for a diverged log.
+// Position is the next offset to fetch from a source log, together with the leader epoch of the preceding record. The
+// epoch is -1 if it is unknown. The pair is used to detect log divergence (KIP-320). The epoch must be exact or -1,
+// because a wrong epoch would be mistaken for a diverged log.
 type Position struct {
 	Offset      Offset
 	LeaderEpoch int32

@@ -6,7 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Regression test: a stored topic ID of the wrong length was read as another ID, so the topic appeared to be recreated.
+// Regression test: a stored topic ID of the wrong length must be rejected. It used to be read as a different ID, so the
+// topic appeared to be recreated.
 func TestTopicIDOfWrongLengthIsRejected(t *testing.T) {
 	t.Parallel()
 	want := TopicID{1, 2, 3, 15: 16}

@@ -29,7 +29,7 @@ type Lists struct {
 
 // Source describes the source cluster.
 type Source struct {
-	// Topics are the names of its topics, sorted. Internal topics may be omitted.
+	// Topics holds the sorted names of the source cluster's topics. Internal topics may be omitted.
 	Topics []string
 	// SkipReason returns why one of the topics is not mirrored, or "" if it is mirrored.
 	SkipReason func(topic string) string
@@ -41,14 +41,14 @@ const (
 	ReasonInternal = "is an internal topic of the brokers and cannot be mirrored"
 )
 
-// Problem is a configured topic name or pattern that does not have the effect that the operator probably intended.
+// Problem describes a configured topic name or pattern that is probably a mistake.
 type Problem struct {
 	Entry
 
 	Reason string
 	Hint   string // the likely correction; may be empty
-	// Blocking means that data which the operator asked for is not mirrored, so the route cannot be caught up.
-	// Text is then the name of the topic.
+	// Blocking is true if a topic that the operator asked for is not mirrored. The route then cannot count as caught
+	// up, and the Text field holds the name of the topic.
 	Blocking bool
 }
 

@@ -5,9 +5,9 @@ import "context"
 // HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.
 type HiddenTopics func(ctx context.Context, topics ...string) (map[string]error, error)
 
-// ExplainHidden corrects the reported reason for configured topics that seem to be missing only because the principal
-// lacks the Describe ACL. Brokers omit such topics from their topic list. If the ACL check fails, the problems stay
-// unchanged.
+// ExplainHidden checks whether configured topics only appear to be missing, and corrects the reported reason if so.
+// Brokers omit a topic from their topic list if the principal lacks the Describe ACL. If the ACL check fails, the
+// problems stay unchanged.
 func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics) {
 	var missing []string
 	for _, p := range problems {

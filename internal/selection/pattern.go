@@ -18,8 +18,8 @@ func internalTopics() []string {
 // Internal reports whether Kafka brokers mark the topic as internal.
 func Internal(topic string) bool { return slices.Contains(internalTopics(), topic) }
 
-// Reserved reports whether a topic is mirrored only if the configuration lists its exact name. By convention, a name
-// that starts with two underscores belongs to infrastructure such as Kafka Connect.
+// Reserved reports whether a topic name is reserved. A reserved topic is mirrored only if the configuration lists its
+// exact name. By convention, a name that starts with two underscores belongs to infrastructure such as Kafka Connect.
 func Reserved(topic string) bool { return strings.HasPrefix(topic, "__") }
 
 // Named reports whether a pattern, or one of its alternatives, is the literal name of the topic.
@@ -30,7 +30,7 @@ func Named(pattern, topic string) bool {
 	})
 }
 
-// literal returns the topic that a pattern names literally, if it does.
+// literal checks whether a pattern is just a literal topic name, and returns that name if so.
 func literal(pattern string) (string, bool) {
 	name := strings.TrimSuffix(strings.TrimPrefix(pattern, "^"), "$")
 	name = strings.ReplaceAll(strings.ReplaceAll(name, `\.`, "."), `\-`, "-")

@@ -6,7 +6,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-// maxEvents bounds the events of one update, so that a large mapping file cannot displace other events.
+// maxEvents limits the number of events that one update emits. Otherwise a large mapping file could push other events
+// out of the event history.
 const maxEvents = 100
 
 // Reporter keeps the result of the latest check. The zero value is ready to use.
@@ -15,7 +16,8 @@ type Reporter struct {
 	problems []Problem
 }
 
-// Update replaces the problems. It emits, and thereby logs, an event for each entry that had no problem before.
+// Update replaces the stored problems. It emits and logs an event for each configuration entry that had no problem
+// before.
 func (r *Reporter) Update(log *events.Log, problems []Problem) {
 	r.mu.Lock()
 	before := r.problems

@@ -58,7 +58,8 @@ func (s *Slab) ChargeCapacity() {
 	s.reserved = int64(len(s.full))
 }
 
-// Release drops one reference; the last one returns the buffer to its pool and its bytes to the budget.
+// Release drops one reference. When the last reference is dropped, the buffer returns to its pool and its bytes return
+// to the memory budget.
 func (s *Slab) Release() {
 	switch n := s.refs.Add(-1); {
 	case n > 0:

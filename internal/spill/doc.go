@@ -16,8 +16,8 @@
 //   - A full disk causes backpressure: nothing is fetched until there is free space.
 //
 // By default, the spill queue writes every batch to disk immediately. With MemoryFirst, the queue keeps batches in
-// memory until its memory is full. In the guarantees above, "on disk" then includes the queue's memory, until the
-// Partition is closed.
+// memory until its memory is full. In that mode, the guarantees above treat the queue's memory as part of the disk.
+// Batches in memory are lost when the Partition is closed.
 //
 // Manager.Run starts all goroutines: one that syncs files, a timer, and a few I/O workers that all partitions share.
 //

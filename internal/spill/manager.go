@@ -50,8 +50,8 @@ type Manager struct {
 // workers is the number of I/O goroutines. There are several, so that one slow file does not delay other partitions.
 const workers = 4
 
-// pollInterval is how often partitions are checked for changes that have no notification: a stalled target, or a
-// committed checkpoint.
+// pollInterval is the interval at which partitions are checked for a stalled target or a newly committed checkpoint.
+// Neither change triggers a notification.
 const pollInterval = 250 * time.Millisecond
 
 // Open opens the spill directory. It fails if another process is using it. Call Run once, and Close after Run has
@@ -110,8 +110,8 @@ func (s *Manager) Close() error {
 	return errors.Join(append(errs, s.store.Close())...)
 }
 
-// ClosedBytes returns the size of a partition's files while its queue is not open, such as before the partition starts
-// or after a disk error. It does no I/O.
+// ClosedBytes returns the size of a partition's spill files if its queue is not open. That is the case before the
+// partition starts and after a disk error. It does no I/O.
 func (s *Manager) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
 
 // SetAside moves a partition's spill files to the set-aside directory, where they are kept but never read. The
@@ -221,8 +221,8 @@ func (s *Manager) setFull(full bool, why string) {
 	}
 }
 
-// admitWait is how long an I/O worker waits for memory. It must be short, because the memory may be held by batches
-// that are waiting for this worker to write them.
+// admitWait is how long an I/O goroutine waits for memory. The wait must be short, because the memory may become free
+// only when this same goroutine writes batches to disk.
 const admitWait = 20 * time.Millisecond
 
 // admit reports whether there is enough memory to read this many bytes from disk. If not, the caller retries later.

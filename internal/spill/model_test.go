@@ -43,8 +43,8 @@ func (r *rig) waitIdle() {
 	})
 }
 
-// The lane receives every record in order under any sequence of outages, even if the source deletes each record as soon
-// as it is acknowledged or on disk.
+// The lane must receive every record in order, under any sequence of outages. To make this harder, the source deletes
+// each record as soon as it is acknowledged or on disk.
 func TestAnyOrderOfOutages(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(12) {

@@ -51,7 +51,7 @@ type Partition struct {
 	lastErr spillError
 	// spilling is true while fetched batches are written to disk and the lane receives its batches from disk.
 	spilling       bool
-	hole           route.Offset // end of an offset range that is missing on disk and is fetched from the source; 0 = none
+	hole           route.Offset // end of the offset range that must be refetched because it is missing on disk; 0 if none
 	holeGeneration uint32       // the lane's generation when hole was set; a rewind changes the generation, so hole is ignored
 	extent         route.LogOffsets
 	disk           Spilled // size and end offset of the spill files, updated by each call of step
@@ -71,7 +71,7 @@ func (l *Partition) Spilled() Spilled {
 	return l.disk
 }
 
-// outflow holds the fields that track which spilled batches were read from disk and passed to the lane.
+// outflow tracks the progress of reading spilled batches from disk and passing them to the lane.
 type outflow struct {
 	queue  *queue.Queue // nil if the queue is not open
 	take   *queue.Take
@@ -80,7 +80,7 @@ type outflow struct {
 	from   route.Offset   // offset at which to reopen the queue while there is no lane
 }
 
-// inflow holds the fields that track which batches were fetched from the source and are waiting to be written to disk.
+// inflow tracks the batches that were fetched from the source but are not yet written to disk.
 type inflow struct {
 	generation uint32         // incremented to invalidate in-flight fetches whose batches would go to disk
 	next       route.Position // next position to fetch: after all spilled batches, including those not written yet
@@ -137,9 +137,9 @@ func (l *Partition) StartSpilling(at route.Position) error {
 	return l.spill(at)
 }
 
-// Hold stops or resumes fetching to disk while the partition has no lane. Use it when the partition is paused, or is
-// halted for a reason other than an unavailable target. Once a lane is attached, Hold has no effect, and the state that
-// the lane reports in Flow decides whether fetching pauses.
+// Hold stops or resumes fetching to disk while the partition has no lane. Use it when the partition is paused or
+// halted, except when the cause is an unavailable target. Hold has no effect once a lane is attached. From then on, the
+// lane's Flow method decides whether fetching pauses.
 func (l *Partition) Hold(on bool) {
 	l.mu.Lock()
 	changed := l.held != on
@@ -150,7 +150,7 @@ func (l *Partition) Hold(on bool) {
 	}
 }
 
-// Open prepares the partition for a lane that starts at the checkpoint at. The lane will first receive any spilled
+// Open prepares the partition for a lane that starts at the given checkpoint. The lane will first receive any spilled
 // batches from that offset on. Nothing is delivered before Attach.
 func (l *Partition) Open(at route.Position) {
 	l.stepMu.Lock()
@@ -253,8 +253,8 @@ func epochOf(data []byte) int32 {
 	return batch.Batch(data).LeaderEpoch()
 }
 
-// Wake notifies the fetcher and schedules the partition's disk work. The lane calls it when the offset or the number of
-// bytes that it requests has changed. Wake does not block or call the lane.
+// Wake notifies the fetcher and schedules the partition's disk work. The lane calls Wake when it needs a different
+// offset or a different number of bytes. Wake does not block or call the lane.
 func (l *Partition) Wake() {
 	l.wake()
 	l.manager.enqueue(l)
@@ -263,7 +263,8 @@ func (l *Partition) Wake() {
 // commitTimeout limits a checkpoint commit, because the I/O worker serves no other partition in the meantime.
 const commitTimeout = 5 * time.Second
 
-// commitCheckpoint commits the lane's checkpoint. Without a lane, the spill already starts at a committed offset.
+// commitCheckpoint commits the lane's checkpoint. Without a lane there is nothing to commit, because spilling started
+// at a committed offset.
 func (l *Partition) commitCheckpoint(ctx context.Context, at route.Offset) error {
 	l.mu.Lock()
 	lane := l.lane
@@ -310,10 +311,10 @@ func (l *Partition) Want() (at route.Position, generation uint32, maxBytes int32
 
 // heldLocked reports whether fetching to disk must pause.
 //
-// Fetching also pauses if a source error has halted the partition and all spilled batches have been read. To recover,
-// the partition needs a fetch response after its next retry. For an idle partition, a fetch session sends only one
-// response (KIP-227). If spilling kept fetching, it would receive that response before the retry, and the partition
-// would stay halted.
+// Also pause fetching if a source error has halted the partition and all spilled batches have been read. The partition
+// can recover only if a fetch response arrives after its next retry. But a fetch session sends only one response for an
+// idle partition (KIP-227). If fetching continued, that response would arrive before the retry, and the partition would
+// stay halted.
 func (l *Partition) heldLocked() bool {
 	if l.lane == nil {
 		return l.held
@@ -358,13 +359,14 @@ func (l *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batc
 	}
 }
 
-// inHoleLocked reports whether a fetch with this generation was sent for the offset range that is currently missing on
-// disk.
+// inHoleLocked reports whether a fetch was sent to fill the current gap in the spill files. The generation number
+// identifies the fetch.
 func (l *Partition) inHoleLocked(generation uint32) bool {
 	return l.hole > 0 && generation == l.holeGeneration&(1<<(32-kinds)-1)
 }
 
-// before removes the batches that start at or after end, and adjusts next to match.
+// before removes the batches that start at or after the given end offset, and adjusts the next fetch position
+// accordingly.
 func before(end route.Offset, batches []batch.Batch, next route.Position) ([]batch.Batch, route.Position) {
 	for i, b := range batches {
 		if b.BaseOffset() < end {
@@ -435,7 +437,9 @@ func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 		l.generation++
 		l.manager.enqueue(l)
 	case kind == forDisk:
-		if l.diskOnly() && l.lane != nil && !l.unsentLocked() { // with a MemoryCapacity of 0, only this path can report errors to the lane
+		// With a MemoryCapacity of 0, every fetch goes to disk. The lane would never see a fetch error unless it is
+		// reported here.
+		if l.diskOnly() && l.lane != nil && !l.unsentLocked() {
 			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
 				l.failLaneLocked(current, f, changed)
 				return // the lane schedules the retry
@@ -449,7 +453,7 @@ func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
 		l.wake()
 	case kind == forHole && f.LogOffsets.Start > l.hole:
 		g := *f
-		g.LogOffsets.Start = l.hole // report only the offsets that are missing on disk as deleted
+		g.LogOffsets.Start = l.hole // report only the gap in the spill files as deleted; later offsets are still on disk
 		l.lane.Fail(generation, &g)
 	default:
 		l.failLaneLocked(generation, f, kind == forLane && changed)
@@ -465,8 +469,8 @@ func (l *Partition) failLaneLocked(generation uint32, f *route.PartitionError, c
 }
 
 // unsentLocked reports whether the disk has records that are not on the target yet. Until those records are sent, the
-// lane must not be told that the source log was truncated or recreated, because it would restart on the new log and
-// lose them.
+// lane must not learn that the source log was truncated or recreated. Otherwise the lane would restart on the new log,
+// and the spilled records would be lost.
 func (l *Partition) unsentLocked() bool { return l.lane.Flow().Found < l.next.Offset }
 
 // postponeLocked retries a failed fetch after Config.Retry.
@@ -476,8 +480,9 @@ func (l *Partition) postponeLocked(f *route.PartitionError) {
 		"partition", l.partition.Partition, "offset", int64(l.next.Offset), "error", f)
 }
 
-// Close closes the partition. The fetcher must have stopped using it. The files are deleted if a committed checkpoint
-// covers them, are set aside if the source log has changed, and are kept otherwise.
+// Close closes the partition. The fetcher must have stopped using it. The spill files are deleted if a committed
+// checkpoint covers them. They are moved to the set-aside directory if the source log has changed. Otherwise they are
+// kept.
 func (l *Partition) Close() error {
 	l.stepMu.Lock()
 	defer l.stepMu.Unlock()
@@ -491,7 +496,7 @@ func (l *Partition) Close() error {
 	switch q := l.queue; {
 	case q != nil && lane != nil && lane.Flow().Stored >= q.Stats().Next:
 		l.queue, err = nil, q.Discard()
-	case q != nil && changedAt > 0 && changedAt == q.Stats().Next: // the next lane must read the new log, not these files
+	case q != nil && changedAt > 0 && changedAt == q.Stats().Next: // after a restart, the partition must read the new source log, not these spill files
 		l.queue, err = nil, q.SetAside("the source log has changed, and the target already has the spilled records")
 	default:
 		err = l.closeQueue()

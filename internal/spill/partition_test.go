@@ -81,7 +81,7 @@ func TestPartitionSpillsWithoutALane(t *testing.T) {
 	r.requireComplete(0)
 }
 
-// Regression test: a partition that spilled before its lane was created ignored its rate limits.
+// Regression test: rate limits must also apply to a partition that spills to disk before its lane is created.
 func TestRateLimitsApplyWithoutALane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -99,7 +99,7 @@ func TestRateLimitsApplyWithoutALane(t *testing.T) {
 	require.Equal(t, r.end/perBatch*batchBytes, route.Offset(r.lane.charged), "spilled batches were counted twice against the rate limits")
 }
 
-// Regression test: a partition that was paused before its lane was created kept fetching batches to disk.
+// Regression test: a paused partition must stop fetching batches to disk, even if its lane has not been created yet.
 func TestHoldStopsSpillingWithoutALane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -112,7 +112,7 @@ func TestHoldStopsSpillingWithoutALane(t *testing.T) {
 	r.until("not on disk", func() bool { return r.onDisk() == r.end })
 }
 
-// Regression test: a permanent disk failure was logged but emitted no event.
+// Regression test: a permanent disk failure must emit an event. It used to be only logged.
 func TestDiskFailureIsReportedOnceUntilRecovery(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -173,8 +173,8 @@ func TestFullDiskStopsFetching(t *testing.T) {
 	require.Empty(t, r.eventsOf(events.SpillFailed))
 }
 
-// Regression test: batches that arrived while a write to a full disk was rolled back stayed queued. They were not
-// contiguous with the spill, and that was reported as a disk failure.
+// Regression test: a full disk must not be reported as a disk failure. Batches that arrived during the rollback of the
+// failed write used to stay queued. Their offsets did not continue the spill files, which caused the false report.
 func TestFullDiskIsNotADiskFailure(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.MaxBytes, cfg.Retry = 40*batchBytes, time.Millisecond })
@@ -252,9 +252,9 @@ func TestSourceDeletesRecordsBeforeTheyAreSpilled(t *testing.T) {
 	}
 }
 
-// Regression test: some offsets were missing on disk, so a lane was fetching them from the source. The lane then
-// rewound to earlier offsets, which were on disk but deleted from the source. Before an I/O goroutine noticed the
-// rewind, the lane received OFFSET_OUT_OF_RANGE and skipped those records.
+// Regression test: a lane must not skip records that are on disk. In this scenario, the lane is fetching a range from
+// the source, because that range is missing on disk. It then rewinds to earlier offsets, which exist only on disk. It
+// used to receive OFFSET_OUT_OF_RANGE for these offsets and skip them.
 func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -300,8 +300,8 @@ func TestZeroMemoryCapacitySpillsEverything(t *testing.T) {
 	require.Equal(t, r.end, r.onDisk())
 }
 
-// Regression test: each partition kept the last block (frame) that it had read from disk in memory, while it waited for
-// memory to read the next block. With enough partitions, they all waited forever.
+// Regression test: partitions must not deadlock on the memory budget while reading from disk. Each partition used to
+// keep its last block in memory while it waited for memory for the next block.
 func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 	t.Parallel()
 	first := newRig(t, nil)
@@ -332,9 +332,9 @@ func TestManyPartitionsAreDrainedInLittleMemory(t *testing.T) {
 	}
 }
 
-// Regression test: the last items in the spill files were corrupt. The first read subtracted them from the queue's item
-// count. After a rewind, the second read stopped before the corrupt items, so their records were never fetched again
-// from the source.
+// Regression test: if the last items in the spill files are corrupt, their records must be fetched from the source
+// again, even after a rewind. The first read used to subtract the corrupt items from the queue's item count, so the
+// second read never reached them.
 func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, nil)
@@ -355,9 +355,9 @@ func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	require.Empty(t, r.lane.errs)
 }
 
-// Regression test: a lane restarts when it learns that the source log has changed. The restart mishandled spilled
-// batches that were not sent yet. Either their files were set aside although no other copy existed, or the batches were
-// delivered again in place of the new log's records.
+// Regression test: when the source log changes, unsent spilled batches must be delivered exactly once. The partition
+// restarts after such a change. The restart used to either set the spill files aside unsent, or deliver their batches
+// again in place of the new log's records.
 func TestChangedSourceIsReportedAfterTheSpillIsAcknowledged(t *testing.T) {
 	t.Parallel()
 	for name, capacity := range map[string]int{"direct again": 100, "disk alone": 0} {
@@ -384,8 +384,8 @@ func TestChangedSourceIsReportedAfterTheSpillIsAcknowledged(t *testing.T) {
 	}
 }
 
-// Regression test: after the source log diverged, the restarted partition resumed at an offset that was still on disk.
-// It received the spilled records of the old log again, instead of the records of the new log.
+// Regression test: after the source log diverges, the restarted partition must read the new log. It used to receive the
+// spilled records of the old log again, because its start offset was still on disk.
 func TestSpillIsSetAsideAfterTheSourceDiverges(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })
@@ -404,8 +404,8 @@ func TestSpillIsSetAsideAfterTheSourceDiverges(t *testing.T) {
 	require.Len(t, r.eventsOf(events.SpillSetAside), 1)
 }
 
-// Regression test: a halted partition never recovered. The fetch session sent only one response for the idle partition.
-// Spilling received that response before the partition's retry, so the retry got no response.
+// Regression test: a halted partition must recover even if it is idle. A fetch session sends only one response for an
+// idle partition. That response used to arrive before the partition's retry, so the retry waited forever.
 func TestNoSpillFetchWhileTheLaneIsHaltedAtTheSpillEnd(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(cfg *Config) { cfg.Spill.Limits.MemoryCapacity = 0 })

@@ -50,7 +50,7 @@ type fakeLane struct {
 	capacity    int32 // 0 while the target is unavailable
 	stopAndWait bool  // accept no more batches until the earlier ones are acknowledged
 	acked       route.Position
-	found       route.Offset // the target has all records before this source offset, acknowledged or not
+	found       route.Offset // the target has stored all records below this source offset; some may be unacknowledged
 	stored      route.Offset
 	stalled     time.Time
 	faulted     bool

@@ -144,7 +144,7 @@ func (l *Partition) direct(lane Lane) error {
 		return nil
 	}
 	if l.queue != nil && f.Acked.Offset >= l.queue.Stats().Next {
-		return nil // start spilling again only after a checkpoint commit allows the old files to be deleted
+		return nil // the old spill files must be deleted first, and that needs a checkpoint commit
 	}
 	return l.spill(f.Acked)
 }
@@ -191,11 +191,12 @@ func (l *Partition) write(ctx context.Context) error {
 	return err
 }
 
-// refetch schedules another fetch, after Config.Retry, of the batches that could not be written.
+// refetch is called when batches could not be written to disk. It schedules a new fetch of those batches after the
+// delay Config.Retry.
 func (l *Partition) refetch() {
 	at := route.Position{Offset: l.queue.Stats().Next, LeaderEpoch: l.lastEpoch()}
 	l.mu.Lock()
-	l.dropLocked() // these batches come after the ones that could not be written
+	l.dropLocked() // also discard the later batches, because they follow the batches that could not be written
 	l.next = at
 	l.generation++
 	l.retryAt = time.Now().Add(l.manager.cfg.Retry)
@@ -315,8 +316,8 @@ func (l *Partition) commitAcked(acked route.Offset) error {
 	return l.take.Commit(n)
 }
 
-// feed reads about capacity bytes from disk and passes them to the lane. at is the next offset that the lane needs.
-// feed reports whether the disk may have more batches.
+// feed reads batches from disk and passes them to the lane. The argument capacity is the approximate number of bytes to
+// read. The argument at is the next offset that the lane needs. feed reports whether the disk may have more batches.
 //
 // A frame is a group of batches that is read from disk as a whole, and feed always passes on the whole frame. If each
 // partition kept a partly delivered frame in memory, those frames could use up the memory budget, and no partition
@@ -394,9 +395,12 @@ func (g *drainedBatches) deliver() {
 	if g.next.Offset == 0 {
 		return
 	}
-	g.part.limiter.Charge(-g.records, -g.bytes) // the rate limit counted these records at fetch time, and the lane counts them again
+	// Refund these records to the rate limiter. They were counted when they were fetched, and the lane will count them
+	// again.
+	g.part.limiter.Charge(-g.records, -g.bytes)
 	if g.part.manager.cfg.Spill.MemoryFirst && g.in != nil {
-		// The lane patches batch headers in place, and the queue may still serve these batches again or write them to disk.
+		// The lane modifies batch headers in place, so it needs a copy. The queue may still deliver the original
+		// batches again or write them to disk.
 		g.in = slab.Copy(g.in, g.batches)
 		defer g.in.Release()
 	}

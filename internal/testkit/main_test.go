@@ -15,7 +15,8 @@ import (
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-// The goroutine leak check runs in testkit.Main, so a package whose TestMain does not call it would leak unnoticed.
+// Every package with tests must call testkit.Main from its TestMain. Otherwise goroutine leaks in that package would go
+// unnoticed.
 func TestEveryTestPackageChecksForGoroutineLeaks(t *testing.T) {
 	t.Parallel()
 	const root = "../.."

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// ProgramsVariable is the environment variable that names the directory in which test/cmd/suite built the programs.
+// ProgramsVariable is the name of an environment variable. It holds the directory with the programs that test/cmd/suite
+// has built.
 const ProgramsVariable = "CAUSEWAY_PROGRAMS"
 
 // ShortTimers names a build of causeway whose timers are a fifth of the usual ones. It retries a halted partition after

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// MarksVariable is the environment variable in which test/cmd/suite says which kinds of test it selected: those that
-// call Integration, those that call Alone, or both, as a comma-separated list. It is not set in a plain `go test`,
-// which runs every test.
+// MarksVariable is the name of an environment variable that test/cmd/suite sets. It is a comma-separated list of the
+// selected kinds of test: tests that call Integration, tests that call Alone, or both. It is not set in a plain `go
+// test`, which runs every test.
 const MarksVariable = "CAUSEWAY_TEST_MARKS"
 
 // Integration moves a test from `make test` to `make test-integration`, and skips it in short mode. Call it directly in

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Effect is what happens to the mirrored data because a config of the target topic conflicts with the source topic.
+// Effect describes how a config conflict between the source topic and the target topic affects the mirrored data.
 type Effect int
 
 // The effects, least severe first.
@@ -81,8 +81,9 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 	return c.found
 }
 
-// LosesData reports whether a new topic may delete data earlier than the sources. The topic has the configs in target,
-// and the broker's defaults for all other keys. A default that is unknown counts as the worst possible value.
+// LosesData reports whether a new target topic may delete data earlier than its source topics. The argument target
+// holds the new topic's configs. The broker's defaults apply to all other keys. A default that is unknown counts as the
+// worst possible value.
 func (p Policy) LosesData(sources []Source, target Target, defaults map[string]string) bool {
 	configs := map[string]string{
 		CleanupPolicy: "compact,delete", RetentionMs: "0", RetentionBytes: "0", DeleteRetentionMs: "0", MinCompactionLagMs: "0",
@@ -132,7 +133,7 @@ func (c *comparison) compareCleanup() {
 }
 
 func (c *comparison) compareTimestampBounds(sources []Source) {
-	var past, future int64 // how far from the present a timestamp in a source topic can be, in milliseconds
+	var past, future int64 // maximum age and maximum future distance of a source record's timestamp, in milliseconds
 	for _, s := range sources {
 		age := int64(unlimited)
 		if policy := parseCleanup(s.Configs[CleanupPolicy]); policy.deletes {
@@ -151,8 +152,8 @@ func (c *comparison) compareTimestampBounds(sources []Source) {
 	}
 	c.atLeast(before, past, RejectsSome, "rejects old timestamps that the source topic can contain")
 	// Kafka 4 limits future timestamps to one hour by default, and older releases have no limit. That difference is not
-	// reported, because it would affect every topic that is mirrored from an older release to Kafka 4, although it
-	// matters only if a producer's clock is wrong.
+	// reported, because it matters only if a producer's clock is wrong. Reporting it would flag every topic that is
+	// mirrored from an older release to Kafka 4.
 	if future < unlimited || limitOrUnlimited(c.have, after) < time.Hour.Milliseconds() {
 		c.atLeast(after, future, RejectsSome, "rejects future timestamps that the source accepts")
 	}

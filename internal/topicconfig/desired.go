@@ -31,8 +31,8 @@ func (p Policy) Desired(sources []Source, target Target) map[string]string {
 	desired := merge(sources, target.Partitions)
 	policy, overridden := p.Overrides[CleanupPolicy]
 	mayDelete := p.excludes(CleanupPolicy) || overridden && parseCleanup(policy).deletes
-	// The source is only compacted, so it ignores its retention configs. The target may delete by retention, so its
-	// retention must be unlimited.
+	// The source topic uses only compaction, so its retention configs have no effect. The target topic may delete by
+	// retention, so the target's retention must be unlimited.
 	if mayDelete && desired[CleanupPolicy] == "compact" {
 		desired[RetentionMs], desired[RetentionBytes] = "-1", "-1"
 	}
@@ -56,8 +56,9 @@ func (p Policy) Desired(sources []Source, target Target) map[string]string {
 
 func (s Source) reencoded() bool { return s.Rewritten || legacyFormat(s.Configs) }
 
-// boundsToLift returns the timestamp limit configs to set to unlimited on a target with these broker defaults. If it is
-// unknown which of these configs the target supports, it returns all of them.
+// boundsToLift returns the names of the timestamp limit configs that must be set to unlimited on the target topic. It
+// chooses them based on the target broker's defaults. If it is unknown which of these configs the target supports, it
+// returns all of them.
 func boundsToLift(defaults map[string]string) []string {
 	switch difference := defaults[TimestampDifferenceMaxMs]; {
 	case defaults[TimestampBeforeMaxMs] != "" && (difference == "" || difference == Unlimited):
@@ -71,7 +72,8 @@ func boundsToLift(defaults map[string]string) []string {
 }
 
 // merge combines the configs of several source topics, so that the target topic retains every record that any of the
-// sources retains. For a single source with the same partition count as the target, the result is the source's values.
+// sources retains. If there is only one source topic and it has the same partition count as the target, merge returns
+// its configs unchanged.
 func merge(sources []Source, partitions int32) map[string]string {
 	merged := map[string]string{}
 	policy, known := commonCleanup(sources)

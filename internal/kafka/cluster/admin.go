@@ -272,7 +272,8 @@ func (a *Admin) runInSession(ctx context.Context, s *session, call func(*session
 	return err
 }
 
-// stale reports whether a call that failed with err might succeed with a new sarama client and new connections.
+// stale reports whether the error err might go away if the call is retried with a new sarama client and new
+// connections.
 func stale(err error) bool {
 	class := Classify(err)
 	return class == Unreachable || class == Authentication
@@ -321,7 +322,7 @@ func (a *Admin) drop(s *session) {
 		a.current = nil
 	}
 	a.mu.Unlock()
-	if owned { // if s is no longer the current session, Admin.Close closes it
+	if owned { // otherwise Admin.Close has taken the session and is responsible for closing it
 		s.close()
 	}
 }

@@ -196,7 +196,8 @@ func TestAdminFailures(t *testing.T) {
 	}
 }
 
-// Regression test: a route with 1,000 topics used to send 1,000 sequential requests on its first start.
+// Regression test: topics must be created in batches. A route with 1,000 topics used to send 1,000 sequential requests
+// on its first start.
 func TestManyTopicsAreCreatedWithFewRequests(t *testing.T) {
 	t.Parallel()
 	fake, admin := newCluster(t, nil)

@@ -54,7 +54,7 @@ func newAuthority(t *testing.T, name string) *authority {
 	return &authority{cert: cert, key: key}
 }
 
-// issue signs a certificate for a name, which is also its only DNS name.
+// issue signs a certificate for the given name. That name is the certificate's only DNS name.
 func (a *authority) issue(t *testing.T, name string) *identity {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -107,7 +107,7 @@ func (i *identity) pkcs12(t *testing.T) []byte {
 	return data
 }
 
-// jks returns the identity as a JKS key store whose key has a password of its own.
+// jks returns the certificate and its private key as a JKS keystore. The key is protected by a separate password.
 func (i *identity) jks(t *testing.T, keyPassword string) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(i.key)

@@ -15,8 +15,7 @@ type Config struct {
 	TLS TLS `json:"tls,omitzero" yaml:"tls,omitempty"`
 	// SASL is disabled unless its mechanism is set.
 	SASL SASL `json:"sasl,omitzero" yaml:"sasl,omitempty"`
-	// Ignored lists the keys of a Java properties file that have no effect, in sorted order, so that the caller can log
-	// them.
+	// Ignored is a sorted list of the keys in the Java properties file that Causeway ignores. The caller can log them.
 	Ignored []string `json:"-" yaml:"-"`
 
 	// java is true if the configuration came from a properties file. Errors then use the Java property names.

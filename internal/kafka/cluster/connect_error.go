@@ -26,7 +26,8 @@ func (e *DialError) Error() string { return "cannot connect to " + e.Address + "
 // Unwrap returns the cause.
 func (e *DialError) Unwrap() error { return e.Err }
 
-// Reason returns the cause and what to check, for callers that already print the address.
+// Reason returns the cause of the failure and advice on what to check. It omits the address, for callers that print the
+// address themselves.
 func (e *DialError) Reason() string {
 	if dns, ok := errors.AsType[*net.DNSError](e.Err); ok {
 		return "DNS lookup failed: " + dns.Err + " (check the bootstrap address and the broker's advertised.listeners)"
@@ -87,8 +88,8 @@ func DescribeSASLFailure(mechanism, user string, cause error, brokerMessage stri
 	return text + " (" + advice + ")"
 }
 
-// explainConnect shortens the error of sarama.NewClient, which lists one failure for each bootstrap address, to a single
-// cause. errors.Is and errors.As still find all the failures.
+// explainConnect shortens an error from sarama.NewClient to a single cause. The original error lists one failure for
+// each bootstrap address. errors.Is and errors.As still find all the failures.
 func (c Config) explainConnect(err error) error {
 	if code, ok := protocolCode(err); ok && classOfCode(code) == Authentication {
 		_, rest, _ := strings.Cut(err.Error(), sarama.KError(code).Error()+": ")
@@ -107,7 +108,8 @@ func (c Config) explainConnect(err error) error {
 	return &rewordedError{message: cause.Error() + OtherFailures(len(c.Bootstrap)-1), err: err}
 }
 
-// OtherFailures returns the suffix for an error message that describes only one of several failed addresses.
+// OtherFailures returns a note that other broker addresses failed too. The note is appended to an error message that
+// describes only one failure.
 func OtherFailures(others int) string {
 	switch {
 	case others <= 0:

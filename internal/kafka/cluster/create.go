@@ -15,8 +15,8 @@ func (a *Admin) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]er
 	return a.createTopics(ctx, "try to create topic", specs, true)
 }
 
-// RejectionReason returns the error code and message with which a broker rejected a topic, without the context that Admin
-// adds. It returns any other error unchanged.
+// RejectionReason returns the broker's error code and message for a rejected topic. It removes the text that Admin adds
+// to the error. It returns any other error unchanged.
 func RejectionReason(err error) error {
 	if rejected, ok := errors.AsType[*sarama.TopicError](err); ok {
 		return withKafkaNames(rejected)

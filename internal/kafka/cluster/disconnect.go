@@ -63,7 +63,7 @@ func (c DisconnectCause) String() string {
 	return "the broker closed the connection; a broker restart, a network failure or an idle timeout is the likely cause"
 }
 
-// DisconnectError reports a connection that the peer closed, or on which the peer did not use the expected protocol.
+// DisconnectError reports that the peer closed the connection or used an unexpected protocol.
 type DisconnectError struct {
 	Cause DisconnectCause
 	Err   error
@@ -119,12 +119,12 @@ func isNotTLS(err error) bool {
 	return is
 }
 
-// FirstBytesCause explains why the first bytes received on a connection are not the start of an ApiVersions response.
-// It returns CauseUnknown if they could be.
+// FirstBytesCause examines the first bytes received on a connection, which should start an ApiVersions response. It
+// detects a peer that requires TLS or is not a Kafka broker. Otherwise it returns CauseUnknown.
 func FirstBytesCause(received []byte) DisconnectCause {
 	const (
 		tlsAlert, tlsMajorVersion = 0x15, 0x03
-		maxResponseBytes          = 1 << 24 // ASCII text that is misread as a response size exceeds this
+		maxResponseBytes          = 1 << 24 // a larger response size is probably ASCII text from a server that is not Kafka
 	)
 	switch {
 	case len(received) >= 2 && received[0] == tlsAlert && received[1] == tlsMajorVersion:

@@ -223,7 +223,8 @@ func readUnsecured(s *SASL, o option) bool {
 		u.Lifetime = time.Duration(seconds) * time.Second
 		return err == nil && seconds > 0
 	case "unsecuredLoginPrincipalClaimName", "unsecuredLoginScopeClaimName":
-		// checkPrincipal reads the principal claim name. Only brokers use the scope claim name.
+		// Both options are accepted but not used here. The method checkPrincipal reads the principal claim name, and
+		// only brokers use the scope claim name.
 		return true
 	}
 	return false
@@ -243,7 +244,7 @@ func (u *Unsecured) checkPrincipal(options []option) error {
 	return nil
 }
 
-// cutAny removes the first matching prefix that is followed by a non-empty name.
+// cutAny removes the first matching prefix from a string. A prefix matches only if more text follows it.
 func cutAny(text string, prefixes ...string) (string, bool) {
 	for _, prefix := range prefixes {
 		if rest, ok := strings.CutPrefix(text, prefix); ok && rest != "" {

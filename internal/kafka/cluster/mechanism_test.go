@@ -132,7 +132,8 @@ func TestTokenEndpoint(t *testing.T) {
 	require.EqualValues(t, 3, e.requested.Load())
 }
 
-// Regression test: a canceled connection attempt used to wait until another attempt's token request had finished.
+// Regression test: a canceled connection attempt must return immediately. It used to wait for the OAuth token request
+// of another attempt.
 func TestWaitingForTokenHonoursContext(t *testing.T) {
 	t.Parallel()
 	requested, respond := make(chan struct{}), make(chan struct{})

@@ -284,7 +284,7 @@ func (r *javaReader) applyLogin() {
 }
 
 // loginHandler validates the login callback handler class, and accepts only OAuthBearerLoginCallbackHandler. Java
-// clients must name that class to use a token endpoint, and this package implements the same behavior.
+// clients must name that class to use an OAuth token endpoint. This package implements the behavior of that class.
 func (r *javaReader) loginHandler() {
 	const key = "sasl.login.callback.handler.class"
 	if r.handler == "" {

@@ -41,8 +41,8 @@ func (s *Secret) UnmarshalText(text []byte) error {
 // MarshalYAML returns the mask.
 func (s Secret) MarshalYAML() (any, error) { return s.String(), nil }
 
-// orFile returns the secret or, if path is set, the file's current content without trailing newlines. Reading the file
-// on every use allows rotation without a restart.
+// orFile returns the secret itself if path is empty. Otherwise it returns the current content of that file, without
+// trailing newlines. Reading the file on every use allows rotation without a restart.
 func (s Secret) orFile(path string) (string, error) {
 	if path == "" {
 		return string(s), nil

@@ -126,7 +126,7 @@ func (o *loadedStore) contentSetting() string {
 	return "location"
 }
 
-// pemText returns the text of the certificates and the setting it came from.
+// pemText returns the certificates as PEM text, and the name of the setting that supplied them.
 func (o *loadedStore) pemText() (text, setting string) {
 	if o.store.Location == "" {
 		return o.store.Certificates, "certificates"

@@ -136,8 +136,8 @@ func (c Config) clientCertificates() ([]tls.Certificate, error) {
 	return keys, nil
 }
 
-// clientCertificate selects a certificate that the broker accepts. As in Java, it sends no certificate if none matches,
-// and the broker decides whether to continue.
+// clientCertificate selects a certificate that the broker accepts. If no certificate matches, the client sends none, as
+// Java clients do. The broker then decides whether to continue.
 func (c Config) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	keys, err := c.clientCertificates()
 	if err != nil {

@@ -80,15 +80,15 @@ func (c Config) withUserKey(err error) error {
 // validator collects the errors of a configuration.
 type validator struct{ errs []*ConfigError }
 
-// reject records an error about a key if the "invalid" argument is true. Pass an empty value if the setting is missing
-// or secret.
+// reject records a validation error for a config key. It does nothing if the argument "invalid" is false. Pass an empty
+// value if the setting is missing or secret.
 func (v *validator) reject(invalid bool, key, value, reason, hint string) {
 	if invalid {
 		v.errs = append(v.errs, &ConfigError{Key: key, Value: value, Reason: reason, Hint: hint})
 	}
 }
 
-// exclusive records an error if both of two alternative keys are set.
+// exclusive records an error if two mutually exclusive config keys are both set.
 func (v *validator) exclusive(both bool, one, other string) {
 	v.reject(both, one, "", "cannot be set together with "+other, "remove one of them")
 }
@@ -180,7 +180,7 @@ func (v *validator) sasl(s SASL) {
 	}
 }
 
-// letters are the characters that are allowed in the name of a SASL extension.
+// letters holds the characters allowed in the name of a SASL extension.
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 // oauth checks the token file, the extensions, and the token endpoint with its credentials.
@@ -213,7 +213,7 @@ func (v *validator) secret(key string, value Secret, path, hint string) {
 	}
 }
 
-// secretFile checks that the file of a secret, if one is named, can be read and is not empty.
+// secretFile checks that a secret's file is readable and not empty. It does nothing if no file is configured.
 func (v *validator) secretFile(key, path string) {
 	text, err := Secret("").orFile(path)
 	if err != nil {

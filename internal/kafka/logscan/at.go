@@ -20,7 +20,7 @@ type Stored struct {
 	Cleaned    bool   // compaction has removed the record
 }
 
-// At describes the record at an offset between Start and End.
+// At describes the record at the given offset. The offset must be between the log's Start and End offsets.
 func (l Log) At(ctx context.Context, offset route.Offset) (Stored, error) {
 	found := Stored{ProducerID: -1}
 	whole, err := l.walk(ctx, offset, offset+1, func(b batch.Batch) (bool, error) {

@@ -9,8 +9,8 @@ import (
 )
 
 // DigestsAfter returns the digests of the target records that follow a checkpoint, in log order. It includes only
-// records with the checkpoint's producer ID and epoch. At least n such records are known to have been written. The
-// boolean result is false if some of the records have been removed from the log.
+// records with the checkpoint's producer ID and epoch. The argument n is the number of such records that the caller
+// knows were written. The boolean result is false if some of the records have been removed from the log.
 func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (digests []uint64, whole bool, err error) {
 	whole = l.Start <= at.TargetOffset
 	all, err := l.walk(ctx, at.TargetOffset, l.End, func(b batch.Batch) (bool, error) {

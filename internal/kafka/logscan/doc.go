@@ -3,9 +3,9 @@
 // source offset.
 //
 // Source records are counted the way they are mirrored: control records, aborted transactions and records that the
-// handler drops are excluded. Producer sequences are derived from the source log (docs/adr/002), so counting from a
-// checkpoint yields each record's sequence on the target. The target's batch headers contain the producer ID and the
-// sequences.
+// handler drops are excluded. Producer sequence numbers are derived from the source log (docs/adr/002). Counting the
+// source records after a checkpoint therefore gives each record's sequence number on the target. The target's batch
+// headers contain the producer ID and the sequences.
 //
 // A count is correct only if no source record has been removed since it was mirrored. Callers therefore compare the
 // digest of the resulting source record with the target record, and treat a mismatch as an error.

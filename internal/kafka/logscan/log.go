@@ -71,8 +71,8 @@ func (l Log) Each(ctx context.Context, from, to route.Offset, visit func(batch.B
 	return err
 }
 
-// walk is like Each. It also reports whether the scanned range is complete, meaning that compaction and retention have
-// removed no records from it.
+// walk is like Each. It also reports whether the scanned offset range is complete. A range is complete if compaction
+// and retention have removed no records from it.
 func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error)) (whole bool, err error) {
 	at, to := max(from, l.Start), min(to, l.End)
 	if at >= to {
@@ -109,7 +109,8 @@ type scanner struct {
 	hasGaps bool // records have been removed from the scanned range
 }
 
-// fetch fetches once from offset at, visits the batches and returns the next offset.
+// fetch sends one Fetch request for the given offset, visits the returned batches, and returns the next offset to
+// fetch.
 func (r *scanner) fetch(ctx context.Context, at route.Offset) (route.Offset, error) {
 	a, s, err := r.conn.FetchOne(ctx, wire.SingleFetch{Partition: r.log.partition, At: at, ReadCommitted: r.log.committed, Pool: r.pool, Bytes: fetchBytes})
 	if err != nil {

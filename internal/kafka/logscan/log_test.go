@@ -164,8 +164,8 @@ func TestRecordsOfAProducerAreFound(t *testing.T) {
 	}
 }
 
-// The records that a previous filter kept can be matched only while the source log is complete, because a later record
-// may equal a deleted one.
+// MatchDigests must find no match after records have been deleted from the scanned range. Otherwise it could mistake a
+// later, identical record for a deleted record.
 func TestMatchDigestsNeedsCompleteLog(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -233,7 +233,7 @@ func TestLogGapsAreDetected(t *testing.T) {
 	}
 }
 
-// DigestsAfter reads to the end of the log, even past the number of known records.
+// DigestsAfter must read to the end of the log, even if the log has more records than the caller expects.
 func TestDigestsAfterReadsToLogEnd(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)

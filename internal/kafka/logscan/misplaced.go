@@ -11,9 +11,9 @@ import (
 // sequenceRange is the number of producer sequences. After that, sequences wrap to 0 (KIP-98).
 const sequenceRange = 1 << 31
 
-// Misplaced detects that a log lost all records of a producer, and that the producer then wrote more batches to the
-// log. The argument next identifies the producer's first unacknowledged record. The argument expected is the lowest
-// offset that this record can have if nothing was lost.
+// Misplaced detects a specific kind of data loss: the log lost all records of a producer, and the producer then
+// continued to write to it. The argument next identifies the producer's first unacknowledged record. The argument
+// expected is the lowest offset that this record can have if nothing was lost.
 //
 // A producer's first batch in the log is misplaced if two conditions hold: its records are unacknowledged according to
 // their sequence numbers, and its offset is lower than expected. The result found is then true. If the log starts at
@@ -33,12 +33,12 @@ func (l Log) Misplaced(ctx context.Context, next Sent, expected route.Offset) (f
 			return false, nil
 		}
 		// Sequence numbers wrap around, so a batch that is more than 2³⁰ records old can look like a new batch. Check
-		// whether this batch could be such an old batch. Count the offsets between the batch and the expected offset,
-		// and subtract the number of records that the producer would have written in between. The difference is stored
-		// in spare.
+		// whether this batch could be such an old batch. If it were, the producer would have written a known number of
+		// records after it. The variable spare is the distance from the batch to the expected offset, minus that
+		// number.
 		spare := int64(expected-b.BaseOffset()) - (sequenceRange - ahead)
 		if spare >= 0 && spare%sequenceRange == 0 {
-			return false, nil // the offset matches an old batch whose sequence number has wrapped
+			return false, nil // this is probably an old batch that looks new because sequence numbers have wrapped
 		}
 		found = true
 		if spare >= 0 || b.BaseOffset() != prefix {

@@ -8,7 +8,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Sequences wrap at 2³¹, so a batch that is more than 2³⁰ records before the checkpoint appears to follow it.
+// Sequence numbers wrap at 2³¹. A batch that was written more than 2³⁰ records before the checkpoint therefore looks
+// newer than the checkpoint.
 func TestOldBatchesOfALongLogAreNotDeletedAsMisplaced(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)

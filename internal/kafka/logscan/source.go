@@ -17,7 +17,8 @@ type Source struct {
 	Records func(*batch.Record) (batch.Verdict, error)
 }
 
-// forwarded calls visit for each batch that has mirrored records in the offset range, with the number of those records.
+// forwarded calls visit for each batch in the offset range, and passes the batch's number of mirrored records. It skips
+// batches without mirrored records.
 func (s *Source) forwarded(ctx context.Context, from, to route.Offset, visit func(b batch.Batch, n int64) (more bool, err error)) error {
 	return s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		var n int64
@@ -92,12 +93,13 @@ func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Off
 
 // Back is the result of [Source.Back].
 type Back struct {
-	First   route.Offset // offset reached by going back n records; the given end offset if n is 0
+	First   route.Offset // offset of the first of the n records; equals the end argument if n is 0
 	Before  uint64       // digest of the forwarded record before First; 0 if there is none
 	Missing int64        // how many of the n records are no longer in the log; if positive, First is the log start offset
 }
 
-// Back goes back n mirrored records from the given end offset, and returns the offset that it reaches.
+// Back finds the last n mirrored records before the given end offset. It returns the offset of the first of these
+// records.
 func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, error) {
 	if s.End < end {
 		return Back{}, fmt.Errorf("%s ends at offset %d, before the expected offset %d", s.partition, s.End, end) //nolint:err113 // never matched

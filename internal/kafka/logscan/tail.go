@@ -13,7 +13,7 @@ import (
 const Unlimited = 1 << 62
 
 // contextOffsets is the number of additional offsets to read before the target's last batch. These earlier records help
-// to verify that the right source record was matched with the target's last record.
+// to verify which source record the target's last record was copied from.
 const contextOffsets = 1000
 
 // Tail describes the last record of a target partition, so that Source.Locate can find it in the source.
@@ -33,10 +33,10 @@ type Tail struct {
 	timestampsVary bool
 }
 
-// Tail finds the last record that was written by an accepted producer. The function accept selects the producer IDs.
-// Tail reads the log backward and stops after about limit bytes.
+// Tail finds the last record in the log from certain producers. The function accept selects those producers by ID. Tail
+// reads the log backward and stops after about limit bytes.
 func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
-	first, last := route.NoOffset, route.NoOffset // offset range of the last batch with an accepted producer ID
+	first, last := route.NoOffset, route.NoOffset // offset range of the last batch from one of the selected producers
 	err := l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
 		if limit -= int64(b.Len()); accept(b.ProducerID()) {
 			first, last = b.BaseOffset(), b.LastOffset()
@@ -78,10 +78,10 @@ func (t *Tail) add(b batch.Batch, r *batch.Record) {
 // target's record was really copied from this source record. The argument previous is the digest of the preceding
 // source record, or 0 if there is none.
 //
-// Retention or compaction may have removed the source record that was copied, and left a newer record with the same key
-// and value. Resuming after the newer record would skip records that were never copied. Comparing timestamps normally
-// prevents this mistake. If timestamps are missing or constant, the preceding source record must also be found on the
-// target.
+// Retention or compaction may have removed the original source record. The source may still have a newer record with
+// the same key and value. Resuming after the newer record would skip records that were never copied. Comparing
+// timestamps normally prevents this mistake. If timestamps are missing or constant, the preceding source record must
+// also be found on the target.
 func (t *Tail) confirmedBy(previous uint64) bool {
 	return t.IdentifiedByTimestamp() || previous == 0 || t.earlier[previous]
 }

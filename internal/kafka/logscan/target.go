@@ -22,7 +22,7 @@ func producedBy(id int64, b batch.Batch) bool {
 }
 
 // scanBackward reads a log from end toward its start, in ranges of growing size. Batches within a range are visited in
-// log order. The scan stops after the first range for which done returns true.
+// log order. After each range, scanBackward calls done, and stops if done returns true.
 func (l Log) scanBackward(ctx context.Context, end route.Offset, visit func(batch.Batch) (more bool, err error), done func() bool) error {
 	for span, to := route.Offset(1), end; to > l.Start && !done(); span *= 8 {
 		from := max(l.Start, to-span)
@@ -58,8 +58,9 @@ type Sent struct {
 	Sequence int32
 }
 
-// Find returns the offset and the digest of the record s, searching at offsets up to maxOffset. at is NoOffset if the
-// record is not found. digest is 0 if compaction has removed the record from its batch.
+// Find searches the log, up to maxOffset, for the record with the given producer ID, epoch and sequence number. It
+// returns the record's offset and digest. The offset is NoOffset if the record is not found. The digest is 0 if
+// compaction has removed the record from its batch.
 func (l Log) Find(ctx context.Context, s Sent, maxOffset route.Offset) (at route.Offset, digest uint64, err error) {
 	passed := false
 	at = route.NoOffset

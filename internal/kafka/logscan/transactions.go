@@ -15,7 +15,8 @@ import (
 // transactionPoll is the interval at which AwaitTransactions lists the last stable offsets.
 const transactionPoll = 250 * time.Millisecond
 
-// EndLister lists the last stable offsets of partitions if stable is true, and otherwise their log end offsets.
+// EndLister is a function that lists the end offsets of partitions. It returns last stable offsets if the argument
+// stable is true, and log end offsets otherwise.
 type EndLister func(ctx context.Context, stable bool) (map[route.Partition]int64, error)
 
 // HeldBack describes records that a read_committed consumer cannot read because a transaction is open.
@@ -31,9 +32,9 @@ func (h HeldBack) String() string {
 		human.Plural(h.records, "record"), h.partition, h.lastStable)
 }
 
-// AwaitTransactions waits up to timeout for the currently open transactions to end. It returns, sorted by partition,
-// the records that a read_committed consumer still cannot read because of those transactions. Transactions that start
-// later are ignored, so a continuously busy producer is not reported.
+// AwaitTransactions waits up to timeout for the currently open transactions to end. Transactions that stay open hide
+// records from read_committed consumers. The result describes those records, sorted by partition. Transactions that
+// start later are ignored, so a continuously busy producer is not reported.
 func AwaitTransactions(ctx context.Context, list EndLister, timeout time.Duration) ([]HeldBack, error) {
 	ends, err := list(ctx, false)
 	if err != nil {

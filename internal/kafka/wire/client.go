@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-const triesPerKind = 3 // maximum number of brokers to try; applies separately to connected and to unconnected brokers
+const triesPerKind = 3 // a request tries up to this many connected brokers, and up to this many unconnected brokers
 
 var (
 	errUnknownBroker = errors.New("the broker is not in the cluster metadata (check that it is running)")
@@ -159,8 +159,7 @@ func (c *Client) find(ctx context.Context, id int32) (Broker, error) {
 	return Broker{}, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: id, Err: errUnknownBroker}
 }
 
-// requestAny sends a request to one broker after another, until the accept function approves a response by returning
-// nil.
+// requestAny sends a request to one broker after another. It stops when the accept function returns nil for a response.
 func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
 	var errs []error
 	for _, b := range c.candidates() {

@@ -186,7 +186,8 @@ func TestListOffsetsFailsPerPartition(t *testing.T) {
 	require.Equal(t, int32(77), link.Broker)
 }
 
-// A partition that is missing from the response must not look like a partition without producer state.
+// If a partition is missing from the DescribeProducers response, the client must not conclude that the partition has no
+// producers.
 func TestDescribeProducersFailsForMissingPartition(t *testing.T) {
 	t.Parallel()
 	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "a"))
@@ -281,7 +282,7 @@ func TestKnownBrokersServeWhenBootstrapIsGone(t *testing.T) {
 	}
 }
 
-// A broker's address is reassigned to a broker of another cluster.
+// If a broker's address is reassigned to a broker of another cluster, the client must refuse the connection.
 func TestBrokerOfAnotherClusterIsRejected(t *testing.T) {
 	t.Parallel()
 	otherCluster := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("stranger"))

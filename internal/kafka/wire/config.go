@@ -14,16 +14,18 @@ const (
 
 // Config holds the timeouts and limits of a client and its connections. Tests use shorter timeouts than the defaults.
 type Config struct {
-	// RequestTimeout limits the wait for a response, counted from when the request becomes the oldest in flight. The
-	// request's own broker-side wait, such as a Fetch's max wait, is added.
+	// RequestTimeout limits the wait for a response. The timer starts when the request becomes the oldest in-flight
+	// request. If the request asks the broker to wait, as a Fetch does, that wait is added to the timeout.
 	RequestTimeout time.Duration
 	// ProduceMargin replaces RequestTimeout for Produce requests. It is added to Produce.Timeout.
 	ProduceMargin time.Duration
 	// DialTimeout limits connecting, including TLS, version negotiation and authentication.
 	DialTimeout time.Duration
-	// ProbeTimeout is the initial timeout for connecting and for the response when any broker can serve a request.
+	// ProbeTimeout is the initial timeout for requests that any broker can serve. It applies to connecting and to
+	// waiting for the response.
 	ProbeTimeout time.Duration
-	// WriteGrace is how long a write may continue after the response to that request has arrived.
+	// WriteGrace limits how long the socket write of a request may continue if the broker responds before the write has
+	// returned.
 	WriteGrace time.Duration
 	// ReauthInterval is the minimum time between authentications on a connection. Brokers allow one per second.
 	ReauthInterval time.Duration

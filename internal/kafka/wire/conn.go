@@ -64,7 +64,7 @@ type waiter struct {
 	reserved  int64
 	body      *slab.Slab
 	abandoned bool // the caller stopped waiting; guarded by Conn.mu
-	taken     bool // the memory reservation has moved to the response buffer; guarded by Conn.mu
+	taken     bool // true once the response buffer owns the reserved memory; guarded by Conn.mu
 	finished  bool // err, resp and body are final; guarded by Conn.mu
 }
 
@@ -188,7 +188,9 @@ func (c *Conn) fail(op string, err error) {
 	}
 	stage := cluster.Stage(c.stage.Load())
 	if w := c.waiting.head; stage == cluster.StageFirstRequest && (w == nil || w.key == keyProduce || w.key == keyFetch) {
-		stage = cluster.StageEstablished // this broker's address came from a Metadata response, so the credentials were accepted at least once
+		// Treat the connection as established. The broker's address came from a Metadata response, so the cluster has
+		// already accepted the credentials.
+		stage = cluster.StageEstablished
 	}
 	err = c.client.cluster.ExplainDisconnect(stage, err)
 	c.err = &LinkError{Op: op, Cluster: c.client.cluster.Label(), Broker: c.broker, Addr: c.addr, Err: err}
@@ -212,8 +214,8 @@ func (c *Conn) push(w *waiter) error {
 	return nil
 }
 
-// pop removes the oldest request. It first waits for the request's socket write to return, because the caller that sent
-// the request may reuse its memory as soon as it completes.
+// pop removes the oldest request. It first waits for the request's socket write to return. That is necessary because
+// the sender may reuse the request's memory as soon as the request completes.
 func (c *Conn) pop() *waiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -223,8 +225,8 @@ func (c *Conn) pop() *waiter {
 	}
 	if !w.written && c.err == nil {
 		// The response arrived before the write returned. If the broker has read the whole request, the write returns
-		// immediately. Otherwise the peer is violating the protocol and the write could block forever, because the read
-		// deadline has no effect while the reader waits here. A write deadline prevents that.
+		// immediately. Otherwise the peer is violating the protocol, and the write could block forever. The read
+		// deadline does not help, because the reader goroutine is waiting here. A write deadline prevents that.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.cfg.WriteGrace))
 	}
 	writePending := !w.written

@@ -26,7 +26,7 @@ var (
 // opConnect is the LinkError.Op of every failure to open a connection.
 const opConnect = "cannot connect"
 
-// opNoResponse returns the LinkError.Op for a request that received no response.
+// opNoResponse returns the value of LinkError.Op for a request that received no response.
 func opNoResponse(key int16) string { return "no response to " + kmsg.NameForKey(key) + " request" }
 
 // LinkError is a failure of the connection to a broker. The broker may or may not have processed the request.
@@ -38,7 +38,7 @@ type LinkError struct {
 	Err     error
 }
 
-// Error names the cluster, the broker and the cause, each once. For example:
+// Error returns a message that names the cluster, the broker and the cause without repeating them. For example:
 //
 //	source cluster sjc1, broker 2 (kafka-b:9092): cannot connect: connection refused (check the address and ...)
 func (e *LinkError) Error() string {

@@ -20,9 +20,9 @@ const (
 // or returns them to the budget.
 //
 // Fetch uses the highest version from 4 to 17 that both sides support. It uses at most version 12 if a topic in the
-// request has no TopicID, and an incremental request keeps the version of its session. From version 13, the response
-// contains only topic IDs. Fetch fills in the names of the topics in the request; other topics of the session have
-// empty names.
+// request has no TopicID. An incremental request uses the version that opened its fetch session. From version 13, the
+// response contains only topic IDs. Fetch fills in the names of the topics in the request; other topics of the session
+// have empty names.
 //
 // If ctx ends first, the connection stays usable and discards the response when it arrives.
 func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Pool, reserved int64) (*kmsg.FetchResponse, *slab.Slab, error) {

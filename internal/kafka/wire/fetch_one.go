@@ -22,7 +22,7 @@ type SingleFetch struct {
 	At            route.Offset
 	ReadCommitted bool
 	Pool          *slab.Pool
-	Bytes         int32 // soft limit on the response size; FetchOne first reserves this much in the memory budget
+	Bytes         int32 // soft limit on the response size; FetchOne reserves this much memory before it fetches
 }
 
 // FetchOne fetches from one partition. The batches are slices of the returned buffer, which the caller must release. A

@@ -62,7 +62,7 @@ func newPool(budget int64) *slab.Pool { return newPoolUnpoisoned(budget).Poison(
 
 func newPoolUnpoisoned(budget int64) *slab.Pool { return slab.NewPool(slab.NewBudget(budget), budget) }
 
-// someBatch builds a batch of n records whose values have size bytes.
+// someBatch builds a batch of n records. The argument size is the length of each value in bytes.
 func someBatch(n, size int) []byte {
 	var records []byte
 	for i := range n {

@@ -21,8 +21,9 @@ const (
 	AtStart int64 = -2 // the log start offset
 )
 
-// ListOffsets looks up an offset for each partition in leaders, which maps partitions to broker IDs. at is AtEnd,
-// AtStart or a timestamp in Unix milliseconds. If committed is true, the isolation level is read_committed.
+// ListOffsets looks up one offset for each partition. The argument leaders maps the partitions to broker IDs. The
+// argument at is AtEnd, AtStart or a timestamp in Unix milliseconds. If committed is true, the isolation level is
+// read_committed.
 //
 // The result has an entry for every requested partition, and failures are reported in that entry's Err. The returned
 // error is non-nil only if ctx has ended.
@@ -155,7 +156,7 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 		}
 	}
 	for _, p := range parts {
-		if _, ok := out[p]; !ok { // a missing partition must not look like a partition without producers
+		if _, ok := out[p]; !ok { // report an error, or the caller would conclude that the missing partition has no producers
 			out[p] = Producers{Err: kerr.UnknownServerError}
 		}
 	}

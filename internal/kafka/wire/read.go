@@ -186,8 +186,8 @@ func decode(w *waiter, b []byte) error {
 	return nil
 }
 
-// throttle records the throttle time of a response. Brokers before KIP-219 delay the response instead, so the client
-// does not have to wait.
+// throttle records the throttle time of a response. Brokers older than Kafka 2.0 (KIP-219) delay the response
+// themselves, so the client does not wait for those brokers.
 func (c *Conn) throttle(resp kmsg.Response) {
 	t, ok := resp.(kmsg.ThrottleResponse)
 	if !ok {

@@ -47,8 +47,8 @@ func (c *Conn) MaxRequestSize(ctx context.Context) (int, error) {
 	return 0, nil
 }
 
-// SendPadded sends a request of exactly the given size that has no effect, and waits for the response. The request is
-// an ApiVersions request, which needs no ACL, followed by zero bytes, which brokers ignore.
+// SendPadded sends a harmless request of exactly the given size, and waits for the response. It uses an ApiVersions
+// request, which needs no ACL. The request is padded with zero bytes, which brokers ignore.
 func (c *Conn) SendPadded(ctx context.Context, size int) error {
 	const sizeField = 4
 	req := &paddedRequest{}

@@ -39,7 +39,7 @@ func (c *Client) authenticate(ctx context.Context, conn *Conn) error {
 	return nil
 }
 
-// loginLocked runs one SASL exchange and sets the time of the next one.
+// loginLocked runs one SASL exchange and schedules the next re-authentication.
 func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
 	authError := func(err error, message *string) error {
 		e := &AuthError{Mechanism: m.Name(), User: c.client.cluster.SASL.Username, Err: err}
@@ -87,14 +87,16 @@ func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
 	return nil
 }
 
-// never is the re-authentication delay for a session without a lifetime.
+// never is the re-authentication delay for a SASL session that does not expire.
 const never = 100 * 365 * 24 * time.Hour
 
 func dueIn(started time.Time, lifetime, gap time.Duration) time.Time {
 	if lifetime <= 0 {
 		return started.Add(never)
 	}
-	return started.Add(max(lifetime/5*4, gap)) // the broker allows re-authentication after expiry if no other request comes first
+	// This time may be after the SASL session has expired. The broker accepts a late re-authentication, as long as the
+	// client sends no other request before it.
+	return started.Add(max(lifetime/5*4, gap))
 }
 
 func (c *Conn) handshakeLocked(ctx context.Context, mechanism string) error {

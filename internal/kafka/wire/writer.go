@@ -10,15 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// writer holds one encoded request as a list of slices: parts of a reused header buffer, alternating with the caller's
-// batches.
+// writer holds one encoded request as a list of byte slices. The list alternates between header bytes, which are in a
+// reused buffer, and the caller's record batches.
 type writer struct {
 	nc       net.Conn
 	clientID string
-	cork     *bufio.Writer // avoids one TLS record per slice of the request; nil for plain TCP, which uses writev
+	cork     *bufio.Writer // combines small writes into fewer TLS records; nil for plain TCP, which uses writev
 	head     []byte
 	cuts     []int    // byte offsets in the head buffer at which the batches are inserted
-	pieces   [][]byte // backing array for the out field, which WriteTo empties as it writes
+	pieces   [][]byte // backing array of the out field; kept for reuse, because WriteTo consumes that field
 	out      net.Buffers
 }
 

@@ -100,7 +100,8 @@ func (l Limits) allSlots() int64 {
 	return max(1, l.ByteCapacity*int64(100-l.ByteCapacityBufferPercentage)/100/l.AvgItemSize)
 }
 
-// fits reports whether this many items, which use this many slots of AvgItemSize bytes, are within the memory limits.
+// fits reports whether the given number of items and their total size are within the memory limits. The size is
+// measured in slots of AvgItemSize bytes.
 func (l Limits) fits(items int, slots int64) bool {
 	all := l.allSlots()
 	return items <= l.MemoryCapacity && (all == 0 || slots <= all)

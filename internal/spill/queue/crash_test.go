@@ -40,9 +40,9 @@ func store(dir string, at route.Offset) error {
 	return replace.File(filepath.Join(dir, "checkpoint"), []byte(strconv.FormatInt(int64(at), 10)))
 }
 
-// A child process adds, removes and trims queue items as fast as it can, and is repeatedly killed and restarted in the
-// same directory. Every item that it reported as spilled must be on disk, must equal the generated item, and must
-// follow the committed checkpoint without a gap.
+// Spilled items must survive a crash. A child process adds and removes queue items as fast as it can. The test
+// repeatedly kills it and restarts it in the same directory. Every item that the child reported as spilled must be on
+// disk and intact. The items must follow the committed checkpoint without a gap.
 func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(childVariable) != "" {
@@ -66,7 +66,7 @@ func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 		require.GreaterOrEqual(t, end, spilled)
 		require.NotContains(t, r.kinds(), SetAside)
 		require.NotContains(t, r.kinds(), Corrupt)
-		if round%3 == 0 { // remove items only every third time, so that other restarts read the same items again
+		if round%3 == 0 { // remove items only after every third restart, so that the other restarts reread the same items
 			require.NoError(t, store(dir, end))
 		}
 		r.crash()

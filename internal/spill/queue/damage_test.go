@@ -17,8 +17,8 @@ import (
 // isOutOfSpace reports whether adding items failed only for lack of space.
 func isOutOfSpace(err error) bool { return errors.Is(err, ErrFull) || errors.Is(err, ErrTooLarge) }
 
-// written spills items from offset 0 in transactions of up to three. It returns the files and the offset after the
-// items.
+// written spills test items to disk, starting at offset 0, with up to three items per transaction. It returns the files
+// and the offset after the last item.
 func written(t *testing.T, items int) (files map[string][]byte, next route.Offset) {
 	t.Helper()
 	cfg := small(t.TempDir())
@@ -84,7 +84,7 @@ func TestAnyFlippedBitIsFound(t *testing.T) {
 			r.open(0)
 			lost, end := r.take()
 			switch {
-			case end < next: // the end is corrupt, so the rest must be fetched from the source
+			case end < next: // the last items are corrupt, so their records must be fetched from the source
 				require.True(t, last || i == len(all)-2, "%s at %d", name, at)
 				require.Contains(t, r.kinds(), Corrupt, "%s at %d", name, at)
 				require.Equal(t, end, r.notices[0].First)
@@ -168,7 +168,8 @@ func TestMissingFileIsReportedWithItsRange(t *testing.T) {
 	require.NoError(t, r.queue.Trim(end))
 }
 
-// The test corrupts the files of an open queue. The corruption is reported and counted once, however often it is read.
+// The test corrupts the files of an open queue. The corruption must be reported and counted only once, even if it is
+// read many times.
 func TestCorruptionWhileInUse(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

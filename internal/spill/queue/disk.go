@@ -28,8 +28,8 @@ func newDisk(dir string, maxBytes int64) *disk {
 	}
 }
 
-// asideDir is the directory for files that are unusable but are kept for inspection. Its name cannot collide with a
-// partition's directory, because it does not end with a number.
+// asideDir is the directory for files that are unusable but are kept for inspection. Its name does not end with a
+// number, so it cannot collide with the name of a partition's directory.
 const asideDir = "set-aside"
 
 func (d *disk) reserve(n int64) bool {
@@ -42,7 +42,8 @@ func (d *disk) reserve(n int64) bool {
 
 func (d *disk) free(n int64) { d.used.Add(-n) }
 
-// moveAside moves a segment or a partition's directory to the set-aside directory. It still counts towards MaxBytes.
+// moveAside moves a segment or a partition's directory to the set-aside directory. The moved data still counts towards
+// MaxBytes.
 func (d *disk) moveAside(path string) error {
 	to, err := d.asidePath(path)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Item is the data for a range of offsets. The ranges in a queue must be contiguous, so the caller must add any offsets
-// without records to the range of the next item.
+// Item is the data for a range of offsets. The ranges in a queue must be contiguous. If some offsets have no records,
+// the caller must include them in the range of the next item.
 type Item struct {
 	First route.Offset
 	Next  route.Offset // offset after the item; greater than First

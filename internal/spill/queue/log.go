@@ -26,7 +26,7 @@ type log struct {
 	written     route.Offset         // offset after the last append
 	safe        route.Offset         // offset up to which the files are synced
 	syncing     sync.Mutex           // serializes syncs; locked before mu
-	corruptions map[location]segment // each corrupt location, with its segment at the time of detection
+	corruptions map[location]segment // maps each corrupt location to the segment's metadata at the time of detection
 	broken      error                // a write or sync failed and left the file contents unknown
 }
 
@@ -38,7 +38,7 @@ type location struct {
 
 // openResult holds the problems that openLog found.
 type openResult struct {
-	corrupt []Corruption // corruption at the end of the log; its end is unknown, so Next is route.NoOffset
+	corrupt []Corruption // corrupt ranges at the end of the log; their end offset (Next) is unknown, so it is route.NoOffset
 	foreign error        // why the whole log is unusable; nil if it is usable
 }
 
@@ -125,7 +125,7 @@ func (l *log) dropEmptyTail(found *openResult) error {
 	err := os.Remove(l.path(l.segments[n-1].base))
 	l.disk.free(l.segments[n-1].end)
 	l.segments = l.segments[:n-1]
-	if n > 1 && l.segments[n-2].corrupt { // the corruption is now at the end of the log, where no reader would report it
+	if n > 1 && l.segments[n-2].corrupt { // report the corruption here, because readers do not detect it at the end of the log
 		s := l.segments[n-2]
 		found.corrupt = append(found.corrupt, Corruption{Path: l.path(s.base), Bytes: s.end, First: s.next, Next: route.NoOffset, Reason: errFrameHeader.Error()})
 	}
@@ -295,8 +295,8 @@ func (l *log) trim(at route.Offset) error {
 	return errors.Join(errs...)
 }
 
-// at returns the last segment that starts at or before an offset, or else the first segment. It returns false if the
-// log is empty.
+// at returns the last segment that starts at or before an offset. If there is no such segment, it returns the first
+// segment. It returns false if the log is empty.
 func (l *log) at(p route.Offset) (segment, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -311,8 +311,8 @@ func (l *log) at(p route.Offset) (segment, bool) {
 	return l.segments[0], true
 }
 
-// from returns the segment with the given base offset, and the segment after it. Either result can be nil. Both are
-// read under one lock, so if the second segment exists, the first segment has its final size.
+// from returns the segment with the given base offset, and the segment after it. Either result can be nil. Both
+// segments are read under one lock. So if a following segment exists, the returned size of the first segment is final.
 func (l *log) from(base route.Offset) (s, following *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -326,7 +326,7 @@ func (l *log) from(base route.Offset) (s, following *segment) {
 	return s, nil
 }
 
-// itemsFrom returns the number of readable items in the segments from base on.
+// itemsFrom returns the number of readable items in the segment with the given base offset and in all later segments.
 func (l *log) itemsFrom(base route.Offset) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -24,8 +24,8 @@ func (q *Queue) Put() *Put { return &Put{q: q} }
 // Add adds an item. The transaction takes over one reference to i.Hold from the caller.
 func (p *Put) Add(i Item) { p.items = append(p.items, i) }
 
-// Commit stores all items or none. They go to memory if the queue is not overflowing and memory becomes free within
-// OverflowTimeout, and otherwise to disk.
+// Commit stores all items or none. If the queue is already overflowing to disk, the items go to disk. Otherwise Commit
+// waits up to OverflowTimeout for free memory, and writes the items to disk if none becomes free.
 //
 // It returns ErrFull, ErrTooLarge, ErrNotContiguous, ErrClosed, ErrEnded, the error of ctx, or an I/O error. After an
 // error the transaction is unchanged, and can be retried or rolled back.
@@ -169,8 +169,8 @@ func (q *Queue) write(ctx context.Context, items []Item) error {
 // maxChunkBytes is the approximate size of each write when items are moved from memory to disk.
 const maxChunkBytes = 1 << 20
 
-// writeFresh writes to disk the items that are only in memory. The written items also stay in memory as a cache, unless
-// the queue has an older item that is only on disk.
+// writeFresh writes to disk the items that are only in memory. The written items normally stay in memory as a cache.
+// They are not cached if an older item is only on disk.
 func (q *Queue) writeFresh(ctx context.Context) error {
 	for {
 		q.mu.Lock()
@@ -207,8 +207,7 @@ func chunkOf(items []Item) []Item {
 	return slices.Clone(items[:n])
 }
 
-// writtenLocked updates the counters in Queue.order after the items in chunk, which were only in memory, were written
-// to disk.
+// writtenLocked updates the counters in Queue.order after a chunk of items was written from memory to disk.
 func (q *Queue) writtenLocked(chunk []Item) {
 	n := 0
 	for _, i := range chunk {

@@ -29,7 +29,7 @@ type Queue struct {
 	slots  int64  // size of the items in memory, in units of AvgItemSize
 
 	overflowing bool // new items go directly to disk
-	started     bool // the Started notice was sent, and the matching Drained notice was not sent yet
+	started     bool // true between the Started notice and the matching Drained notice
 	closed      bool
 	committed   route.Offset          // offset after the last item that Take.Commit removed
 	next        route.Offset          // offset after the last item
@@ -38,9 +38,10 @@ type Queue struct {
 	count       counters
 }
 
-// order describes where the items are stored, as the sizes of three consecutive groups, oldest first. Cached items are
-// in memory and on disk, disk items are only on disk, and fresh items are only in memory. Three groups are enough,
-// because the queue writes all fresh items to disk when it starts to overflow.
+// order describes where the items are stored. The queue consists of three consecutive groups of items, and order holds
+// the size of each group, oldest first. Cached items are in memory and on disk, disk items are only on disk, and fresh
+// items are only in memory. Three groups are enough, because the queue writes all fresh items to disk when it starts to
+// overflow.
 type order struct {
 	cached, disk, fresh int
 }
@@ -156,8 +157,8 @@ func (q *Queue) Reconfigure(l Limits) error {
 	return nil
 }
 
-// Trim deletes the files that contain only offsets before the given offset. That offset must be a committed checkpoint,
-// from which the partition would resume after a crash.
+// Trim deletes the files that contain only offsets before the given offset. The offset must be a committed checkpoint,
+// so that the partition does not need the deleted files after a crash.
 func (q *Queue) Trim(at route.Offset) error {
 	q.mu.Lock()
 	at = min(at, q.committed)

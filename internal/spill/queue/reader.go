@@ -71,8 +71,8 @@ func (r *reader) enter(s segment) error {
 	return nil
 }
 
-// skipRest skips the unreadable remainder of a segment and returns the lost range. The range is the same for every
-// reader that gets there, even if the segment has grown since.
+// skipRest skips the unreadable remainder of a segment and returns the lost range. Every reader gets the same range,
+// even if the segment has grown since the corruption was detected.
 func (r *reader) skipRest(s segment, reason error) *Corruption {
 	s = r.log.markCorrupt(s, r.off)
 	c := r.corruption(s.next, s.items-r.seen, reason)

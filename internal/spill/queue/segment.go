@@ -152,8 +152,8 @@ func appendFrame(b []byte, items []Item) ([]byte, error) {
 	return b, nil
 }
 
-// readFrame reads the frame header at byte position at. end is the size of the file, and first is the offset at which
-// the frame must start. It returns errTruncated, errFrameHeader or an I/O error.
+// readFrame reads the frame header at the given byte position. The argument end is the size of the file. The argument
+// first is the log offset at which the frame must start. It returns errTruncated, errFrameHeader or an I/O error.
 func readFrame(f io.ReaderAt, at, end int64, first route.Offset) (frame, error) {
 	if end-at < frameFixed {
 		return frame{}, errTruncated
@@ -180,8 +180,8 @@ func readFrame(f io.ReaderAt, at, end int64, first route.Offset) (frame, error) 
 	return fr, nil
 }
 
-// readBody reads the items of the frame at byte position at. They point into body, whose length must be fr.size. It
-// returns errTruncated, errBody, errIndex or an I/O error.
+// readBody reads the items of the frame at the given byte position. The returned items point into the buffer "body",
+// whose length must be fr.size. It returns errTruncated, errBody, errIndex or an I/O error.
 func readBody(f io.ReaderAt, at int64, fr frame, body []byte) ([]Item, error) {
 	if _, err := f.ReadAt(body, at+frameFixed); errors.Is(err, io.EOF) {
 		return nil, errTruncated
@@ -215,8 +215,8 @@ func parseBody(fr frame, body []byte) ([]Item, error) {
 }
 
 // scanSegment reads the frame headers of a file and returns its readable part. The error is the reason why the scan
-// stopped, and is nil at the end of the file. If bodies is true, it also validates the bodies, and excludes corrupt
-// frames at the end of the file.
+// stopped, and is nil at the end of the file. If the argument "bodies" is true, scanSegment also validates the frame
+// bodies, and excludes corrupt frames at the end of the file.
 func scanSegment(path, origin string, base route.Offset, bodies bool) (segment, error) {
 	s := segment{base: base, next: base}
 	f, err := os.Open(path)

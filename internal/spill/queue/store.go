@@ -27,9 +27,9 @@ type Deps struct {
 	// Store.mu held.
 	Notify func(Notice)
 
-	// CommitCheckpoint commits a partition's checkpoint at or after an offset. It is called before the queue creates
-	// its first segment file at that offset, so that the files always continue from the committed checkpoint. If it
-	// returns an error, Put.Commit fails.
+	// CommitCheckpoint commits a partition's checkpoint at or after an offset. The queue calls it before creating the
+	// first segment file at that offset. This ensures that there is no gap between the committed checkpoint and the
+	// files. If it returns an error, Put.Commit fails.
 	CommitCheckpoint func(ctx context.Context, p route.Partition, at route.Offset) error
 
 	// Alloc returns a buffer of n bytes for reading items, with one reference that belongs to the caller.

@@ -36,8 +36,8 @@ func (q *Queue) Take() (*Take, error) {
 	return q.take, nil
 }
 
-// Next returns the next item, and waits up to wait for one to arrive. The caller may read the item's data until the
-// item is committed, rolled back or dropped.
+// Next returns the next item. If there is none, it waits up to the given duration. The caller may read the item's data
+// until the item is committed, rolled back or dropped.
 //
 // It returns ErrEmpty, ErrClosed, ErrEnded, a *Corruption or an I/O error. After a *Corruption, the next call continues
 // after the corrupt range.
@@ -164,7 +164,7 @@ func (t *Take) HasBuffered() bool {
 	return len(t.reader.items) > 0
 }
 
-// Taken returns the number of items that were taken and are neither committed nor rolled back.
+// Taken returns the number of items that this transaction has read but not yet committed or rolled back.
 func (t *Take) Taken() int {
 	t.q.mu.Lock()
 	defer t.q.mu.Unlock()
