@@ -12,13 +12,13 @@ type Config struct {
 	// RequestTimeout is the timeout in Produce requests, which limits the broker's wait for replication. It also limits
 	// each connection attempt and each producer state query.
 	RequestTimeout time.Duration
-	// Linger is how long a busy connection waits for more lanes to have a batch before it sends a request.
+	// Linger is how long a busy connection waits for batches from more partitions before it sends a Produce request.
 	Linger time.Duration
 	// Late is the minimum time after which a Produce response counts as slow. If a slow response blocks other
 	// partitions, the partitions in its request move to dedicated connections.
 	Late time.Duration
-	// UnresponsiveAfter is how long a broker must fail to respond, or reject connections, before Reachable reports an
-	// error.
+	// UnresponsiveAfter is how long a broker may be unresponsive or refuse connections. After that time, the Reachable
+	// method reports an error.
 	UnresponsiveAfter time.Duration
 }
 

@@ -1,7 +1,7 @@
-// Package producer is the target side of the data path. For each target broker, it builds Produce requests from the
-// next batch of every lane whose partition the broker leads. It keeps many requests in flight and passes each response
-// to its [Lane]. It also queries the target's producer state and log for lanes that must find out which of their
-// batches were stored.
+// Package producer writes batches to the target cluster. It builds Produce requests for each target broker. A request
+// contains the next batch of each partition that the broker leads. The producer keeps many requests in flight and
+// passes each response to the partition's [Lane]. When a lane does not know which of its batches were stored, the
+// producer queries the target's producer state and log.
 //
 // It guarantees the following:
 //   - A lane's batches are sent in order, over one connection at a time.
@@ -10,8 +10,8 @@
 //
 // The producer never resends a batch and never chooses offsets or sequences. The lanes do that.
 //
-// [Producer.Run] owns all goroutines: the control loop, one sender per connection, and one goroutine for each group
-// of producer state queries that start together.
+// [Producer.Run] owns all goroutines. There is one control loop and one sender per connection. Each group of producer
+// state queries also runs in its own goroutine.
 //
 // This package must not import fetcher, mirror, handler or connector.
 package producer

@@ -9,8 +9,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// busyRequests is the number of in-flight requests that keep a nearby broker busy. With fewer requests in flight, the
-// next request is sent without lingering.
+// busyRequests is the number of in-flight requests that is enough to keep a low-latency broker busy. With fewer
+// requests in flight, the sender does not linger before the next request.
 const busyRequests = 4
 
 // link is a connection to one target broker, with its send queue. It connects when there is something to send.
@@ -20,9 +20,9 @@ type link struct {
 	kick   chan struct{} // wakes the sender
 	reads  chan struct{} // semaphore for concurrent log scans
 	limit  sizeLimit
-	later  []*Slot // lanes whose next batch must wait for the next request; used only by the sender
+	later  []*Slot // partitions whose next batch is deferred to the next request; used only by the sender
 
-	mu          sync.Mutex // guards the fields below; the only Conn methods called with it held are getters
+	mu          sync.Mutex // guards the fields below; while it is held, call only the getters of wire.Conn
 	queue       []*Slot    // lanes that may have a batch to send, in FIFO order
 	requests    []*request // in flight, oldest first
 	bytes       int64      // total size of the in-flight requests
@@ -99,9 +99,9 @@ func (l *link) setConn(c *wire.Conn) (previous connectionSizes) {
 	return previous
 }
 
-// waitForWork returns true when there is a batch to send, and false when ctx ends. Before the link connects, lanes that
-// need a producer state query are passed to the control loop. After a disconnect, every lane needs such a query, and
-// should not have to wait for a slow connection attempt to a stopped broker.
+// waitForWork returns true when there is a batch to send, and false when ctx ends. After a disconnect, every partition
+// must query its producer state on the target. waitForWork passes those queries to the control loop before
+// reconnecting, so that a slow connection attempt to a stopped broker does not delay them.
 func (l *link) waitForWork(ctx context.Context) bool {
 	for {
 		for s := l.pop(); s != nil && ctx.Err() == nil; s = l.pop() {
@@ -126,8 +126,8 @@ func (l *link) waitForWork(ctx context.Context) bool {
 	}
 }
 
-// failQueued fails the next batch of every queued lane with err. Each lane then queries the producer state on the
-// current leader.
+// failQueued fails the next batch of every queued partition with err. Each partition then queries its producer state on
+// its current leader.
 func (l *link) failQueued(err error) {
 	f := classify(err)
 	for s := l.pop(); s != nil; s = l.pop() {
@@ -166,10 +166,10 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 	}
 }
 
-// waitToSend returns true when the next request should be built, and false when the connection or ctx has ended. It
-// waits until a lane is queued and the in-flight limit allows another request. On a busy connection, it also waits for
-// more lanes, for at most Linger. That wait ends early when there are as many queued lanes as lanes with batches in
-// flight. Sending one batch per request would cost almost four times the CPU.
+// waitToSend waits until a partition has a batch and the in-flight limit allows another request. It then returns true.
+// It returns false if the connection closes or ctx ends. On a busy connection, it also waits up to Linger for batches
+// from more partitions, because one batch per request would cost almost four times the CPU. It stops lingering once the
+// number of queued partitions reaches the number of partitions with batches in flight.
 func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Timer) bool {
 	lingering := false
 	for {
@@ -239,9 +239,9 @@ func (l *link) build(conn *wire.Conn) *request {
 			l.rejectTooLarge(conn, s)
 			continue
 		}
-		// Two lanes with the same target partition must not share a request. The broker would store only one of the two
-		// batches, and both lanes could accept its response. A second lane can be added at any time, so this is checked
-		// for every request.
+		// Two source partitions can map to the same target partition. Their batches must not share a request: the
+		// broker would store only one batch, and both could be treated as acknowledged. Such a mapping can appear at
+		// any time, so check every request.
 		if r.size > 0 && r.size+r.overhead+n > limit || s.slotCount.Load() > 1 && r.has(s.target) {
 			again = s
 			break
@@ -257,8 +257,9 @@ func (l *link) build(conn *wire.Conn) *request {
 	return r
 }
 
-// seal records the request as in flight and puts its lanes back into the send queue. The argument again is the lane
-// whose batch did not fit into the request; it goes to the front of the queue.
+// seal records the request as in flight and puts its partitions back into the send queue. If a partition's batch did
+// not fit into the request, the caller passes that partition as the argument "again". That partition goes to the front
+// of the queue.
 func (l *link) seal(r *request, again *Slot) {
 	if len(r.items) > 0 {
 		r.seal(l.p.cfg)
@@ -288,9 +289,9 @@ func (l *link) seal(r *request, again *Slot) {
 	}
 }
 
-// redirect reports whether a lane from this connection's send queue no longer uses this connection. It discards a
-// detached lane and forwards other lanes to their current connection. A lane on a dedicated connection returns to the
-// shared connection when it has no batch in flight and its last response was fast.
+// redirect removes a queued partition that no longer uses this connection, and reports whether it did. A detached
+// partition is dropped. Any other such partition is queued on its current connection. A slow partition moves from its
+// dedicated connection back to the shared connection once its last response was fast and it has no batch in flight.
 func (l *link) redirect(s *Slot) bool {
 	if s.detached.Load() {
 		return true
@@ -308,11 +309,11 @@ func (l *link) redirect(s *Slot) bool {
 	return false
 }
 
-// complete removes a request from the in-flight state. It must run before the lanes get their results, because a lane
-// that has all its results may move to another connection immediately.
+// complete removes a request from the in-flight requests. It must run before the results are delivered to the
+// partitions. A partition may move to another connection as soon as it has received all its results.
 //
-// complete also keeps the lanes on their dedicated connection until they have their results, by clearing Slot.fast.
-// Otherwise a lane could move to the shared connection early, and receive the response to a later batch first.
+// complete also clears Slot.fast, which keeps each partition on its dedicated connection until its result is delivered.
+// Otherwise the partition could move to the shared connection too early and receive responses out of order.
 func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) {
 	l.mu.Lock()
 	for i, q := range l.requests {
@@ -341,12 +342,13 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) 
 	l.signal()
 }
 
-// findSlow marks the partitions of an overdue request as slow if that request blocks other partitions. It returns the
-// slow partitions, how long the request has waited, and the connection, which the caller must close. The slow
-// partitions then continue on dedicated connections, and the other partitions on a new shared connection.
+// findSlow checks whether an overdue request is blocking other partitions. If so, it marks the partitions in that
+// request as slow. It returns these partitions, the request's waiting time and the connection. The caller must close
+// the connection. The slow partitions then use dedicated connections, and the other partitions use a new shared
+// connection.
 //
-// findSlow does not close the connection itself, because that can take seconds and lanes acquire l.mu while they hold
-// their own locks.
+// findSlow does not close the connection itself. Closing can take seconds, and holding l.mu for that long would block
+// the partitions.
 func (l *link) findSlow() (slots []*Slot, waited time.Duration, conn *wire.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

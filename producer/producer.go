@@ -57,8 +57,9 @@ type dialFailures struct {
 	err         error
 }
 
-// dialFailureTTL is how long connection failures are still reported after the last attempt. It is longer than the
-// lanes' retry backoff. Failures must expire because a broker that leads no partition is never dialed again.
+// dialFailureTTL is how long a failure to connect to a broker is still reported after the last attempt. It is longer
+// than the retry backoff of a partition. The failure must expire, because the producer never reconnects to a broker
+// that no longer leads any partition.
 const dialFailureTTL = 15 * time.Second
 
 // maxDedicated is the maximum number of dedicated connections for slow partitions, per broker. Additional slow
@@ -78,8 +79,8 @@ func New(cfg Config, deps Deps) *Producer {
 	return p
 }
 
-// Slot registers a lane that writes to the target partition. Several lanes may have the same target partition. Call
-// Attach to start sending.
+// Slot registers a mirrored partition (a lane) with the producer. Several lanes may write to the same target partition.
+// Call Attach to start sending.
 func (p *Producer) Slot(target route.Partition) *Slot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -146,8 +147,9 @@ func (p *Producer) checkBrokers(links []*link) {
 	p.unresponsive, p.unresponsiveAt = unresponsive, since
 }
 
-// dial connects to a broker and records failures for Reachable. Metadata and producer state queries would not reveal an
-// expired certificate or a changed password, because they keep using an existing connection.
+// dial connects to a broker and records any failure, which the Reachable method then reports. Only a new connection
+// reveals an expired certificate or a changed password. Metadata requests and producer state queries do not, because
+// they reuse an existing connection.
 func (p *Producer) dial(ctx context.Context, broker int32) (*wire.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
 	defer cancel()
@@ -313,8 +315,8 @@ func (p *Producer) control(ctx context.Context) {
 	}
 }
 
-// startDueQueries starts the producer state queries that are due. It returns the lanes whose queries are not due yet,
-// and the earliest time at which one of them is due.
+// startDueQueries starts the producer state queries that are due. It returns the partitions that are still waiting, and
+// the time when the next query is due.
 func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later []*Slot, next time.Time) {
 	var now []query
 	later = waiting[:0]
@@ -334,7 +336,8 @@ func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later 
 		default:
 			s.queued.Store(false)
 			if s.lane.Next() != 0 {
-				// Wake the lane again, because Wake calls were ignored while the lane was still marked as queued.
+				// Call Wake again for this partition. Earlier calls were ignored, because the partition was still
+				// marked as queued.
 				s.Wake()
 			}
 		}

@@ -66,10 +66,9 @@ func TestOrderIsKeptAndRequestsAreShared(t *testing.T) {
 	require.Empty(t, problems)
 }
 
-// Regression test: a source topic grew beyond its target's partition count, so two source partitions mapped to one
-// target partition. The check for a shared target partition ran only when a lane started, so the first lane missed the
-// second. The broker stored only one of the two batches in a request, and both lanes treated the response as their
-// acknowledgement.
+// Regression test: when two source partitions map to one target partition, their batches must go into separate
+// requests. The mapping can arise later, when the source topic gains partitions. Both batches used to share a request.
+// The broker stored only one, but both were treated as acknowledged.
 func TestLanesWithSameTargetNeverShareARequest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
@@ -318,8 +317,8 @@ func TestSlowPartitionMovesToDedicatedLinkAndBack(t *testing.T) {
 	require.Equal(t, conns[1], conns[0], "the partition did not return to the shared connection")
 }
 
-// Regression test: a partition could leave its dedicated connection before the lane had received its last response. The
-// next batch could then use the shared connection, and its response could reach the lane first.
+// Regression test: a partition must stay on its dedicated connection until it has received its last response there.
+// Otherwise the next batch could use the shared connection, and the responses could arrive out of order.
 func TestPartitionLeavesDedicatedLinkOnlyAfterItsResponses(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
@@ -339,8 +338,8 @@ func TestPartitionLeavesDedicatedLinkOnlyAfterItsResponses(t *testing.T) {
 	l.with(func() { require.False(t, early) })
 }
 
-// Regression test: a broker stops reading while it throttles, and requests in flight during that time counted as slow.
-// The connection was closed and the partitions moved to dedicated connections, which were throttled too.
+// Regression test: requests that are delayed by broker throttling must not count as slow. The producer used to close
+// the connection and move the partitions to dedicated connections, which the broker throttled too.
 func TestThrottledPartitionIsNotLate(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, func(c *Config) { c.Late, c.MaxRequestBytes = 1500*time.Millisecond, 100 })
@@ -376,8 +375,8 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 	}
 }
 
-// Regression test: closing a TLS connection whose peer does not read takes seconds. The connection was closed with
-// link.mu held, which blocked every lane that called Wake.
+// Regression test: closing a connection must not block the partitions. Closing a TLS connection takes seconds if the
+// peer does not read. The producer used to hold link.mu during that time, which blocked every call to Wake.
 func TestSlowConnectionIsNotClosedUnderLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, func(c *Config) { c.Late = 20 * time.Millisecond })
@@ -418,8 +417,8 @@ func TestDetachedLaneIsNotServed(t *testing.T) {
 	l.with(func() { require.Equal(t, 5, l.sent) })
 }
 
-// Regression test: the in-flight requests metric counted only one of a broker's connections, and it still listed
-// brokers that had left the cluster.
+// Regression test: the in-flight requests metric must count all connections to a broker, and must omit brokers that
+// have left the cluster.
 func TestInFlightMetricSumsOpenConnections(t *testing.T) {
 	t.Parallel()
 	p := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})

@@ -81,7 +81,8 @@ func leaderOf(m *wire.Metadata, target route.Partition) (at wire.PartitionMetada
 	return at, kerr.UnknownTopicOrPartition
 }
 
-// complete passes the result of the query to the lane. The lane then calls Slot.Wake.
+// complete passes the result of a producer state query to the partition that requested it. The partition then calls
+// Slot.Wake.
 func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 	q.slot.queued.Store(false)
 	q.slot.lane.HandleQueryResult(h, f)
@@ -90,8 +91,8 @@ func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 	}
 }
 
-// queryLeader queries the producer state of the partitions that one broker leads, and assigns their lanes to a
-// connection to that broker.
+// queryLeader asks one broker for the producer state of the partitions that it leads. It also assigns each of these
+// partitions to a connection to that broker.
 func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	shared := p.link(leader)
 	parts, leaders := make([]route.Partition, 0, len(qs)), map[route.Partition]int32{}

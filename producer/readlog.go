@@ -21,14 +21,16 @@ const (
 	scanTimeLimit = 5 * time.Second // time limit for one scan of a log; the next query continues the scan
 )
 
-// logQuery is a producer state query that needs a scan of the target log, with its partial result.
+// logQuery is a producer state query that must be answered by scanning the target log. It also holds the partial
+// result.
 type logQuery struct {
 	query
 	result offsets.QueryResult
 }
 
-// scanState holds the progress and the findings of a scan of the target log for one producer ID. Records below the high
-// watermark do not change while the leader stays the same, so the next query continues where the last scan stopped.
+// scanState holds the progress and the findings of a scan of the target log for one producer ID. The next query
+// continues where the last scan stopped. This is safe because records below the high watermark do not change while the
+// leader stays the same.
 type scanState struct {
 	key      scanKey
 	from, at route.Offset
@@ -43,7 +45,7 @@ type scanState struct {
 	stored         offsets.Run // hash of this producer epoch's records, starting at the sequence number in the query
 	timestampsVary bool        // the scanned records with this producer epoch have different timestamps
 
-	replaced bool // the record at the query's From offset was written by another producer or an older epoch
+	replaced bool // another producer or an older epoch wrote the record at the scan's start offset
 }
 
 // scanKey identifies a scan of the target log. The scan restarts if its key changes.
@@ -121,9 +123,10 @@ func (e *incompleteScanError) Error() string {
 	return fmt.Sprintf("still scanning the target log, at offset %d of %d", e.at, e.end)
 }
 
-// readLog searches the target's batch headers for the lane's producer ID, from the checkpoint's target offset to the
-// high watermark. The headers keep the producer ID and the sequence long after the broker's producer state has expired,
-// so records do not have to be matched by content. If the time limit expires first, the next query continues the scan.
+// readLog searches the batch headers in the target log for this partition's producer ID. It scans from the target
+// offset in the checkpoint to the high watermark. The headers still contain the producer ID and sequence number after
+// the broker's producer state has expired, so there is no need to compare record contents. If the scan reaches its time
+// limit, the next query continues it.
 func (p *Producer) readLog(ctx context.Context, q *logQuery, start route.Offset) error {
 	f := &q.slot.read
 	if f.key != q.scanKey() || f.at > q.result.End {
@@ -203,8 +206,9 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 	}
 }
 
-// note records a batch with the lane's producer ID as the last such batch found so far. The digest and timestamp of its
-// last record (scanState.mark) stay zero if compaction has removed that record or the batch cannot be decoded.
+// note remembers a batch as the latest batch with this partition's producer ID. It also stores the digest and timestamp
+// of the batch's last record in scanState.mark. Both stay zero if compaction has removed that record or the batch
+// cannot be decoded.
 func (r *logReader) note(ours batch.Batch) {
 	f := r.state
 	if !f.known || f.epoch != ours.ProducerEpoch() {

@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// logged encodes a batch as stored in a target log. It has producer ID 7, starts at sequence seq, and has the given
-// values at the given offset deltas.
+// logged encodes a batch as a target log would store it. The batch has producer ID 7 and base sequence seq. Its records
+// have the given values and offset deltas.
 func logged(base route.Offset, seq, last int32, deltas []int32, values ...string) batch.Batch {
 	var records []byte
 	for i, v := range values {

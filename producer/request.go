@@ -70,8 +70,8 @@ func (r *request) seal(cfg Config) {
 	r.sent = time.Now()
 }
 
-// complete passes each lane its result. It is called once: by the connection's reader, or by the sender if the request
-// could not be queued.
+// complete delivers the result of each batch to its partition. It is called exactly once, normally by the connection's
+// reader goroutine. If the request could not be queued, the sender goroutine calls it instead.
 func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 	now := time.Now()
 	trip := now.Sub(r.sent)
@@ -132,7 +132,8 @@ func (a *response) count() {
 	}
 }
 
-// taken overwrites the partition number of a response entry that has been used, so that it cannot match another batch.
+// taken is a placeholder partition number. It marks an entry of a Produce response as used, so that the entry cannot
+// match a second batch.
 const taken = -1
 
 // take returns the base offset and the error of a partition, and marks its entry as used.

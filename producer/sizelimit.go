@@ -14,12 +14,13 @@ import (
 )
 
 const (
-	// smallestLimit is the smallest request size limit that the test requests can find, in bytes.
+	// smallestLimit is the lower bound, in bytes, of the search for a broker's request size limit.
 	smallestLimit = 4 << 10
-	// probeAfter is the number of consecutive disconnects that make the producer look for the broker's request size
-	// limit with test requests. Only disconnects that a large request may have caused are counted.
+	// probeAfter is a number of consecutive disconnects. After that many, the producer sends test requests to find the
+	// broker's request size limit. A disconnect counts only if a large request may have caused it.
 	probeAfter = 2
-	// confirmations is how many connections must show the same request size limit before the producer uses that limit.
+	// confirmations is how many times a measured request size limit is verified on new connections before the producer
+	// uses it.
 	confirmations = 2
 )
 
@@ -65,7 +66,8 @@ func (s *sizeLimit) disconnected(err error, sizes connectionSizes) {
 	s.suspect = sizes.lost
 }
 
-// connected updates the limit for a new connection. The broker may have restarted with another config.
+// connected updates the broker's request size limit after a reconnect, because the broker may have restarted with a
+// different config.
 func (s *sizeLimit) connected(ctx context.Context, conn *wire.Conn) {
 	if s.skipConfig {
 		s.skipConfig = false
@@ -127,8 +129,8 @@ func (p *sizeProbe) accepts(ctx context.Context, size int) bool {
 	return false
 }
 
-// findLimit searches for the size of the largest request that the broker accepts. It returns 0 if the broker accepts a
-// request of suspect bytes, or if the result is inconclusive.
+// findLimit searches for the size of the largest request that the broker accepts. The argument "suspect" is a size that
+// seems to be too large. findLimit returns 0 if the broker accepts that size, or if the search is inconclusive.
 func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
 	if p.accepts(ctx, suspect) || !p.accepts(ctx, smallestLimit) {
 		return 0
@@ -141,8 +143,9 @@ func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
 			rejected = size
 		}
 	}
-	// A network failure during the search gives a wrong limit, so verify the limit again. Two accepted requests on one
-	// connection rule out a network that drops connections after a certain time or number of bytes.
+	// Verify the size limit, because a network failure during the search would give a wrong result. Some networks drop
+	// a connection after a certain time or number of bytes. To rule that out, the broker must accept two requests on
+	// the same connection.
 	for range confirmations {
 		for _, size := range []int{accepted, accepted, rejected} {
 			if p.accepts(ctx, size) != (size == accepted) || p.err != nil {
@@ -160,7 +163,8 @@ func (p *sizeProbe) close() {
 	}
 }
 
-// RequestTooLargeError reports a batch that does not fit into a request to its leader, even alone. It was not sent.
+// RequestTooLargeError means that a single batch exceeds the request size limit of the partition leader. The batch was
+// not sent.
 type RequestTooLargeError struct {
 	Cluster    string
 	Broker     int32
@@ -168,10 +172,10 @@ type RequestTooLargeError struct {
 	BatchBytes int
 	Limit      int  // size of the largest request that the broker accepts
 	Overhead   int  // bytes that a request needs in addition to the batch
-	Probed     bool // Limit was found with test requests, not read from the broker's config
+	Probed     bool // true if the size limit was measured with test requests, not read from the config
 }
 
-// Error names the broker, both sizes and the config to change.
+// Error returns a message with the broker, the batch size, the size limit and the config to change.
 func (e *RequestTooLargeError) Error() string {
 	cause := "that is its " + wire.MaxRequestSizeKey
 	if e.Probed {
@@ -185,9 +189,9 @@ func (e *RequestTooLargeError) Error() string {
 // MaxBatchBytes is the size of the largest batch that fits. The lane splits its batches to that size.
 func (e *RequestTooLargeError) MaxBatchBytes() int { return e.Limit - e.Overhead }
 
-// rejectTooLarge fails the lane's next batch if it still exceeds the broker's request size limit. A lane expects its
-// results in order. While earlier batches are in flight, rejectTooLarge therefore only sets a flag, and the lane is
-// queued again after the last of their responses.
+// rejectTooLarge fails a partition's next batch if that batch still exceeds the broker's request size limit. Results
+// must be delivered in order. If earlier batches are in flight, rejectTooLarge therefore only sets a flag. The
+// partition is queued again when those batches have completed.
 func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 	s.waitsForResponses.Store(true)
 	if s.inFlight.Load() > 0 {

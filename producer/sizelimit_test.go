@@ -39,7 +39,8 @@ func TestRequestsShrinkAfterDisconnectsCausedByTheirSize(t *testing.T) {
 	for _, l := range lanes {
 		require.Nil(t, l.tooLarge())
 	}
-	// A lane gets one error for each batch in flight, so the test counts the disconnects on the broker instead.
+	// Count the disconnects on the broker side. The client side sees one error per in-flight batch, not one per
+	// disconnect.
 	require.Positive(t, r.k.oversized.Load())
 	require.LessOrEqual(t, int(r.k.oversized.Load()), probeAfter)
 }

@@ -14,16 +14,17 @@ type Lane interface {
 	// Next returns the size in bytes of the batch that Take would return. It returns 0 if no batch is ready, and a
 	// negative value if the target's producer state must be queried first.
 	Next() int
-	// Take returns the next batch, or nil if none is ready any more. all means that the batch requires acks=all. The
-	// batch must stay valid until HandleResponse, which is called exactly once for it.
+	// Take returns the next batch, or nil if no batch is ready any more. The result "all" is true if the batch requires
+	// acks=all. HandleResponse is called exactly once for the batch, and the batch must stay valid until then.
 	Take() (b batch.Batch, all bool)
-	// SentAll reports that the last batch was sent with acks=all although the lane did not require it.
+	// SentAll tells the partition that its last batch was sent with acks=all, although that batch did not require
+	// acks=all.
 	SentAll()
 	// HandleResponse delivers the result of the oldest batch in flight: its base offset (-1 if unknown) or its error.
-	// all is true if the batch was sent with acks=all.
+	// The argument "all" is true if the batch was sent with acks=all.
 	HandleResponse(all bool, base route.Offset, f *route.PartitionError)
-	// NextQuery returns the producer state query to send now. If no query is due yet, it returns the time at which to
-	// call it again.
+	// NextQuery returns the producer state query to send now. If no query is due yet, it returns the time when the next
+	// query is due.
 	NextQuery() (q offsets.Query, due time.Time)
 	// HandleQueryResult is called once for each producer state query, with its result or its error.
 	HandleQueryResult(h offsets.QueryResult, f *route.PartitionError)
@@ -41,9 +42,9 @@ type Slot struct {
 	link     atomic.Pointer[link]
 
 	dedicated atomic.Bool // the lane uses a dedicated connection because its responses were slow
-	fast      atomic.Bool // the last response on the dedicated connection was fast, and the lane has received it
+	fast      atomic.Bool // the latest response on the dedicated connection was fast and has been delivered
 
-	inFlight          atomic.Int32 // batches taken from the lane whose result the lane has not received yet
+	inFlight          atomic.Int32 // number of this partition's batches that are still waiting for a result
 	waitsForResponses atomic.Bool  // Wake must be called when inFlight reaches 0
 
 	linkBatches int       // batches in flight on the connection; guarded by link.mu

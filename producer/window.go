@@ -13,7 +13,7 @@ const (
 	windowSlots         = 10 // number of throughput samples, each covering windowTime
 	windowTime          = 200 * time.Millisecond
 	latencyKept         = 64
-	minTripTTL          = 10 * time.Second // the minimum round-trip time expires, because the network path may change
+	minTripTTL          = 10 * time.Second // lifetime of the measured minimum round-trip time; the network path may change
 )
 
 // window measures a connection's throughput and latency, and derives the in-flight limits from them. It is guarded by
@@ -31,9 +31,9 @@ type window struct {
 	counted     int
 }
 
-// observe records a completed request. alone means that no other request was in flight when it was sent. Only such a
-// request may raise the minimum round-trip time. Other round trips include queueing, so using them would raise the
-// in-flight limit and make the queue grow further.
+// observe records the size and round-trip time of a completed request. The argument "alone" is true if no other request
+// was in flight when this request was sent. Only such a request may raise the minimum round-trip time. The round trips
+// of other requests include queueing time. Using them would raise the in-flight limit and make the queue even longer.
 func (w *window) observe(now time.Time, bytes int64, trip time.Duration, alone bool) {
 	w.acked += bytes
 	w.responses++

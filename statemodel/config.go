@@ -4,8 +4,8 @@ import "time"
 
 // Config holds the timeouts of a Model.
 type Config struct {
-	// ResetTimeout is how long Reset keeps waiting after the most recent partition finished draining. The partitions
-	// that have already drained are not mirrored by any worker during that wait.
+	// ResetTimeout limits how long Reset waits for the next partition to finish draining. The timer restarts each time
+	// a partition finishes. During this wait, no worker mirrors the partitions that have already drained.
 	ResetTimeout time.Duration
 }
 

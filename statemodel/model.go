@@ -91,9 +91,9 @@ func (e *TransitionError) Error() string {
 	return fmt.Sprintf("%s: invalid state transition from %s to %s", e.Partition, e.From, e.To)
 }
 
-// Transition moves a partition to a state and returns when it has reached that state. It returns a *TransitionError or
-// an error from Partitions, and the partition is then in ERROR. If ctx is canceled, it returns the context's error and
-// leaves the state unchanged.
+// Transition moves a partition to the given state and waits until it is there. A failure puts the partition in ERROR
+// and returns either a *TransitionError or the error from starting or stopping the partition. If ctx is canceled,
+// Transition returns the context's error and leaves the state unchanged.
 func (m *Model) Transition(ctx context.Context, p route.Partition, from, to State) error {
 	e, err := m.acquire(ctx, p)
 	if err != nil {
@@ -137,9 +137,9 @@ func isValidTransition(from, to State) bool {
 
 // Reset moves partitions to OFFLINE concurrently. It is called when the worker stops being a member of its cluster.
 //
-// Reset stops waiting when no partition has finished draining for ResetTimeout, for example because a broker is down.
-// The remaining partitions keep draining in the background. Another worker may take them over in the meantime. That is
-// safe, because a takeover checks which records the target already has, as it does after a crash.
+// Reset stops waiting if no partition finishes draining within ResetTimeout, for example because a broker is down. The
+// remaining partitions keep draining in the background. Another worker may take them over in the meantime. This is
+// safe, because the new worker first checks which records the target already has, as it does after a crash.
 func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

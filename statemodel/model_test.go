@@ -183,8 +183,8 @@ func TestResetStopsPartitionsConcurrently(t *testing.T) {
 	}
 }
 
-// Regression test: a stopping worker waited for the partitions of a broker that was down (26 seconds with the default
-// timeouts) before it left the cluster. No worker mirrored its other partitions during that time.
+// Regression test: a stopping worker must leave the cluster promptly even if a broker is down. It used to wait 26
+// seconds for that broker's partitions, and no worker mirrored its other partitions during that time.
 func TestResetDoesNotWaitForUndrainablePartition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -217,8 +217,8 @@ func TestResetDoesNotWaitForUndrainablePartition(t *testing.T) {
 	})
 }
 
-// With arbitrary concurrent transitions, those of one partition never overlap, and the model's state matches the
-// partitions that are running.
+// The test runs random transitions concurrently. Two transitions of the same partition must never overlap. The states
+// in the model must match the partitions that are actually running.
 func TestTransitionsOfOnePartitionNeverOverlap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -18,7 +18,7 @@ func (m *Model) Suspend() {
 	if !first {
 		return
 	}
-	m.deps.Partitions.Suspend() // suspend the partitions before publishing the event, which is less urgent
+	m.deps.Partitions.Suspend() // suspend first, because that is more urgent than publishing the event
 	m.deps.Events.Emit(events.Event{
 		Type: events.LeaseLost, Severity: events.Warning,
 		Message: "the coordinator is not responding; partitions are suspended until their ownership is confirmed",

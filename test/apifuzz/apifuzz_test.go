@@ -52,8 +52,8 @@ func (l *lab) write(t *testing.T, name, text string) string {
 	return path
 }
 
-// start builds a program, runs it until the test ends, and returns the base URL of its API. The argument more is
-// appended to the program's configuration file.
+// start builds a program, runs it until the test ends, and returns the base URL of its API. The text in the argument
+// "more" is appended to the program's configuration file.
 func (l *lab) start(t *testing.T, program, more string, args ...string) string {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
@@ -109,8 +109,8 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 	}
 }
 
-// otherMethods names the schemathesis check of the Allow header. Only a controller can pass it, because only a
-// controller serves every HTTP method of a path.
+// otherMethods is the name of the schemathesis check for the HTTP Allow header. Only a controller can pass this check,
+// because the other processes do not serve every HTTP method of a path.
 const otherMethods = "allow_header_conformance"
 
 func TestStandaloneMatchesOpenAPI(t *testing.T) {

@@ -50,7 +50,8 @@ func launch(name, dir string, args ...string) (*kafkatest.Program, error) {
 	return p, nil
 }
 
-// floor returns the minimal mirror in test/bench/floor as a benchmark candidate, with additional flags.
+// floor returns a benchmark candidate that runs the minimal baseline mirror (test/bench/floor) with the given extra
+// flags.
 func (l *testEnv) floor(name string, flags ...string) candidate {
 	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
 		args := []string{

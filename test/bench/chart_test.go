@@ -25,10 +25,10 @@ func TestChartShowsMeasuredResults(t *testing.T) {
 	require.Equal(t, chart, read(path), "the chart is stale; run: go test ./test/bench -run Chart -update")
 }
 
-// chartCase is one row of the chart: a case in a part of the benchmark, and its labels.
+// chartCase is one row of the chart. It identifies a benchmark case and holds the labels to show for it.
 type chartCase struct{ part, name, label, detail string }
 
-// measured returns one cell of the results table that the benchmark wrote for a part.
+// measured returns one cell from the results table of the given benchmark.
 func measured(t *testing.T, document string, c chartCase, mirror, column string) string {
 	t.Helper()
 	part, name := c.part, c.name

@@ -14,8 +14,9 @@ import (
 type testSize struct {
 	partitions int // number of partitions under load
 	rate       int // records per second, over all partitions
-	// short and usual are ZooKeeper session timeouts. Each fault is injected several times with the short timeout.
-	// Faults whose recovery time depends on the timeout are also injected once with the usual (default) timeout.
+	// The constants "short" and "usual" are ZooKeeper session timeouts; "usual" is the default. Each fault is injected
+	// several times with the short timeout. If the recovery time depends on the timeout, the fault is also injected
+	// once with the default timeout.
 	short, usual time.Duration
 	rounds       int
 	calm         time.Duration // extra time without faults before each fault, to measure the baseline
@@ -41,8 +42,8 @@ func (l *testEnv) testSize() testSize {
 // scalePartitions is the number of partitions per topic in the scale test.
 const scalePartitions = 10
 
-// cluster measures how a cluster of workers handles processes that start and stop under load, and how it scales to
-// thousands of partitions.
+// cluster runs the cluster benchmark. It measures the effect of starting and stopping processes under load, and how a
+// cluster scales to thousands of partitions.
 func (l *testEnv) cluster(ctx context.Context) (rep *report, err error) {
 	if err := l.build(ctx, "cmd/worker", "cmd/controller"); err != nil {
 		return nil, err
@@ -78,7 +79,7 @@ func (l *testEnv) cluster(ctx context.Context) (rep *report, err error) {
 			}
 		})
 		if !l.opts.quick {
-			running.Wait() // the results of -quick are not meaningful, so its tests may run concurrently
+			running.Wait() // with -quick the timings do not matter, so the tests may run concurrently
 		}
 	}
 	running.Wait()

@@ -23,7 +23,7 @@ import (
 const (
 	kindController = "controller"
 	kindWorker     = "worker"
-	// deploymentTimeout is how long a new deployment may take until every worker has partitions.
+	// deploymentTimeout is how long to wait for every worker of a new deployment to be assigned partitions.
 	deploymentTimeout = 3 * time.Minute
 )
 
@@ -50,8 +50,8 @@ type member struct {
 	base     string // base URL of the API; empty until known
 }
 
-// newDeployment returns a Causeway cluster that has no processes yet. The cluster mirrors the topics whose names
-// consist of its own name and a numeric suffix.
+// newDeployment returns a Causeway cluster that has no processes yet. The cluster mirrors every topic that is named
+// after the cluster, with a numeric suffix.
 func (l *testEnv) newDeployment(zookeeper *kafkatest.ZooKeeper, name string, session time.Duration) *deployment {
 	client := &http.Client{
 		Timeout:       10 * time.Second,
@@ -211,8 +211,8 @@ type request struct{ method, path, body string }
 
 func get(path string) request { return request{method: http.MethodGet, path: path} }
 
-// call sends a request to a controller or worker and decodes the response, unless into is nil. The status is 0 if there
-// was no response.
+// call sends a request to a controller or worker. It decodes the response into the argument "into", if that is not nil.
+// The returned status is 0 if there was no response.
 func (c *deployment) call(ctx context.Context, m *member, r request, into any) (status int, err error) {
 	base, err := c.api(m)
 	if err != nil {

@@ -3,6 +3,7 @@
 //
 //	go run ./test/bench [-parts volume,wan,replicas,hot,filter,latency,gateway,gateway-latency,spill,purgatory,handover,cluster] [-pairs 5] [-records N] [-quick] [-out FILE]
 //
-// It starts the brokers and mirrors itself, and stops them and removes its temporary directory on exit. Each mirror is
-// measured from outside, as a separate process. For the spill and the purgatory, it runs their Go benchmarks.
+// The command starts the brokers and mirrors itself. On exit, it stops them and removes its temporary directory. Each
+// mirror runs as a separate process and is measured from outside. To measure spilling to disk and the purgatory
+// package, the command runs their Go benchmarks.
 package main

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// filter measures the cost of filtering every record and of transforming every record, compared with a plain copy and
-// with a consumer and producer.
+// filter measures the cost of filtering every record and of transforming every record. It compares both with an
+// unfiltered copy, and with a mirror that uses an ordinary consumer and producer.
 func (l *testEnv) filter(ctx context.Context) (*report, error) {
 	const (
 		keepAll    = "route:\n  topics:\n    overrides:\n      TOPIC:\n        filter:\n          key:\n            matches: '^key-'\n"

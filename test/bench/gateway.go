@@ -59,8 +59,8 @@ func (l *testEnv) gatewayLatency(ctx context.Context) (rep *report, err error) {
 	return l.measureLatency(ctx, 20*time.Second, candidate{name: "source"}, l.causeway("direct", "", "--start", "latest"), l.viaGateways("both", g.from, g.to, "--start", "latest"))
 }
 
-// viaGateways returns a benchmark candidate that runs Causeway through the gateways at the addresses from (source) and
-// to (target). An empty address means a direct connection.
+// viaGateways returns a benchmark candidate that runs Causeway through gateways. The arguments "from" and "to" are the
+// addresses of the source and target gateways. An empty address means a direct connection.
 func (l *testEnv) viaGateways(name, from, to string, flags ...string) candidate {
 	mirror := l.causeway(name, "", flags...)
 	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {

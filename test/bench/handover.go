@@ -10,11 +10,12 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// handoverGoal is the extra pause, in milliseconds, that a handover may add to a partition. The baseline is the longest
-// pause measured without a handover.
+// handoverGoal is how much longer, in milliseconds, a partition may pause when it moves to another worker. The baseline
+// is the longest pause measured while no partition moves.
 const handoverGoal = 50
 
-// handover measures how long a partition pauses when its owner changes and two workers may mirror it at the same time.
+// handover measures how long a partition pauses when it moves to another worker. In this benchmark, the old and the new
+// worker may mirror the partition at the same time.
 func (l *testEnv) handover(ctx context.Context) (rep *report, err error) {
 	if err := l.build(ctx, "cmd/worker", "cmd/controller"); err != nil {
 		return nil, err
@@ -134,7 +135,8 @@ func (d *faultTest) paired(ctx context.Context) (bool, error) {
 	return n == d.deployment.replicas*d.probe.partitions, err
 }
 
-// failOver kills a worker of a topic with hot standbys, and restarts it after other workers have replaced it.
+// failOver kills one of the workers that mirror a topic with hot standbys. It restarts the worker after other workers
+// have taken over its partitions.
 func (d *faultTest) failOver(ctx context.Context, round int) error {
 	if err := until(ctx, settleWithin, func() (bool, error) { return d.paired(ctx) }); err != nil {
 		return fmt.Errorf("wait for hot standbys: %w", err)

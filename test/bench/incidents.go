@@ -12,10 +12,10 @@ import (
 const (
 	// aftermath is how long measurement continues after recovery from a fault, to catch delayed effects.
 	aftermath = time.Second
-	// noise is the extra pause that is tolerated for a partition that a fault should not affect. Pauses vary by this
-	// much on the test machine even without a fault.
+	// noise is the measurement tolerance for pauses of partitions that a fault should not affect. On the test machine,
+	// pauses vary by this much even without a fault.
 	noise = 0.1 // seconds
-	// settleWithin is how long recovery from a fault may take in addition to the ZooKeeper session timeout.
+	// settleWithin is the time allowed for recovery from a fault. The ZooKeeper session timeout is added to it.
 	settleWithin = time.Minute
 	// outcomeEvery is the interval for checking whether a controller accepts writes again.
 	outcomeEvery = 20 * time.Millisecond
@@ -29,8 +29,8 @@ type faultTest struct {
 	size       testSize
 	mark       string // suffix of each event name in the results table
 	topicCount int    // counter for topic names
-	// extraMoves holds, for each injected fault, the number of partition moves that were not needed to balance the
-	// workers.
+	// extraMoves holds the number of unnecessary partition moves after each injected fault. A move is unnecessary if it
+	// is not needed to balance the workers.
 	extraMoves []float64
 }
 
@@ -97,12 +97,12 @@ type impact struct {
 	moved    int     // partitions whose owner changed
 	resumed  float64 // time until the last moved partition received records again
 	paused   float64 // longest time without new records on a moved partition
-	others   float64 // longest pause of a partition that did not move, minus the longest pause before the fault
+	others   float64 // how much the fault lengthened the longest pause of the partitions that did not move
 	repeated float64 // duplicated records
 }
 
-// runIncident injects a fault whose effects last about the given duration. It waits until the partitions are assigned
-// as expected and all target partitions receive records again.
+// runIncident injects a fault. The given duration is roughly how long its effects last. runIncident then waits until
+// the partitions are assigned as expected and all target partitions receive records again.
 func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incident func() error, over func(owners map[int]string) bool) (impact, error) {
 	calm := time.Now()
 	if err := pause(ctx, lasts+d.size.calm); err != nil {
@@ -139,8 +139,8 @@ func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incide
 	return t, nil
 }
 
-// gaps measures how long the partitions have paused since a fault. The argument at is the time of the fault. The
-// argument calm is the start of the fault-free period that serves as the baseline.
+// gaps measures how long the partitions have paused since a fault. The argument "at" is the time of the fault. The
+// baseline is a fault-free period, which starts at the time "calm".
 func (d *faultTest) gaps(before, after map[int]string, calm, at, now time.Time) impact {
 	var t impact
 	usual := 0.0

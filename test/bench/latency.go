@@ -82,7 +82,7 @@ func (r *report) addDelays(name, candidate string, all []delays) {
 	r.results.add(name, candidate,
 		decimal(pick(func(d delays) float64 { return d.p50 }), 1), decimal(pick(func(d delays) float64 { return d.p99 }), 1),
 		decimal(pick(func(d delays) float64 { return d.p999 }), 1), decimal(pick(func(d delays) float64 { return d.largest }), 1),
-		// The CPU use, as a percentage of one core, is the records per second divided by the records per CPU second.
+		// Compute the CPU use as a percentage of one core: divide records per second by records per CPU second.
 		decimal(pick(func(d delays) float64 { return 100 * d.rate / d.perCPU }), 1),
 		thousands(pick(func(d delays) float64 { return d.resident })), strconv.Itoa(len(all)), notes(results))
 }

@@ -55,8 +55,8 @@ func between(a, b sample) result {
 	return r
 }
 
-// watch measures a running mirror until the target topic has the expected number of records. If the run exceeds the
-// time limit, its progress up to then is measured.
+// watch measures a running mirror until the target topic has the expected number of records. If the time limit expires
+// first, the result covers the records copied so far.
 func watch(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkatest.Program, job runLimits) result {
 	deadline := time.Now().Add(job.limit)
 	tick := time.NewTicker(pollEvery)

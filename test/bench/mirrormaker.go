@@ -11,7 +11,7 @@ import (
 )
 
 // mirrorMaker runs MirrorMaker 2 in dedicated mode, tuned for throughput as vendors recommend. Each benchmark run uses
-// its own name as the source cluster alias, so it has its own offsets and its own target topic prefix.
+// a different source cluster alias. Runs therefore share neither offsets nor target topics.
 func (l *testEnv) mirrorMaker() candidate {
 	return candidate{name: "mm2", start: func(r jobRun) (*kafkatest.Program, error) {
 		if l.mm2Jars == "" {

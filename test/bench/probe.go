@@ -24,8 +24,8 @@ const (
 	probeMaxSeconds = 24 * 3600
 )
 
-// probe produces numbered records to a source topic at a steady rate, and consumes the target topic to record when each
-// partition receives records. It runs two goroutines, and the end method waits for them.
+// probe produces numbered records to a source topic at a steady rate. It also consumes the target topic and notes the
+// arrival times for each partition. Its end method waits for both goroutines to exit.
 type probe struct {
 	l          *testEnv
 	topic      string

@@ -25,8 +25,8 @@ func newReport(about string) *report {
 	}
 }
 
-// add adds the results of a finished benchmark case: the medians of each mirror, and the ratios between the pairs of
-// mirrors that were selected for comparison.
+// add adds the results of a finished benchmark case to the report. It adds each mirror's median values, and the ratios
+// between selected pairs of mirrors.
 func (r *report) add(s *series) {
 	for _, name := range s.order {
 		results := s.results[name]
@@ -56,7 +56,7 @@ func (r *report) String() string {
 	return b.String()
 }
 
-// resultColumns holds one list of values per measured quantity, with one value per run, in the order of the runs.
+// resultColumns holds one column for each measured quantity. A column has one value per benchmark run, in run order.
 type resultColumns struct{ rate, perCPU, resident, peak []float64 }
 
 func columns(results []result) resultColumns {
@@ -94,8 +94,8 @@ func notes(results []result) string {
 	return strings.Join(order, "; ")
 }
 
-// section replaces the text between the HTML comments that delimit one benchmark's section. If the document lacks these
-// comments, it appends them together with the text.
+// section replaces one benchmark's section of a document. HTML comments mark the start and end of the section. If the
+// document has no such section, the section is appended.
 func section(document, part, text string) (string, error) {
 	begin, end := fmt.Sprintf("<!-- bench %s: generated, begin -->", part), fmt.Sprintf("<!-- bench %s: generated, end -->", part)
 	text = "\n" + strings.TrimSpace(text) + "\n"

@@ -26,7 +26,7 @@ const (
 	commitEvery = 6 * time.Second
 	// moreEvery is the interval for checking whether an added topic is ONLINE.
 	moreEvery = 5 * time.Millisecond
-	// trailingWrites is how long ZooKeeper writes for a topic may continue after it is ONLINE.
+	// trailingWrites is how long a topic's znodes may still be updated after its partitions are ONLINE.
 	trailingWrites = time.Second
 )
 
@@ -138,7 +138,7 @@ func (m *scaleTest) start(ctx context.Context, event string, workers []string, m
 	return nil
 }
 
-// grow adds topics one at a time, and counts how many of the existing topics had their znodes changed in the meantime.
+// grow adds topics one at a time. It counts the existing topics whose znodes change as a side effect.
 func (m *scaleTest) grow(ctx context.Context) error {
 	if err := pause(ctx, m.size.rest); err != nil {
 		return err
@@ -203,8 +203,8 @@ func (m *scaleTest) add(ctx context.Context, event, topic string) error {
 // packetsReceived is ZooKeeper's counter of requests from all clients.
 const packetsReceived = "zk_packets_received"
 
-// singleWorker assigns all partitions to one worker. It measures idle resource use, one commit of every checkpoint, and
-// shutdown.
+// singleWorker assigns all partitions to one worker. It measures the worker's resource use when idle, the time to
+// commit all checkpoints, and the shutdown time.
 func (m *scaleTest) singleWorker(ctx context.Context) error {
 	if err := m.start(ctx, "cold start", testWorkers()[:1], scaleMemory); err != nil {
 		return err

@@ -14,11 +14,12 @@ const (
 	treeSession = 30 * time.Second
 	// treeReads is the number of concurrent reads.
 	treeReads = 32
-	// burstEnds is the minimum pause between two checkpoint writes for them to count as separate commits.
+	// burstEnds is the pause that separates two bursts of checkpoint writes. Writes that are closer together count as
+	// one commit.
 	burstEnds = 500 * time.Millisecond
 )
 
-// tree reads the znodes of a Helix cluster and of the offsets group that has the same name.
+// tree reads the znodes of a Helix cluster, and the offset znodes of the consumer group with the same name.
 type tree struct {
 	conn *zk.Conn
 	name string

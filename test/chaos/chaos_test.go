@@ -16,7 +16,7 @@ import (
 )
 
 // smokeSeed is the fixed random seed of the short chaos test, so that every code change is checked against the same
-// faults. This seed enables handover: overlap and hot standbys.
+// faults. With this seed, the cluster uses hot standbys and the setting "handover: overlap".
 const smokeSeed = 104
 
 // settings reads CHAOS_SEED and CHAOS_FOR. Without CHAOS_SEED, the default short run uses smokeSeed and all other runs
@@ -76,9 +76,9 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// play injects each fault at its scheduled time, or later if the previous fault of the same component is still in
-// effect. No fault starts after the given deadline. Otherwise, on a slow machine, the broker faults would continue long
-// after all other faults.
+// play injects each fault at its scheduled time. If the same component still has an earlier fault, the new fault is
+// delayed. No fault starts after the given deadline. Without the deadline, delayed broker faults would continue long
+// after all other faults on a slow machine.
 func (s *environment) play(ctx context.Context, schedule []action, until time.Duration) error {
 	sequences := map[string][]action{}
 	for _, a := range schedule {

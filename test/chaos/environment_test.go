@@ -37,7 +37,7 @@ const (
 // ownershipMode holds the settings that let two workers own a partition at the same time.
 type ownershipMode struct {
 	handover string
-	replicas int // workers per partition, for the topics that are neither purged nor recreated
+	replicas int // number of workers per partition; not used for topics that the test purges or recreates
 }
 
 func ownershipModeOf(seed uint64) ownershipMode {
@@ -123,7 +123,7 @@ server: {listen: %q}
 		zookeeper, group, session, group, id, s.ownership.handover, listen)
 }
 
-// caughtUp waits until every record that is in the source now has been mirrored and committed.
+// caughtUp waits until all records currently in the source have been mirrored and committed.
 func (s *environment) caughtUp(ctx context.Context) error {
 	deadline := time.Now().Add(recoveryTimeout)
 	for topic := range s.feeds {
@@ -139,7 +139,8 @@ func (s *environment) caughtUp(ctx context.Context) error {
 	return nil
 }
 
-// callAPI sends a request and decodes the JSON response if into is not nil. Any status other than 2xx is an error.
+// callAPI sends a request and decodes the JSON response into the argument "into", if that is not nil. Any status other
+// than 2xx is an error.
 func callAPI(ctx context.Context, method, address, body string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -232,8 +232,8 @@ func client(of *kafkatest.Cluster) (*kgo.Client, error) {
 	return cl, nil
 }
 
-// inSync waits until all replicas of all topics are in sync. After a while it tolerates one missing replica per
-// partition: a Kafka 3.9.2 follower was seen to stay out of the ISR for minutes, and that should not abort the run.
+// inSync waits until all replicas of all topics are in sync. After a while, it accepts one out-of-sync replica per
+// partition. A Kafka 3.9.2 follower sometimes stays out of the ISR for minutes, which should not fail the test.
 func inSync(ctx context.Context, of *kafkatest.Cluster) error {
 	started := time.Now()
 	return admin(ctx, of, func(ctx context.Context, adm *kadm.Client) error {
@@ -278,7 +278,7 @@ func moveLeaders(ctx context.Context, of *kafkatest.Cluster) error {
 	})
 }
 
-// purge deletes all records of one partition of the topic that is reserved for record deletion.
+// purge deletes all records from one partition. It uses a topic that is set aside for this fault.
 func (s *environment) purge(ctx context.Context, partition int32) error {
 	return admin(ctx, s.source(), func(ctx context.Context, adm *kadm.Client) error {
 		var before kadm.Offsets

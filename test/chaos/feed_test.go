@@ -30,7 +30,8 @@ type feed struct {
 	ended chan struct{}
 
 	mu sync.Mutex
-	// Guarded by mu; the acknowledged records of each partition, in order; empty if txn is set.
+	// ledger lists the acknowledged records of each partition, in order. It stays empty if the producer uses
+	// transactions. It is guarded by mu.
 	ledger      map[int32][]entry
 	next        int   // guarded by mu; number of the next record
 	incarnation int   // guarded by mu
@@ -86,7 +87,8 @@ func (f *feed) run(ctx context.Context) error {
 		return fmt.Errorf("create producer: %w", err)
 	}
 	defer cl.Close()
-	// Always finish a group of records, so that every record written to the source is also listed for verification.
+	// Always finish the current group of records. Otherwise a record could reach the source but be missing from the
+	// list of expected records.
 	whole := context.WithoutCancel(ctx)
 	for n := 0; ctx.Err() == nil; n++ {
 		started := time.Now()

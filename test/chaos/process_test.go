@@ -27,8 +27,8 @@ type actor struct {
 	peak int // guarded by mu; peak resident memory in bytes, across restarts
 }
 
-// newActor prepares a process. file returns its configuration for the given ZooKeeper and listen addresses. The process
-// is killed when the test ends.
+// newActor prepares a process, which is killed when the test ends. The function "file" builds the process's
+// configuration from a ZooKeeper address and a listen address.
 func newActor(t *testing.T, program, id, zookeeper string, file func(zookeeper, listen string) string) *actor {
 	t.Helper()
 	link, err := kafkatest.NewProxy(zookeeper)

@@ -73,8 +73,8 @@ func (s *environment) verify(t *testing.T) {
 // eventTimeout is how long a worker's event may take to reach a controller, which polls every few seconds.
 const eventTimeout = 20 * time.Second
 
-// reportedEvents reads the skipped ranges from the controller's API, as an operator would, and the other events from
-// the logs.
+// reportedEvents collects the events that the workers reported. It reads events about skipped offsets from the
+// controller's API, as an operator would. It reads all other events from the logs.
 func (s *environment) reportedEvents(t *testing.T) eventReport {
 	t.Helper()
 	var list struct {
@@ -100,12 +100,12 @@ type eventReport struct {
 	spilled, full int // number of spill_started and disk_full events
 }
 
-// check compares the records that were produced to a source partition with the records on the target. It identifies
-// records by their numbers, and returns the first few differences.
+// check compares the records produced to a source partition with the records on the target. It identifies each record
+// by its number, and returns the first few differences.
 //
-// A record may be missing from the target if an event reports its offset as skipped, or if it was at the end of a
-// source topic that was then deleted. A record that is reported as skipped may still be on the target, but only if a
-// duplicates_possible event includes its offset. That happens when a worker is killed with records in flight and the
+// A record may be missing from the target in two cases: an event reports its offset as skipped, or the source topic was
+// deleted before the record was mirrored. A skipped record may still be on the target, but only if a
+// duplicates_possible event includes its offset. This happens when a worker is killed with records in flight and the
 // source then deletes those records. The next worker cannot determine whether they were written.
 func (d *eventReport) check(topic string, p int32, given []entry, copied []int) (problems []string) {
 	const few = 5
@@ -135,7 +135,8 @@ func (d *eventReport) check(topic string, p int32, given []entry, copied []int) 
 			return problems
 		}
 	}
-	overstated := false // a wrongly reported skip is listed only once, so that it does not hide later losses
+	// Report only once that records were wrongly marked as skipped. Repeated reports would hide later data loss.
+	overstated := false
 	for i, e := range given {
 		reported := covers(d.skipped, topic, p, e.offset)
 		switch {
@@ -152,17 +153,17 @@ func (d *eventReport) check(topic string, p int32, given []entry, copied []int) 
 	return problems
 }
 
-// mayBeWritten reports whether a duplicates_possible event covers a skipped offset, or the first offset after the
-// skipped range. The second case means that a worker found writes of the previous owner when it started a new producer
-// epoch (docs/adr/013).
+// mayBeWritten reports whether a skipped record may be on the target anyway. That is the case if a duplicates_possible
+// event covers the record's offset, or the first offset after the skipped range. A worker reports the latter when it
+// starts a new producer epoch and finds records that the previous worker wrote (docs/adr/013).
 func (d *eventReport) mayBeWritten(topic string, p int32, offset int64) bool {
 	return covers(d.uncertain, topic, p, offset) || slices.ContainsFunc(d.skipped, func(gap apiEvent) bool {
 		return covers([]apiEvent{gap}, topic, p, offset) && covers(d.uncertain, topic, p, gap.LastOffset+1)
 	})
 }
 
-// latest keeps only the last event for each skipped offset range, which is identified by its last offset. A later event
-// reports a smaller range if more records turn out to be on the target.
+// latest keeps only the newest event for each range of skipped offsets. Events with the same last offset describe the
+// same range. A newer event reports a smaller range if some of the records turn out to be on the target.
 func latest(all []apiEvent) []apiEvent {
 	return slices.DeleteFunc(slices.Clone(all), func(e apiEvent) bool {
 		return slices.ContainsFunc(all, func(later apiEvent) bool {
@@ -182,8 +183,8 @@ func covers(all []apiEvent, topic string, p int32, offset int64) bool {
 	})
 }
 
-// deletedEnd reports whether record i is among the last records of a topic that was deleted before those records were
-// mirrored.
+// deletedEnd reports whether record i was lost because its source topic was deleted before the mirror reached the end
+// of the log.
 func deletedEnd(given []entry, present []bool, i int) bool {
 	if given[i].incarnation == given[len(given)-1].incarnation {
 		return false
@@ -198,8 +199,8 @@ func deletedEnd(given []entry, present []bool, i int) bool {
 
 var logged = regexp.MustCompile(`event: .*?: type=(\S+) .* topic=(\S+) partition=(\d+)(?: first_offset=(\d+) last_offset=(\d+))?`)
 
-// logged reads events from the workers' logs. Events that are not errors do not survive a process restart anywhere
-// else.
+// logged reads events from the workers' logs. After a worker restarts, its logs are the only place that still has the
+// non-error events.
 func (s *environment) logged(t *testing.T) (d eventReport) {
 	t.Helper()
 	for _, w := range s.workers {

@@ -35,8 +35,8 @@ func (b *controllerProcess) send(t *testing.T, method, path, body string) (code 
 	return resp.StatusCode, string(text)
 }
 
-// partitionStates returns the states of a topic's partitions and the sum of their acknowledged offsets, from the API at
-// base.
+// partitionStates queries the API at the given base URL. It returns the states of a topic's partitions and the sum of
+// their acknowledged offsets.
 func partitionStates(t *testing.T, base, topic string) (states []string, acked int64) {
 	t.Helper()
 	var list struct {
@@ -130,8 +130,9 @@ func (d *smallCluster) hasPendingCommands(t *testing.T) bool {
 	return len(names) > 0
 }
 
-// TestPartitionIsResetByItsWorker resets a partition to the earliest offset, both while its worker is running and while
-// it is stopped. Each reset must mirror the partition again exactly once, and is reported in events.
+// TestPartitionIsResetByItsWorker resets a partition to the earliest offset, first while its worker is running and then
+// while the worker is stopped. After each reset, the partition must be mirrored again exactly once, and an event must
+// report the reset.
 func TestPartitionIsResetByItsWorker(t *testing.T) {
 	t.Parallel()
 	d := newSmallCluster(t, "reset-by-worker", 1<<20)

@@ -74,8 +74,8 @@ func (c *chaos) disconnect(link *kafkatest.Proxy, duration time.Duration) {
 const (
 	// pastSession is long enough for a ZooKeeper session to expire.
 	pastSession = session + 2*time.Second
-	// withinSession is an outage duration between two thirds of the ZooKeeper session timeout and the full timeout. The
-	// worker suspends its partitions, but its session does not expire.
+	// withinSession is the duration of a ZooKeeper outage. It is longer than two thirds of the session timeout, so the
+	// worker suspends its partitions. It is shorter than the full timeout, so the session does not expire.
 	withinSession = session * 3 / 4
 )
 

@@ -71,7 +71,7 @@ func (b *controllerProcess) post(t *testing.T, path, body string, status int) {
 	}
 }
 
-// caughtUp waits until every record that is in the topic now has been mirrored and committed.
+// caughtUp waits until all records currently in the topic have been mirrored and committed.
 func (b *controllerProcess) caughtUp(t *testing.T, topic string) {
 	t.Helper()
 	q := url.Values{"topic": {topic}, "lag": {"0"}, "timeout": {"10s"}}

@@ -13,8 +13,8 @@ import (
 
 const partitions = 4
 
-// TestC10WorkerHandovers hands partitions from one worker to another under load, for each way in which a worker can
-// lose them.
+// TestC10WorkerHandovers moves partitions from one worker to another under load. It covers every way in which a worker
+// can lose its partitions.
 func TestC10WorkerHandovers(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -65,8 +65,8 @@ func TestC10WorkerHandovers(t *testing.T) {
 	l.assign(t, topic, partitions, "one")
 	one.caughtUp(t, topic, partitions)
 	require.NoError(t, two.run.Resume())
-	// The resumed worker may answer one more API request before it notices that it was paused. Then it suspends all
-	// partitions and rejoins the cluster without any.
+	// The resumed worker may answer one more API request before it notices that it was paused. It then suspends all
+	// partitions and rejoins the cluster with no partitions assigned.
 	require.Eventually(t, func() bool { return len(two.states(t)) == 0 }, startTimeout, 20*time.Millisecond)
 	two.ready(t)
 	_, eventsBody := get(t, two.api(t)+"/api/v1/events?type=lease_lost")
@@ -124,7 +124,8 @@ func TestZooKeeperOutages(t *testing.T) {
 	l.awaitStates(t, topic, partitions, "one", helix.Online)
 	w.caughtUp(t, topic, partitions)
 
-	// The worker stops while ZooKeeper is unreachable. The next start recovers the unsaved progress from the target.
+	// The worker stops while ZooKeeper is unreachable, so it cannot store its checkpoints. After the restart, it finds
+	// out from the target which records were already mirrored.
 	proxy.Refuse()
 	sleep(t, time.Second)
 	w.stop(t)

@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// handoverPause is the extra pause that a handover may add to a partition, compared with an undisturbed period. It is
-// generous because the machine is busy. The benchmark measures the real value.
+// handoverPause is how much longer than usual a partition may pause when it moves to another worker. The limit is
+// generous because the test machine is busy. The benchmark measures the actual pause.
 const handoverPause = time.Second
 
 // progressMonitor produces steadily to a topic and records the times at which each target partition receives records.

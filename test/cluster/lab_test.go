@@ -18,8 +18,8 @@ import (
 // session is the workers' ZooKeeper session timeout. It is short to keep the expiry tests fast.
 const session = 4 * time.Second
 
-// lab is the environment for workers: Kafka brokers, ZooKeeper, and optionally an in-process Helix controller that
-// applies the assignments made with assign.
+// lab is a test environment for workers, with Kafka brokers and ZooKeeper. It can also run an in-process Helix
+// controller, which applies the assignments that the test makes.
 type lab struct {
 	kafka     *kafkatest.Cluster
 	zookeeper *kafkatest.ZooKeeper // nil for an ensemble of several servers

@@ -37,9 +37,9 @@ func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
 		write(l)
 	}
 	forward := a.startDroppingRoute(t, b, topic)
-	// Delete the consumer group that stores the route's loop marker. This simulates the worst case of a delayed write
-	// that overwrites the marker. The long discover_interval keeps the workers from restoring the marker during the
-	// test.
+	// Delete the consumer group that stores the route's loop marker. This simulates the worst case, in which a delayed
+	// write overwrites the loop marker. The workers do not restore the marker during the test, because
+	// discover_interval is long.
 	deleted, err := kadm.NewClient(b.kafka.Client(t)).DeleteGroup(t.Context(), "__causeway.@east@west@1")
 	require.NoError(t, err)
 	require.NoError(t, deleted.Err)
@@ -73,8 +73,8 @@ func newSite(t *testing.T, name, version string) *lab {
 	return l
 }
 
-// startDroppingRoute starts two workers with loops: drop, assigns half of a topic to each at the same time, and waits
-// until they have caught up.
+// startDroppingRoute starts two workers with the setting "loops: drop". It assigns half of a topic's partitions to each
+// worker at the same time, and waits until both have caught up.
 func (l *lab) startDroppingRoute(t *testing.T, to *lab, topic string) []*worker {
 	t.Helper()
 	workers := make([]*worker, 2)

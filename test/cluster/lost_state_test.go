@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Regression test: a running worker halted its partitions when their checkpoints were deleted, but after a restart it
-// resumed them and mirrored all records again.
+// Regression test: partitions whose checkpoints were deleted must halt, even if the worker restarts. A restarted worker
+// used to mirror all their records again.
 func TestRestartDoesNotLiftTheHaltOfALostCheckpoint(t *testing.T) {
 	t.Parallel()
 	d := newSmallCluster(t, "lost-checkpoints", 1<<20)

@@ -19,7 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// rounds returns the argument long if CAUSEWAY_LONG=1 is set, and the argument short otherwise.
+// rounds returns the number of test iterations: the argument "long" if CAUSEWAY_LONG=1 is set, and the argument "short"
+// otherwise.
 func rounds(short, long int) int {
 	if testkit.Long() {
 		return long

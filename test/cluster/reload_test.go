@@ -59,7 +59,9 @@ func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 	b.post(t, "/api/v1/topics", `{"topic":"`+manual+`"}`, http.StatusCreated)
 	b.caughtUp(t, "")
 
-	b.stop(t) // the next leader must read from ZooKeeper which topics were discovered and which were added by hand
+	// The next leader controller must learn from ZooKeeper which topics were discovered automatically and which were
+	// added manually.
+	b.stop(t)
 	require.NoError(t, os.WriteFile(b.args[1], []byte(controllerFile("include: [reload-kept]")), 0o600))
 	b.start(t)
 	awaitPartitions(2)

@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// Regression test: a worker of a second route with the same coordination.cluster was assigned partitions and wrote them
-// to its own target.
+// Regression test: a worker of a different route must refuse to join, even if it has the same coordination.cluster
+// setting. Such a worker used to be assigned partitions, and wrote their records to the wrong target.
 func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	t.Parallel()
 	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: kafkatest.Name(t, "route")}
@@ -51,8 +51,9 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	b.post(t, "/api/v1/topics", fmt.Sprintf(`{"topic":%q}`, topic), http.StatusCreated)
 	own.caughtUp(t, topic, 1)
 
-	// This worker's target is a different Kafka cluster, but that cluster is not running yet, so the worker cannot
-	// detect the difference. Its separate checkpoint store does not reveal the difference either.
+	// This worker is configured with a different target cluster. It cannot detect the mismatch yet, because that
+	// cluster is not running. The checkpoints do not reveal the mismatch either, because the worker has its own
+	// checkpoint store.
 	late := start("late", target, otherTarget, "offsets: {group: "+l.cluster, "offsets: {store: file, dir: "+t.TempDir())
 	b.post(t, "/api/v1/topics/"+topic+"/partitions/0/move", `{"worker":"late"}`, http.StatusAccepted)
 	require.Eventually(t, func() bool { return len(late.states(t)) > 0 }, startTimeout, poll)
@@ -73,8 +74,8 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"late", "own"}, instances)
 
-	// A worker still belongs to the same route if it differs only in broker addresses, in cluster names, or in the
-	// mapping of a topic that is not mirrored.
+	// Some configuration differences must not stop a worker from joining: other broker addresses, other cluster names,
+	// and a different mapping for a topic that is not mirrored.
 	direct := "new, bootstrap: [" + strings.Join(l.kafka.Bootstrap(), ", ")
 	same := start("same", target, direct, topics, topics+", mapping: {unmirrored: y}")
 	require.Eventually(t, func() bool { return l.live(t, "same") }, startTimeout, poll)

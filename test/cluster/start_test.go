@@ -44,7 +44,8 @@ func TestZooKeeperIsAwaitedAtTheStart(t *testing.T) {
 }
 
 // TestWorkerWaitsForMissingChroot checks that a worker does not create a missing ZooKeeper chroot, because a mistyped
-// path would look like an empty cluster. A controller creates it with a warning, because the cluster may be new.
+// path would look like an empty cluster. A controller does create the chroot and logs a warning, because the cluster
+// may be new.
 func TestWorkerWaitsForMissingChroot(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -95,9 +96,9 @@ func TestMistypedOffsetsChrootMirrorsNothing(t *testing.T) {
 	w.stop(t)
 }
 
-// TestDuplicateWorkerIDIsRejected starts a second worker with an ID that is in use. It must wait for one session
-// timeout, in case the ID belongs to its own previous process, and then exit with an error. The first worker must not
-// be affected.
+// TestDuplicateWorkerIDIsRejected starts a second worker with an ID that is already in use. The second worker must wait
+// for one session timeout, because the ID could be left over from before a restart. It must then exit with an error.
+// The first worker must not be affected.
 func TestDuplicateWorkerIDIsRejected(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

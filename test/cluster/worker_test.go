@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// Time allowed until a process serves its API; several may start at once on few cores.
+	// Timeout for a process to start serving its API. It allows for several processes starting at once on few cores.
 	startTimeout   = 60 * time.Second
 	stopTimeout    = 32 * time.Second  // time allowed from SIGTERM to exit: the default shutdown timeout plus a margin
 	catchUpTimeout = 120 * time.Second // time allowed from the last fault until the target has all records
@@ -122,8 +122,8 @@ func (w *worker) ready(t *testing.T) {
 	require.Eventually(t, func() bool { code, _ := get(t, api+"/readyz"); return code == http.StatusOK }, startTimeout, 20*time.Millisecond)
 }
 
-// caughtUp waits until the worker owns exactly the given number of partitions (share) and has mirrored every record
-// that is in them now.
+// caughtUp waits until the worker owns exactly the given number of partitions and has mirrored all their current
+// records.
 func (w *worker) caughtUp(t *testing.T, topic string, share int) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -193,8 +193,8 @@ func sleep(t *testing.T, d time.Duration) {
 	}
 }
 
-// workerConfig returns the content of a worker's configuration file. The commit interval is long, so that the tests
-// depend on the final checkpoint that a worker stores when it releases a partition.
+// workerConfig returns the content of a worker's configuration file. The commit interval is long on purpose. The tests
+// then exercise the final checkpoint, which a worker stores when it releases a partition.
 func workerConfig(l *lab, id, zookeeper string) string {
 	return fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%[1]s]}

@@ -185,7 +185,8 @@ func TestSecuredZooKeeper(t *testing.T) {
 			w.kill(t)
 		}
 
-		// A worker that can join but cannot read the checkpoints must stop instead of copying the topic again.
+		// This worker can join the cluster but cannot read the checkpoints. It must stop instead of copying the topic
+		// again.
 		w.stop(t)
 		file, err := os.ReadFile(w.args[1])
 		require.NoError(t, err)

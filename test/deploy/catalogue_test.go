@@ -46,8 +46,8 @@ func metrics(t *testing.T) map[string]metric {
 	return all
 }
 
-// defined returns the metrics that the source code defines, with their labels. The labels are nil if they are not
-// literals in the defining call.
+// defined returns the metrics that the source code defines, with their labels. If a metric's label names are not string
+// literals, its labels are nil.
 func defined(t *testing.T) map[string]*[]string {
 	t.Helper()
 	all := map[string]*[]string{}
@@ -99,8 +99,8 @@ func metricName(call *ast.CallExpr) string {
 	return ""
 }
 
-// labelsOf returns the sorted variable labels of the metric that a call creates. They are either a slice literal or the
-// arguments after the name and the help text.
+// labelsOf returns the sorted label names from a call that creates a metric. The call passes the label names either as
+// a slice literal or as its last arguments.
 func labelsOf(call *ast.CallExpr) *[]string {
 	labels := []string{}
 	for i, arg := range call.Args {

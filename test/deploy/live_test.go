@@ -97,8 +97,8 @@ func (s series) requireListed(t *testing.T, listed map[string]metric) {
 // has reports whether a metric is served, directly or as a histogram.
 func (s series) has(name string) bool { return len(s[name]) > 0 || len(s[name+"_count"]) > 0 }
 
-// The test scrapes the demo, and a worker and a controller that cannot reach any cluster. The series that the alerts
-// select must exist from startup, so that no alert depends on a series that never appears.
+// The test scrapes three processes: the demo, a worker and a controller. The worker and the controller cannot reach any
+// cluster. Every time series that an alert uses must exist from startup. Otherwise the alert might never fire.
 func TestProgramsServeDocumentedMetrics(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

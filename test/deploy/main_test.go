@@ -62,8 +62,8 @@ func write(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// needs skips the test if a Prometheus program is missing. With CAUSEWAY_REQUIRE_PROMETHEUS=1, it fails the test
-// instead.
+// needs skips the test if a required Prometheus binary is not installed. With CAUSEWAY_REQUIRE_PROMETHEUS=1, it fails
+// the test instead.
 func needs(t *testing.T, program string) {
 	t.Helper()
 	_, err := exec.LookPath(program)

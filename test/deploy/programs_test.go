@@ -23,7 +23,7 @@ import (
 // installed is the directory of the programs in the image and in the systemd units.
 const installed = "/usr/local/bin/"
 
-// host maps a command line that is written for a container or a server to this machine.
+// host adapts a command line from a container or a server, so that it can run on this machine.
 type host struct {
 	files   []string          // pairs for strings.NewReplacer: the deployed path or address, then the local one
 	environ map[string]string // the process's environment
@@ -180,8 +180,8 @@ func newLab(t *testing.T, topic string) *lab {
 	return l
 }
 
-// localHost writes a configuration file with local addresses, and returns the replacements that make a deployed command
-// use that file.
+// localHost writes a configuration file with local addresses. It returns text replacements that point a deployment's
+// command line to that file.
 func (l *lab) localHost(t *testing.T, text string, more ...string) host {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)

@@ -60,7 +60,8 @@ func everythingAtOnce(t *testing.T, dst *kafkatest.Cluster) {
 			require.NoError(t, b.Proxy().Heal())
 		case 6:
 			require.NoError(t, b.Pause())
-			// The paused broker leaves the ISR after 3 s. After 4 s it loses leadership without noticing.
+			// The paused broker drops out of the ISR after 3 s. After 4 s, another broker becomes the leader, and the
+			// paused broker does not know it.
 			randomDelay(t, 7*time.Second)
 			require.NoError(t, b.Resume())
 			dst.AwaitInSync(t, topic)

@@ -83,8 +83,8 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 	for p := range int32(4) {
 		produceBatch(t, k, filtered, p, zeros)
 	}
-	// Random data compresses only because it is repeated, so the filtered batch is many times larger than the source
-	// batch.
+	// These records compress well only because they repeat the same random value. After filtering, the rebuilt batch is
+	// many times larger than the source batch.
 	noise := make([]byte, 700_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	for topic, b := range map[string][]byte{raw: zeros, expanding: zstdBatch(t, 100, noise), oversized: zstdBatch(t, 1, make([]byte, 40<<20))} {

@@ -44,7 +44,7 @@ func feedSteps(t *testing.T, bootstrap []string, steps func(step int) kafkatest.
 	return feedWithPause(t, bootstrap, time.Second, steps)
 }
 
-// feedWithPause produces groups of records one after another, and pauses after every second group.
+// feedWithPause produces groups of records one after another. It pauses once for every two groups.
 func feedWithPause(t *testing.T, bootstrap []string, pause time.Duration, steps func(step int) kafkatest.LoadOptions) *feed {
 	t.Helper()
 	stopping, stop := context.WithCancel(t.Context())

@@ -21,8 +21,8 @@ func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	return sum
 }
 
-// appendedWithoutResponse withholds the broker's responses and reports whether the topic then grows. It returns false
-// if all of the mirror's in-flight requests were already appended before the first check.
+// appendedWithoutResponse holds back the broker's responses and reports whether the topic still grows. The topic does
+// not grow if the broker had already appended all of the mirror's in-flight batches.
 func appendedWithoutResponse(t *testing.T, k *kafkatest.Cluster, topic string) bool {
 	t.Helper()
 	k.Broker(0).Proxy().HoldResponses()
@@ -72,7 +72,8 @@ func TestKilledBetweenAppendAndResponse(t *testing.T) {
 }
 
 // TestKilledBetweenResponseAndCommit repeatedly kills the mirror after records are acknowledged but before a checkpoint
-// is stored. Each restart finds the initial checkpoint and a target that is far ahead of it.
+// is stored. After each restart, the mirror has only its initial checkpoint, and the target is far ahead of that
+// checkpoint.
 func TestKilledBetweenResponseAndCommit(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)

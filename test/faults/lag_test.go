@@ -61,8 +61,8 @@ func abort(t *testing.T, cl *kgo.Client, topic string) {
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryAbort))
 }
 
-// TestC29LagIsZeroWhenNoVisibleRecordsRemain covers logs that end with data that consumers do not see: a transaction
-// marker, an aborted transaction, or batches that the log cleaner has emptied.
+// TestC29LagIsZeroWhenNoVisibleRecordsRemain checks the lag when the end of the log is invisible to consumers. The log
+// ends with a transaction marker, an aborted transaction, or batches that the log cleaner has emptied.
 func TestC29LagIsZeroWhenNoVisibleRecordsRemain(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)

@@ -23,7 +23,8 @@ func TestC27ThroughputWithHighLatency(t *testing.T) {
 	// The minimum throughput for each partition count, as a fraction of the throughput without added latency.
 	least := map[int]float64{1: 0.8, 32: 0.9}
 	if !testkit.Long() {
-		// Lower limits, because the measurement is short and the broker's JVM runs with limited JIT compilation.
+		// Require less throughput here, because the measurement is short and the broker's JVM runs with limited JIT
+		// compilation.
 		least = map[int]float64{1: 0.4, 32: 0.4}
 	}
 	for side, addrs := range sides(k) {

@@ -35,8 +35,8 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 			randomDelay(t, 4*time.Second)
 			m.start(t)
 			if round%4 == 0 {
-				// This is slow: because producer IDs expire so quickly, the restarted mirror first waits for its old
-				// in-flight requests.
+				// Catching up takes a while here. Because producer IDs expire so quickly, the restarted mirror first
+				// waits until requests from before the restart can no longer be in flight.
 				m.caughtUp(t, topic)
 			}
 		} else {

@@ -67,8 +67,8 @@ func TestLinkCutAndBlackholed(t *testing.T) {
 	}
 }
 
-// stopWithUnresponsiveTarget stops the process while the target does not respond. The process must exit in time, and
-// the next start must determine the outcome of the in-flight requests.
+// stopWithUnresponsiveTarget stops the process while the target does not respond. The process must exit in time. After
+// a restart, it must find out which in-flight batches the target stored.
 func stopWithUnresponsiveTarget(t *testing.T, k *kafkatest.Cluster) {
 	t.Helper()
 	const topic = "dark"

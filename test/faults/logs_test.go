@@ -12,7 +12,7 @@ import (
 )
 
 // The mirror is killed after it has copied records beyond its checkpoint. The source deletes some of those records
-// before the restart. The mirror must not mistake newer records for the deleted records and skip them.
+// before the restart. The mirror must not skip newer records on the assumption that it has already copied them.
 func TestSourceDeletesBeyondTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)

@@ -15,8 +15,8 @@ import (
 )
 
 // TestC18ReplicationLoopIsRejected runs two routes that mirror the same topic name in opposite directions. The second
-// route must halt that topic with a reason that names both routes, and keep mirroring its other topics. A renamed topic
-// is a loop only if the new name matches the topic pattern again.
+// route must halt that topic and keep mirroring its other topics. The error must name both routes. If a route renames
+// the topic, there is a loop only if the new name also matches the topic pattern.
 func TestC18ReplicationLoopIsRejected(t *testing.T) {
 	t.Parallel()
 	a, b := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)

@@ -91,7 +91,7 @@ func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
 	m.editCheckpoint(t, tail, ahead(60, 60))
 	m.editCheckpoint(t, holed, ahead(11+21, 20)) // each transaction ends with a transaction marker, which takes one offset
 	m.editCheckpoint(t, purged, ahead(60, 60))
-	m.editCheckpoint(t, unclear, ahead(60, 70)) // as if ten mirrored records had since been removed from the source
+	m.editCheckpoint(t, unclear, ahead(60, 70)) // simulates the removal of ten already mirrored records from the source
 	k.RecreateTopic(t, recreated+".copy", 1)
 	var before kadm.Offsets
 	before.AddOffset(purged, 0, 120, -1)

@@ -8,8 +8,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// The paths of the causeway binary under test and of its build with short timers. They are global because TestMain
-// builds the binaries once and has no other way to pass the paths to the tests.
+// The paths of two causeway binaries: the normal build and a build with short timers. They are global because TestMain
+// builds the binaries and has no other way to pass the paths to the tests.
 var program, programWithShortTimers string
 
 func TestMain(m *testing.M) {

@@ -29,8 +29,8 @@ func (m *mirrorProcess) peak(t *testing.T) int {
 }
 
 // TestC30ManyLargeBatchesInLittleMemory mirrors batches whose total size exceeds the memory limit. Resident memory may
-// exceed the limit by at most a third. Long runs use 10,000 partitions and separate brokers, and also require at least
-// 80% of the throughput of a process with ample memory.
+// exceed the limit by at most a third. Long test runs use 10,000 partitions and separate brokers. They also check that
+// the limit reduces throughput by at most 20%.
 func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	testkit.Integration(t)
 	testkit.Alone(t)
@@ -91,8 +91,8 @@ type copyResult struct {
 	peak int           // peak resident memory in bytes
 }
 
-// copy mirrors all topics to a cluster that does not have them yet, with a memory limit in MiB. It logs how evenly the
-// partitions progress.
+// copy mirrors all topics to a cluster that does not have them yet. The mirror runs with the given memory limit, in
+// MiB. The function logs how evenly the partitions progress.
 func (h *largeTopics) copy(t *testing.T, to *kafkatest.Cluster, memory int) copyResult {
 	t.Helper()
 	for i := range h.topics {

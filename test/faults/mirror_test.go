@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// Time allowed until a process serves its API; several may start at once on few cores.
+	// Timeout for a process to start serving its API. It allows for several processes starting at once on few cores.
 	startTimeout   = 60 * time.Second
 	stopTimeout    = 32 * time.Second  // time allowed from SIGTERM to exit: the default shutdown timeout plus a margin
 	catchUpTimeout = 120 * time.Second // time allowed from the last fault until the target has all records
@@ -36,7 +36,7 @@ type mirrorProcess struct {
 	seen    int                // length of the log before the last start
 }
 
-// newMirrorProcess prepares a process with the given flags, to which start adds --state and --listen. The process is
+// newMirrorProcess prepares a process with the given flags. The start method adds --state and --listen. The process is
 // killed when the test ends.
 func newMirrorProcess(t *testing.T, name string, flags ...string) *mirrorProcess {
 	t.Helper()

@@ -41,8 +41,8 @@ func (m *mirrorProcess) replayDeadLetters(t *testing.T, topic string) string {
 	return string(body)
 }
 
-// TestC6C14ChangedSourceHaltsByPolicy checks that with the halt policy, a truncated or recreated source topic stays
-// halted until an operator resets it, even if the old offset is valid in the new log.
+// TestC6C14ChangedSourceHaltsByPolicy truncates or recreates a source topic under the halt policy. The topic must stay
+// halted until an operator resets its offset. This also applies if the old offset is valid in the new log.
 func TestC6C14ChangedSourceHaltsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -105,9 +105,9 @@ func records(t *testing.T, k *kafkatest.Cluster, topic string, n int) (all []*kg
 	return all
 }
 
-// TestC7RejectedRecordsByPolicy checks the policies for a record that the target rejects in the middle of a batch. With
-// skip, only that record is omitted and reported. With dead-letter, it is also written to the dead-letter topic. With
-// raise, the mirror raises the target's size limit.
+// TestC7RejectedRecordsByPolicy tests each policy for a record that the target rejects in the middle of a batch. The
+// policy "skip" omits and reports only that record. The policy "dead-letter" also writes the record to the dead-letter
+// topic. The policy "raise" increases the target's size limit.
 func TestC7RejectedRecordsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -186,8 +186,8 @@ func TestC7RejectedRecordsByPolicy(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), raised, raised+".copy", 10)
 }
 
-// TestDeletedTopicStopsByPolicy checks that with deleted: stop, a deleted source topic is not an error, and that a
-// recreated topic is mirrored from its first record.
+// TestDeletedTopicStopsByPolicy tests the setting "deleted: stop". Deleting a source topic must not cause an error. If
+// the topic is recreated, it must be mirrored from its first record.
 func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)

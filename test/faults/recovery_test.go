@@ -57,7 +57,7 @@ func newNumberedProducer(t *testing.T, k *kafkatest.Cluster, topic string, keys 
 	return &numberedProducer{cl: k.Client(t, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.Lz4Compression())), keys: keys}
 }
 
-// write produces n records, or fewer if the context named stopped is canceled first.
+// write produces n records. It stops early if the context "stopped" is canceled.
 func (w *numberedProducer) write(ctx, stopped context.Context, n int) error {
 	for end := w.next + n; w.next < end && stopped.Err() == nil; {
 		var batch []*kgo.Record
@@ -125,8 +125,8 @@ func TestFilterChangedAfterKill(t *testing.T) {
 		seen[r.number] = true
 		require.True(t, i == 0 || copied[i-1].number < r.number, "record %d comes after record %d", r.number, copied[max(0, i-1)].number)
 	}
-	// Infer from each record which filter was active, and count how often the filter changes. A missing or an extra
-	// record would look like two additional changes.
+	// Infer from each record which filter was active, and count the switches between the two filters. A missing or an
+	// extra record would show up as two additional switches.
 	changes, first := 0, true
 	for number := range w.next {
 		key := w.keys[number%3]
@@ -143,9 +143,9 @@ func TestFilterChangedAfterKill(t *testing.T) {
 	t.Logf("%d records, %d mirrored, %d filter changes", w.next, len(copied), changes)
 }
 
-// TestSourceIsCompactedBeforeTheRestart kills the mirror before it has committed any of the mirrored records. The log
-// cleaner removes most of those records from the source before the restart. A mirror that only counted the remaining
-// source records would mistake new records for records that it had already mirrored.
+// TestSourceIsCompactedBeforeTheRestart kills the mirror before it has committed a checkpoint for the mirrored records.
+// The log cleaner removes most of those records from the source before the restart. The mirror therefore cannot find
+// its position by counting source records: it would skip records that were never mirrored.
 func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 	t.Parallel()
 	// Each iteration can take a minute, because the mirror waits in case a new source leader is still catching up.

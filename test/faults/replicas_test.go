@@ -38,9 +38,9 @@ func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader
 	return k.Broker(int(p.Leader)), follower
 }
 
-// leaderLostWhileFollowerPaused pauses a follower, which may or may not drop out of the ISR. It kills the mirror while
-// some batches are not fully replicated. Then it kills the leader, so that a replica with a possibly shorter log
-// becomes the leader.
+// leaderLostWhileFollowerPaused pauses a follower, which may or may not drop out of the ISR. The function kills the
+// mirror while some batches are not fully replicated. It then kills the leader, so the new leader may have a shorter
+// log.
 func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)

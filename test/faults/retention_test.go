@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// TestOldRecordsSurviveTheTargetsRetentionCheck mirrors records that are 30 days old, with default flags, to a broker
-// that keeps records for 10 days and rejects timestamps that are older than one day.
+// TestOldRecordsSurviveTheTargetsRetentionCheck mirrors 30-day-old records with the default flags. The target broker
+// has a default retention of 10 days. By default, it also rejects timestamps that are older than one day.
 func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()

@@ -154,8 +154,8 @@ func (m *mirrorProcess) awaitHealth(t *testing.T, within time.Duration, status i
 	t.Logf("after %v: %d %s", time.Since(started).Round(10*time.Millisecond), code, strings.TrimSpace(body))
 }
 
-// longestPause runs the given function and returns the longest time during that call in which the topic received no
-// records.
+// longestPause runs the given function. It returns the longest period without new records in the topic while the
+// function ran.
 func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (longest time.Duration) {
 	t.Helper()
 	cl := k.Client(t)
@@ -291,7 +291,7 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 	}
 }
 
-// deniedWrite matches the line that the broker logs when it denies the principal an operation that modifies something.
+// deniedWrite matches the broker's log line for a write or other modifying operation that an ACL denied.
 func deniedWrite(name string) *regexp.Regexp {
 	return regexp.MustCompile("(?i)Principal = " + principal(name) + " is Denied operation = (Write|Create|Alter|Alter_?Configs|Delete|Idempotent_?Write) ")
 }

@@ -98,7 +98,7 @@ func TestC7RecordTooLargeForTheTarget(t *testing.T) {
 	require.Contains(t, e.Reason, "MESSAGE_TOO_LARGE")
 	_, body := m.health(t)
 	require.Contains(t, body, `"halted":["bulky-0"]`)
-	sleep(t, 3*time.Second) // a halted partition is retried every 2 s; the retry has no visible effect to wait for
+	sleep(t, 3*time.Second) // the halted partition is retried every 2 s; sleep, because a retry cannot be observed
 	_, metrics := get(t, m.api(t)+"/metrics")
 	require.Regexp(t, `causeway_produce_errors_total\{error="MESSAGE_TOO_LARGE"[^}]*\} 1\n`, metrics, "the record was resent although the limit had not changed")
 	m.stop(t)

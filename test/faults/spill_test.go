@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// spillingMirror is a mirror that spills to disk while its target is down. Its methods empty the source, so that the
-// spill files hold the only copy of the records.
+// spillingMirror is a mirror that spills to disk while its target is down. The test deletes the source records, so that
+// the spill files hold the only copy.
 type spillingMirror struct {
 	*mirrorProcess
 

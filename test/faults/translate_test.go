@@ -44,9 +44,9 @@ func (m *mirrorProcess) committed(t *testing.T, topic string, at int64) {
 	}, 30*time.Second, 50*time.Millisecond, topic)
 }
 
-// TestOffsetsAreTranslated checks that a consumer that resumes at a translated offset misses no record, and rereads
-// none if the translation is exact. It covers another producer on the target, aborted records, and offsets from before
-// an epoch bump.
+// TestOffsetsAreTranslated resumes a consumer at a translated offset. The consumer must not miss any record. If the
+// translation is exact, it must not read any record twice either. The test covers another producer on the target,
+// aborted records, and offsets from before a producer epoch bump.
 func TestOffsetsAreTranslated(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)

@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// For pairs of Kafka 3 and Kafka 4 clusters, both an independent consumer and `causeway verify` must find the target
-// equal to the source. `causeway verify` must also detect a single missing record.
+// The test mirrors between Kafka 3 and Kafka 4 clusters. Both an independent consumer and `causeway verify` must report
+// that the target equals the source. `causeway verify` must also detect a single missing record.
 func TestEveryPairOfVersions(t *testing.T) { //nolint:tparallel // the pairs run sequentially because they are expensive
 	t.Parallel()
 	records := 30_000

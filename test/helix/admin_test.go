@@ -93,8 +93,8 @@ func TestJavaWorksInClusterManagedByGoAdmin(t *testing.T) {
 	})
 }
 
-// checkEnableDisable disables and re-enables everything that can be disabled. Partitions 0, 1 and 2 of topicA must be
-// ONLINE on instance a.
+// checkEnableDisable disables and re-enables each kind of Helix object that can be disabled. Before the call,
+// partitions 0, 1 and 2 of topicA must be ONLINE on the instance named "a".
 func (l *testEnv) checkEnableDisable(ctx context.Context, ours *helix.Admin) {
 	l.Helper()
 	const on, off, some = "0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE", "0:a_1=OFFLINE 1:a_1=OFFLINE 2:a_1=OFFLINE", "0:a_1=ONLINE 1:a_1=OFFLINE 2:a_1=OFFLINE"

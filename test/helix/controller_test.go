@@ -185,7 +185,7 @@ func TestGoControllerCountsReplicas(t *testing.T) {
 		absent.Map = map[string]map[string]string{"0": {a: "ONLINE", b: "ONLINE"}, "1": {a: "ONLINE"}}
 		l.tree.put(absent, "IDEALSTATES", "absent")
 		wait(l.T, "0:a_1=ONLINE,b_2=ONLINE 1:a_1=ONLINE", func() string { return formatReplicas(l.admin.ExternalView("absent").Replicas) })
-		// When this resource appears, the controller has processed all earlier changes.
+		// Once this resource appears, the test knows that the controller has processed all earlier changes.
 		l.admin.AddResource("last", ideal("0:a_1=ONLINE"))
 		wait(l.T, "0:a_1=ONLINE", func() string { return formatReplicas(l.admin.ExternalView("last").Replicas) })
 		require.Empty(l, l.tree.states(a, "none"))
@@ -279,8 +279,8 @@ func TestGoControllerPausesAndCleansUp(t *testing.T) {
 	})
 }
 
-// The Go controller batches transition messages, except those to DROPPED, which Java participants mishandle in a batch
-// (conformance case HC15).
+// The Go controller sends state transitions in batched messages. It does not batch transitions to DROPPED, because Java
+// participants mishandle those in a batch (conformance case HC15).
 func TestGoControllerSendsBatches(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(200, 1000)

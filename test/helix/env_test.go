@@ -126,7 +126,8 @@ func many(n int, instance, state string) string {
 	return formatReplicas(replicas)
 }
 
-// size returns a test's partition count: the argument long with CAUSEWAY_LONG=1, and the argument short otherwise.
+// size returns a test's partition count: the argument "long" if CAUSEWAY_LONG=1 is set, and the argument "short"
+// otherwise.
 func size(short, long int) int {
 	if testkit.Long() {
 		return long
@@ -156,8 +157,8 @@ func (l *testEnv) view(want string) {
 	wait(l.T, want, func() string { return formatReplicas(l.admin.ExternalView(topicA).Replicas) }, "external view")
 }
 
-// states waits until the current states of topicA in an instance's live session equal want, such as "0=ONLINE 1=ERROR".
-// An empty string means no states.
+// states waits until an instance reports the expected states for the partitions of topicA, such as "0=ONLINE 1=ERROR".
+// Only the instance's live session counts. An empty string means that no states are expected.
 func (l *testEnv) states(instance, want string) {
 	l.Helper()
 	wait(l.T, want, func() string { return l.tree.line(instance, topicA) }, "current states of "+instance)
@@ -180,8 +181,9 @@ func (l *testEnv) quiet(instance string) {
 	wait(l.T, nil, func() []string { return l.tree.children("INSTANCES", instance, "MESSAGES") }, "messages of "+instance)
 }
 
-// settled waits until topicA has converged: no instance has messages, and the current states of live instances and the
-// external view equal want. It reads these in the order in which Helix updates them.
+// settled waits until topicA has converged. No instance may have pending messages. The current states of all live
+// instances and the external view must equal the expected states. They are read in the order in which Helix updates
+// them.
 func (l *testEnv) settled(want string) {
 	l.Helper()
 	wait(l.T, [3]string{"", want, want}, func() [3]string {
@@ -202,7 +204,8 @@ func (l *testEnv) settled(want string) {
 	}, "messages, current states, external view")
 }
 
-// failAndReset makes a blocked transition to ONLINE of a topicA partition fail, and then resets the partition.
+// failAndReset takes a topicA partition whose transition to ONLINE is blocked. It makes that transition fail, and then
+// resets the partition.
 //
 // Helix 1.4 soon drops a replica in ERROR, even if the replica is still in the ideal state. That also happens with Java
 // participants. The controller is therefore paused until the replica is reset.

@@ -8,9 +8,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 )
 
-// TestReleasesWorkTogether has the Java controller of each Helix release drive a Java participant of each release
-// through every transition. It uses none of the Go implementation, so if it passes, failures of the other tests point
-// to the Go code.
+// TestReleasesWorkTogether runs every state transition with each combination of Java controller and Java participant
+// releases. It does not use the Go implementation of Helix. If this test passes and others fail, the bug is probably in
+// the Go code.
 func TestReleasesWorkTogether(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		require.True(l, l.startJavaController().IsLeader())

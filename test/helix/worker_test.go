@@ -50,7 +50,7 @@ func (s *script) run(ctx context.Context, partition, from, to string) error {
 	return nil
 }
 
-// hold blocks a transition of one partition until succeed or fail is called for it.
+// hold blocks a state transition of one partition until the test calls the succeed or fail method for that transition.
 func (s *script) hold(partition, from, to string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,7 +60,7 @@ func (s *script) hold(partition, from, to string) {
 // fail makes a transition of one partition fail.
 func (s *script) fail(partition, from, to string) { s.set(partition+" "+from+"-"+to, true) }
 
-// succeed lets a transition that was blocked or set to fail complete normally.
+// succeed undoes an earlier call of the hold or fail method, so that the state transition completes normally.
 func (s *script) succeed(partition, from, to string) { s.set(partition+" "+from+"-"+to, false) }
 
 func (s *script) set(key string, fails bool) {

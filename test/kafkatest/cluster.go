@@ -18,8 +18,8 @@ import (
 
 // Options configures a test cluster. The zero value is a single Kafka4 broker.
 type Options struct {
-	// Version is the Kafka release. 1.x to 3.x run with ZooKeeper, later ones with KRaft, every node being broker and controller.
-	// Default: Kafka4.
+	// Version is the Kafka release. Releases 1.x to 3.x run with ZooKeeper. Later releases run with KRaft, and every
+	// node is both broker and controller. Default: Kafka4.
 	Version string
 	// Brokers is the number of brokers, 1 or 3. Default: 1. With 3, internal topics and topics created by CreateTopic
 	// have three replicas.

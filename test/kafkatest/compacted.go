@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// dropEmpty stops the wait for partitions whose unread records have all been removed by compaction. It deletes them
-// from the map of end offsets. A consumer cannot distinguish such a partition from a slow broker, so dropEmpty queries
-// the partition leaders directly.
+// dropEmpty finds the partitions in which compaction has removed all unread records. It deletes them from the map of
+// end offsets, so that the caller stops waiting for them. To a consumer, such a partition looks the same as a slow
+// broker, so dropEmpty queries the partition leaders directly.
 func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends map[int32]int64) error {
 	// Use the last Fetch version with topic names, so that topic IDs are not needed.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.MaxVersions(kversion.V2_8_0()))

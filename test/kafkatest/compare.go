@@ -25,9 +25,9 @@ func (d Diff) String() string {
 	return fmt.Sprintf("records=%d lost=%d extra=%d disordered=%d %s", d.Records, d.Lost, d.Extra, d.Disordered, d.First)
 }
 
-// Compare reads a topic from both clusters with read_committed, up to the last stable offsets at the time of the call.
-// It compares keys, values, headers, timestamps and order in each partition. An empty toTopic means the same name. A
-// read error fails the test. A difference does not, because some tests expect one.
+// Compare reads a topic from both clusters with read_committed, up to the current last stable offsets. It compares
+// keys, values, headers, timestamps and order in each partition. If toTopic is empty, the target topic has the source
+// topic's name. A read error fails the test. Differences are only returned, because some tests expect them.
 func Compare(t testing.TB, src, dst []string, topic, toTopic string) Diff {
 	t.Helper()
 	d, err := CompareTopics(t.Context(), Comparison{Source: src, Target: dst, Topic: topic, ToTopic: toTopic})
@@ -95,8 +95,8 @@ func (d *Diff) partition(p int32, src, dst []recordHash) {
 	default:
 		d.note("partition %d: record at target offset %d differs from source offset %d", p, dst[0].offset, src[0].offset)
 	}
-	// Maps each record hash to the indexes of the source records that have not been found on the target yet, in
-	// ascending order.
+	// Maps each record hash to the indexes of the source records with that hash, in ascending order. An index is
+	// removed when its record is found on the target.
 	unmatched := make(map[uint64][]int, len(src))
 	for i, r := range src {
 		unmatched[r.sum] = append(unmatched[r.sum], i)

@@ -124,8 +124,8 @@ func install(version, role string, archive classArchive) (kafkad.Install, error)
 // Missing returns the reason why brokers of a release cannot run on this machine, or nil if they can.
 func Missing(version string) error { return MissingJars("kafka-libs-" + version) }
 
-// MissingJars returns the reason why Java programs that need the named cache directory cannot run on this machine, or
-// nil if they can.
+// MissingJars returns an error that explains why the Java programs in the named cache directory cannot run on this
+// machine. It returns nil if they can run.
 func MissingJars(name string) error {
 	if _, err := JDK("java"); err != nil {
 		return errors.New("java is not installed")

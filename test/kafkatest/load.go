@@ -148,7 +148,7 @@ type generator struct {
 	rng    *rand.Rand
 	bodies [][]byte
 	res    LoadResult
-	acked  atomic.Int64 // records acknowledged in the open transaction, or since the start without transactions
+	acked  atomic.Int64 // number of acknowledged records; with transactions, only those in the open transaction
 	failed atomic.Pointer[error]
 }
 

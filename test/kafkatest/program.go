@@ -5,8 +5,8 @@ import "github.com/causeway-mirror/causeway/internal/kafkad"
 // process is a server process, usually a JVM, that can be stopped and restarted.
 type process = kafkad.Process
 
-// Program is any other process that a test runs. Kill, Stop, Pause, Resume and Log work as for a Broker. The caller
-// must kill it when the test ends.
+// Program is a process that a test runs, other than a broker or ZooKeeper. Kill, Stop, Pause, Resume and Log work as
+// for a Broker. The caller must kill the process when the test ends.
 type Program struct{ *process }
 
 // NewProgram prepares a program. It appends its output to out.log in dir, which must exist and is its working directory.

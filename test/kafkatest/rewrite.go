@@ -90,7 +90,8 @@ type responseTap struct {
 	changed []byte // the rest of a changed frame
 }
 
-// Read returns the response bytes. Only the responses to the recorded requests are modified.
+// Read returns the bytes of the broker's responses. It modifies a response only if a rewrite function is registered for
+// the request's API key.
 func (r *responseTap) Read(b []byte) (int, error) {
 	if len(r.changed) == 0 && r.left == 0 {
 		if err := r.next(); err != nil {

@@ -193,8 +193,8 @@ func (r *registry) onStop(stop func() error) {
 	r.stops = append(r.stops, stop)
 }
 
-// Main is for TestMain of packages that use Shared or SharedZooKeeper: it runs the tests, stops the shared servers that
-// this process started, and fails if goroutines are left.
+// Main must be called from TestMain in packages that use Shared or SharedZooKeeper. It runs the tests and then stops
+// the shared servers that this process started. It fails if any goroutine has leaked.
 func Main(m testkit.Runner) { testkit.Main(endShared{m}) }
 
 // MainIsolated is Main for a package whose tests cannot choose their topic names, such as those that run documented

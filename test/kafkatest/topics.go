@@ -15,9 +15,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
-// CreateTopic creates a topic and waits until every partition leader serves requests. Metadata can name a leader before
-// it has created the log, and a producer fails after a few such errors. Automatic topic creation is disabled on these
-// brokers.
+// CreateTopic creates a topic and waits until every partition leader serves requests. A broker can appear as leader in
+// the metadata before it has created the log. A producer would then get errors, and gives up after a few of them.
+// Automatic topic creation is disabled on these brokers.
 func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, configs map[string]string) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
@@ -101,8 +101,8 @@ func remove(ctx context.Context, cl *kgo.Client, id kadm.TopicID) error {
 	return err
 }
 
-// checkTopicID returns an error unless every broker reports the given ID for the topic. A producer that first receives
-// the old topic ID fails all its buffered records.
+// checkTopicID returns an error unless every broker reports the given ID for the topic. If a broker still returned the
+// old topic ID, a producer would later fail all its buffered records.
 func (c *Cluster) checkTopicID(ctx context.Context, cl *kgo.Client, topic string, id kadm.TopicID) error {
 	for _, b := range c.brokers {
 		req := kmsg.NewPtrMetadataRequest()

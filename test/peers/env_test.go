@@ -114,8 +114,8 @@ func logEnds(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
 	return sum
 }
 
-// awaitCopy waits up to copyTimeout for the target topic to reach the given number of offsets, and then waits briefly
-// for extra records. It reports whether the number was reached.
+// awaitCopy waits up to copyTimeout until the end offsets of the target topic add up to the given number. It then waits
+// briefly, in case extra records arrive. It reports whether the number was reached.
 func (s *caseRun) awaitCopy(t *testing.T, topic string, least int64) bool {
 	t.Helper()
 	err := kafkad.Poll(t.Context(), copyTimeout, func(context.Context) error {
@@ -158,8 +158,8 @@ func sleep(t *testing.T, d time.Duration) {
 	}
 }
 
-// compare adds the differences between the target and source topics to the result. It uses little memory, but is
-// suitable only if all extra records are duplicates.
+// compare adds the differences between the target and source topics to the test result. It uses little memory, but it
+// counts every extra record on the target as a duplicate.
 func (s *caseRun) compare(t *testing.T, topic string) {
 	t.Helper()
 	d := kafkatest.Compare(t, s.source.Bootstrap(), s.target.Bootstrap(), s.topic(topic), s.topic(topic))
@@ -185,7 +185,7 @@ func (s *caseRun) compareWith(t *testing.T, topic string, want [][]string, times
 	s.must(c == tally{}, "the copy differs from the source")
 }
 
-// must records a failed requirement in the result if ok is false.
+// must records a failed requirement in the test result if the condition is false.
 func (s *caseRun) must(ok bool, flaw string, args ...any) {
 	flaw = fmt.Sprintf(flaw, args...)
 	for _, f := range s.Flaws {

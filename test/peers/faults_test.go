@@ -267,8 +267,8 @@ func (s *caseRun) injectFault(t *testing.T, f fault) {
 	}
 }
 
-// unhealthy reports whether the mirror's status shows a problem. For Causeway, it is not ready or lists halted
-// partitions of the given topics. For MirrorMaker 2, a task has failed or the process has exited.
+// unhealthy reports whether the mirror's status shows a problem. Causeway is unhealthy if it is not ready, or if a
+// partition of the given topics has halted. MirrorMaker 2 is unhealthy if a task has failed or the process has exited.
 func (s *caseRun) unhealthy(t *testing.T, halted []string) bool {
 	t.Helper()
 	if s.kind == mirrorMaker {

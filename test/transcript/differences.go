@@ -20,9 +20,9 @@ type Difference struct {
 	used                  bool
 }
 
-// reasons matches the valid reasons for a difference: the ID of a uReplicator defect (UW, UK, UC, UM or UX and a
-// number), "jvm" for a Java exception text that is replaced by a plain message, or "hash" for an order that came from a
-// hash table in uReplicator.
+// reasons matches the valid reasons why Causeway's response may differ from uReplicator's. A reason can be the ID of a
+// uReplicator defect (UW, UK, UC, UM or UX and a number). The reason "jvm" means that a plain message replaces a Java
+// exception text. The reason "hash" means that uReplicator's order came from a hash table.
 var reasons = regexp.MustCompile(`^((UW|UK|UC|UM|UX)\d+|jvm|hash)$`)
 
 // Differences reads a file of differences. Empty lines and those that begin with # are comments.
@@ -66,8 +66,8 @@ func (d *Difference) concerns(c Call) bool {
 	return (d.Section == "*" || d.Section == c.Section) && d.Method == c.Method && d.Path == c.Path
 }
 
-// Compare describes how a response differs from the recorded response after the allowed differences are applied. It
-// marks an allowed difference as used if the response would not match without it.
+// Compare describes how a response differs from the recorded response, ignoring the allowed differences. It marks each
+// allowed difference that actually occurs as used.
 func Compare(c Call, a Response, allowed []*Difference) (string, error) {
 	var mine []*Difference
 	for _, d := range allowed {

@@ -27,7 +27,7 @@ import (
 
 // fakeCluster is an in-memory api.Mirror and api.Admin. Commands take effect immediately.
 type fakeCluster struct {
-	api.Admin // nil; supplies the methods that the web UI does not call
+	api.Admin // left nil; embedded so that the fake need not implement the methods that the web UI never calls
 
 	log *events.Log
 

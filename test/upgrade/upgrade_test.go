@@ -98,7 +98,8 @@ func upgrade(t *testing.T, d *deployment, old string, stop func(*kafkatest.Progr
 	before = d.copied(t, live)
 	d.await(t, "the current programs to resume", func() bool { return d.copied(t, live)[0] > before[0] })
 	stopLoad()
-	d.awaitCopied(t, live, later) // Discovery has run, so it has had the chance to add the removed topic again.
+	// Topic discovery has run by now. If it wrongly added the removed topic again, the topic would be listed.
+	d.awaitCopied(t, live, later)
 	requireAdminState(t, d)
 
 	// The partitions that were paused or rate-limited must also resume from their checkpoints.

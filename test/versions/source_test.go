@@ -126,8 +126,9 @@ func TestSourceCompactionIsNotARecreation(t *testing.T) {
 	})
 }
 
-// Without topic IDs, the mirror fetches known batches again after a pause, to detect a recreated source topic. The rate
-// limit pauses the partition repeatedly, so this check runs before most fetches. It must not change the copy.
+// Without topic IDs, the mirror detects a recreated source topic by fetching known batches again after a pause. The
+// rate limit pauses the partition repeatedly, so this check runs before most fetches. The extra fetches must not affect
+// the records on the target.
 func TestProbesDoNotChangeTheCopy(t *testing.T) {
 	t.Parallel()
 	onVersions(t, withoutTopicIDs(), func(r *rig) {
@@ -143,7 +144,7 @@ func TestProbesDoNotChangeTheCopy(t *testing.T) {
 	})
 }
 
-// A paused partition sends no fetch, so it sees no error while the topic is recreated.
+// A paused partition sends no Fetch requests, so the mirror gets no error while the topic is being recreated.
 func TestSourceRecreatedDuringAPauseIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	onVersions(t, withoutTopicIDs(), func(r *rig) {

@@ -52,8 +52,9 @@ func TestClusterGuide(t *testing.T) {
 	require.Equal(t, written, d.Records)
 }
 
-// awaitCommands waits until the workers have executed all admin commands. A reset to latest can stay pending while its
-// partition moves between workers, and would then skip records that the test produces in the meantime.
+// awaitCommands waits until the workers have executed all admin commands. A reset to the latest offset can stay pending
+// while its partition moves between workers. If the test produced records during that time, the delayed reset would
+// skip them.
 func awaitCommands(t *testing.T, zookeeper, cluster string) {
 	t.Helper()
 	zkSession, err := helix.Open(t.Context(), helix.Config{ZooKeeper: zookeeper, Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}, hclog.NewNullLogger())

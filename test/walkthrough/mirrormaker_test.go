@@ -55,8 +55,8 @@ func runMirrorMaker(t *testing.T, kafka *kafkatest.Cluster, records int64) {
 }
 
 // TestMirrorMakerIsReplaced follows docs/migrate-from-mirrormaker2.md after MirrorMaker 2 has mirrored the first 30
-// records of each partition. Causeway must mirror only the later records. MirrorMaker 2 takes half a minute, so short
-// runs write its target topic directly.
+// records of each partition. Causeway must mirror only the later records. Running MirrorMaker 2 takes half a minute, so
+// short test runs write those 30 records to the target themselves.
 func TestMirrorMakerIsReplaced(t *testing.T) {
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	ports, err := kafkad.FreePorts(1)

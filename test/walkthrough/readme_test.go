@@ -57,12 +57,14 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	s.runToCompletion(t, s.onlyBlock(t, "events.md", "intro")[0]) // the second command follows events, and prints nothing unless a partition halts
 }
 
-// requireOutput starts a command that runs until it is stopped, waits until it prints text, and stops it.
+// requireOutput starts a long-running command, waits until the command prints the given text, and then stops the
+// command.
 func (s *site) requireOutput(t *testing.T, c command, text string) {
 	t.Helper()
 	run := s.start(t, strings.Join(c.words[1:], ""), c)
 	awaitLog(t, run, text)
-	require.NoError(t, run.Stop()) // a command that follows events would fail if the test later serves TLS on the same port
+	// Stop the command now. A command that streams events would fail when the test later serves TLS on the same port.
+	require.NoError(t, run.Stop())
 }
 
 func awaitLog(t *testing.T, run *kafkatest.Program, text string) {

@@ -72,7 +72,7 @@ func TestReferenceExamples(t *testing.T) { // not parallel: it changes the envir
 
 	api := readDocument(t, "api.md").blocks
 	s.do(t, api["history"][0])
-	s.do(t, api["lists"][0][:2]) // skip the third call, an event stream, which the test of `events --follow` covers
+	s.do(t, api["lists"][0][:2]) // skip the third call, which streams events; the test of `events --follow` covers it
 	s.do(t, api["intro"][0])
 	s.do(t, api["intro"][1])
 	s.requireOutput(t, reads[len(reads)-1], "orders")

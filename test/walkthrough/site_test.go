@@ -54,8 +54,8 @@ func (s *site) useToken(t *testing.T) {
 	s.environ = append(s.environ, "CAUSEWAY_TOKEN_FILE="+path)
 }
 
-// tagged returns the code blocks that have a tag and removes them from the parsed document, so that any remaining
-// blocks can be reported as untested.
+// tagged returns the code blocks with the given tag and removes them from the parsed document. Blocks that remain at
+// the end can then be reported as untested.
 func (s *site) tagged(t *testing.T, tag string, blocks int) []block {
 	t.Helper()
 	found := s.blocks[tag]

@@ -40,7 +40,7 @@ func main() {
 	}
 }
 
-// parse returns the row of each directory that the table names.
+// parse reads the table of layers in ARCHITECTURE.md and maps each directory to its table row.
 func parse(document string) map[string]row {
 	table := map[string]row{}
 	directory := regexp.MustCompile("`([^`]+)`")

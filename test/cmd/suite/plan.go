@@ -48,7 +48,7 @@ func (m marks) String() string {
 type testPackage struct {
 	path   string             // relative to the module
 	base   marks              // applies to every test that the marked field does not list
-	marked map[marks][]string // names of the tests that differ from the package's default (base)
+	marked map[marks][]string // names of the tests with non-default marks (integration, run alone), grouped by marks
 }
 
 // job is one `go test` command.

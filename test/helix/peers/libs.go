@@ -17,7 +17,8 @@ import (
 const (
 	// Helix06 is the release that uReplicator runs.
 	Helix06 = "0.6.8"
-	// Helix14 represents the releases since 1.0, which differ in session IDs, handover order and cleanup.
+	// Helix14 represents the Helix releases since 1.0. They differ from 0.6.8 in session IDs, in the order of
+	// transitions when a partition moves, and in cleanup.
 	Helix14 = "1.4.3"
 )
 

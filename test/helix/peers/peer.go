@@ -18,7 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// readyWithin is how long a Java process may take to connect to the test while other JVMs start on the same two cores.
+// readyWithin is the timeout for a Java process to connect to the test. It allows for several JVMs starting at once on
+// two cores.
 const readyWithin = time.Minute
 
 // Peer is one Java process that runs Helix. Kill, Stop, Pause, Resume and Log act on that process. It cannot be

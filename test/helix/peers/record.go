@@ -31,8 +31,8 @@ func (r Record) fields() []string {
 	return fields
 }
 
-// parseRecord decodes a record that the fields method encoded. Empty input means that the record does not exist, and
-// gives nil maps.
+// parseRecord decodes the output of Record.fields. Empty input means that the record does not exist, and the result
+// then has nil maps.
 func parseRecord(fields []string) Record {
 	if len(fields) == 0 {
 		return Record{}

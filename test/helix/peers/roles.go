@@ -74,7 +74,7 @@ func (p *Participant) Session() string {
 	return p.peer.must(p.t, "participant.session", p.id...)[0]
 }
 
-// Hold makes a state transition of one partition block until Fail or Succeed is called for it.
+// Hold blocks a state transition of one partition until the test calls Fail or Succeed for that transition.
 func (p *Participant) Hold(partition, from, to string) {
 	p.t.Helper()
 	p.behave(partition, from, to, "hold")
