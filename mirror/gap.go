@@ -108,7 +108,7 @@ func (l *Lane) reportGapLocked(stored int64) {
 		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
 	if stored > 0 {
 		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"the source deleted records that were in flight; if the deleted range had offsets without records, some later records are stored twice").
+			"the source deleted records that were in flight; if the deleted range had offset gaps, the target may store some later records twice").
 			Range(l.in.position, l.in.gap-1))
 	}
 }

@@ -152,7 +152,7 @@ func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 	}})
 	e := q.at(last)
 	if err == nil && (len(pieces) != 1 || pieces[0].Batch.Records() != n) {
-		err = fmt.Errorf("rebuilding did not produce exactly one batch of %d records", n)
+		err = fmt.Errorf("expected the rebuilt data to be exactly one batch of %d records", n)
 	}
 	if err != nil {
 		l.haltLocked(decodeError(fmt.Errorf("cannot rebuild the batch at source offset %d: %w", e.first, err)))
@@ -215,7 +215,7 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 		l.abandonCountLocked("the target has records after the checkpoint, and they cannot be matched with the source's records")
 	case dense: // the source was truncated and has grown again
 		l.sourceDivergedLocked(c.SourceOffset, fmt.Errorf( //nolint:err113 // only displayed
-			"the source and target differ: the target has %d records that were copied from source offset %d onward, and the last of these differs from the source record (leader epoch %d)",
+			"the source and target differ: the target has %d records that were copied from source offset %d onward, but the last copied record no longer matches the source record (leader epoch %d)",
 			m.StoredFrom(c.Sequence), c.SourceOffset, e.epoch))
 	default:
 		l.recountLocked(last)

@@ -45,7 +45,7 @@ func (o outputBudget) allowance(laneBytes int64) int {
 }
 
 // errPostponed means that re-encoding stopped for lack of memory before all fetched batches were processed.
-var errPostponed = errors.New("rewrite postponed until the target has acknowledged the batches that were already rewritten")
+var errPostponed = errors.New("waiting for the target to acknowledge earlier rewritten batches before rewriting more")
 
 // postponeLocked puts batches that could not be prepared yet back at the front of the fetch queue.
 func (l *Lane) postponeLocked(rest []entry) {

@@ -287,11 +287,11 @@ func (l *Lane) explainSizeLocked(code string) (cause, fix string) {
 	fix = "raise max.message.bytes on the target topic"
 	switch {
 	case code == codeBeyondSegment:
-		return "it exceeds the topic's segment.bytes", "raise segment.bytes on the target topic"
+		return "its size exceeds the topic's segment.bytes", "raise segment.bytes on the target topic"
 	case l.plan.MaxBatchBytes == 0:
-		return "it exceeds the topic's max.message.bytes, whose value is unknown", fix
+		return "its size exceeds the topic's max.message.bytes, whose value is unknown", fix
 	case l.out.excess == 0: // the limit was lowered, or the broker recompressed the batch
-		return "the broker reports that it exceeds the topic's max.message.bytes, which was " + limit + " when last read", fix
+		return "the broker reports that the batch exceeds the topic's max.message.bytes, which was " + limit + " when last read", fix
 	}
 	return "the topic's max.message.bytes is " + limit, fix
 }

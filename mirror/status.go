@@ -162,7 +162,7 @@ func (l *Lane) stateLocked() (State, string) {
 		return Halted, why
 	case takeover.Reconciling:
 		if !l.takeover.CanResend() {
-			return Starting, "unconfirmed: the target's last batch cannot be resent; waiting for the next source record"
+			return Starting, "unconfirmed: the target's last batch cannot be resent to verify the sequence number; waiting for the next source record"
 		}
 		if n := l.shortfallLocked(); n > 0 {
 			return Starting, "the target has " + strconv.FormatInt(n, 10) + " records after the checkpoint that were not found on the source; retrying"
@@ -181,7 +181,7 @@ func (l *Lane) stateLocked() (State, string) {
 	return Starting, why
 }
 
-const reasonStandby = "standby: another worker is producing, and this worker takes over when it stops"
+const reasonStandby = "standby: another worker is producing, and this worker takes over when the other worker stops"
 
 // loopLookupTimeout is how long a producer ID lookup for replication loop detection may take before the partition is
 // reported as degraded.

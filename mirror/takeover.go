@@ -168,7 +168,7 @@ const codeTargetChanged = "TARGET_CHANGED"
 func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	c := &l.pos.checkpoint
 	err := fmt.Errorf( //nolint:err113 // only displayed
-		"the target stored a new batch at offset %d, although it had already acknowledged all records before offset %d", base, c.TargetOffset)
+		"the target may have lost records: it stored a new batch at offset %d, although it had already acknowledged all records before offset %d", base, c.TargetOffset)
 	l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageTargetLost).
 		Range(c.SourceOffset, c.SourceOffset).Because(err.Error()))
 	if cause := l.plan.On.targetLostCause(); cause != 0 {

@@ -49,6 +49,6 @@ func (l *Lane) checkMissingRecordsLocked(e *entry, base route.Offset) {
 	c := &l.pos.checkpoint
 	if lack := l.expectedOffsetLocked(e) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
 		l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageMissingRecords).Range(c.SourceOffset, e.next-1).
-			Because(fmt.Sprintf("the batches in this source range were written starting at target offset %d, but %d of their records are missing on the target", c.TargetOffset, lack)))
+			Because(fmt.Sprintf("records were copied to the target starting at target offset %d, but %d of these records are now missing on the target", c.TargetOffset, lack)))
 	}
 }

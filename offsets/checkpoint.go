@@ -208,7 +208,7 @@ func checkVersion(text []byte, known []int) error {
 	case err != nil:
 		return err
 	case version.V == nil:
-		return errors.New("missing version field v")
+		return errors.New("the version field \"v\" is missing")
 	case !slices.Contains(known, *version.V):
 		return &VersionError{Got: *version.V, Known: slices.Max(known)}
 	}

@@ -40,8 +40,8 @@ func TestCheckpointIsReadStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, old, replacement, want string }{
 		{"newer version", `"v":1`, `"v":3`, "unsupported format version 3 (the latest that this Causeway release supports is 2)"},
-		{"no version", `"v":1,`, ``, "missing version field v"},
-		{"null version", `"v":1`, `"v":null`, "missing version field v"},
+		{"no version", `"v":1,`, ``, `the version field "v" is missing`},
+		{"null version", `"v":1`, `"v":null`, `the version field "v" is missing`},
 		{"unknown field", `"v":1`, `"v":1,"shard":4`, "unknown field"},
 		{"missing offset", `"source_offset":1200,`, ``, "missing field source_offset"},
 		{"null offset", `1200`, `null`, "missing field source_offset"},

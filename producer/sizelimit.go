@@ -177,9 +177,9 @@ type RequestTooLargeError struct {
 
 // Error returns a message with the broker, the batch size, the size limit and the config to change.
 func (e *RequestTooLargeError) Error() string {
-	cause := "that is its " + wire.MaxRequestSizeKey
+	cause := "this limit is the broker's " + wire.MaxRequestSizeKey
 	if e.Probed {
-		cause = "the likely cause is its " + wire.MaxRequestSizeKey
+		cause = "the likely cause is the broker's " + wire.MaxRequestSizeKey
 	}
 	return fmt.Sprintf("a batch of %d bytes does not fit into a request: broker %d (%s) of %s closes the connection "+
 		"on requests above %d bytes; %s; raise it to at least %d and restart the broker",

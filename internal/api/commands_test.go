@@ -186,7 +186,7 @@ func TestInvalidCommandsAreRejectedWithReason(t *testing.T) {
 		{"POST", part + "/reset", `{"to":"latest"} {"to":0}`, "unexpected data after the JSON value"},
 		{"PUT", part + "/limits", `{"records_per_second":5}x`, "unexpected data after the JSON value"},
 		{"PUT", part + "/limits", ``, "set records_per_second or bytes_per_second"},
-		{"PUT", part + "/limits", `{"records_per_second":-5}`, "records_per_second: -5: must not be negative; 0 = none"},
+		{"PUT", part + "/limits", `{"records_per_second":-5}`, "records_per_second: -5: must not be negative; 0 means no limit"},
 		{"POST", "/api/v1/topics", `{"topic":5}`, "topic: number: must be a string"},
 		{"PUT", part + "/limits", `{"bytes_per_second":"many"}`, "bytes_per_second: string: must be a number"},
 		{"PUT", "/api/v1/topics/orders/limits", `{"bytes":5}`, `unknown field \"bytes\"`},

@@ -54,7 +54,7 @@ func (*outputFile) Type() string { return "FILE" }
 func (f *outputFile) Set(text string) error {
 	switch text {
 	case "table", "json", "yaml":
-		return fmt.Errorf("this command always writes JSON, and the flag takes a file name; use ./%s for a file with that name", text)
+		return fmt.Errorf("this command always writes JSON, so this flag takes a file name, not a format; if you mean a file, write ./%s", text)
 	default:
 		*f = outputFile(text)
 		return nil

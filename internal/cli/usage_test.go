@@ -23,7 +23,7 @@ func TestUsageErrorsAreReported(t *testing.T) {
 		{[]string{"offsets", "translate", "--offset", "5"}, "--topic: is required"},
 		{[]string{"offsets", "translate", "--group", "g", "--topic", "orders"}, "--topic: cannot be used with --group"},
 		{[]string{"offsets", "translate", "--group", "g", "--partition", "1"}, "--partition: cannot be used with --group"},
-		{[]string{"offsets", "export", "-o", "json"}, `--output "json": this command always writes JSON, and the flag takes a file name; use ./json`},
+		{[]string{"offsets", "export", "-o", "json"}, `--output "json": this command always writes JSON, so this flag takes a file name, not a format; if you mean a file, write ./json`},
 		{[]string{"backup", "--output", "yaml"}, `--output "yaml": this command always writes JSON`},
 		{[]string{"topics", "pause", ""}, `TOPIC "": is not a valid name`},
 		{[]string{"topics", "pause", ".."}, `TOPIC "..": is not a valid name`},

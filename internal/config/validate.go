@@ -296,7 +296,7 @@ func (f *File) ValidateController() error {
 		errs = append(errs, InvalidValue("controller.rebalance.threshold", strconv.FormatFloat(c.Rebalance.Threshold, 'g', -1, 64), "must be at least 1"))
 	}
 	if c.Backup.Git != "" && c.Backup.Dir == "" {
-		errs = append(errs, InvalidValue("controller.backup.dir", "", "is required with controller.backup.git, as the directory of the local clone"))
+		errs = append(errs, InvalidValue("controller.backup.dir", "", "is required with controller.backup.git; set it to the directory for the local Git clone"))
 	}
 	for _, n := range []struct {
 		key   string

@@ -80,7 +80,7 @@ func TestInvalidSettingsAreReported(t *testing.T) {
 	t.Parallel()
 	_, err := ReadTopic(map[string]string{"paused": "perhaps", "records_per_second": "-1"}, map[string]map[string]string{"4": {"bytes_per_second": "much"}})
 	for _, want := range []string{
-		"paused: perhaps: must be true or false", "records_per_second: -1: must not be negative; 0 = none", "partition 4: bytes_per_second: much: must be a number",
+		"paused: perhaps: must be true or false", "records_per_second: -1: must not be negative; 0 means no limit", "partition 4: bytes_per_second: much: must be a number",
 	} {
 		require.ErrorContains(t, err, want)
 	}

@@ -11,7 +11,7 @@ var (
 	// ErrNotLeader means that another controller is the leader, or that there is no leader.
 	ErrNotLeader = errors.New("this controller is not the leader")
 	// ErrConflict means that a conditional write failed because another writer changed the record first.
-	ErrConflict = errors.New("changed concurrently by another writer")
+	ErrConflict = errors.New("the record was changed concurrently by another writer")
 	// ErrNoSource means that the controller has no connection settings for the source cluster.
 	ErrNoSource = errors.New("the source cluster is not configured")
 	// ErrNoCheckpoints means that the controller has no access to the workers' checkpoints.

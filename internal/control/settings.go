@@ -19,7 +19,7 @@ func (l Limits) Validate() error {
 	var errs []error
 	check := func(key string, rate float64) {
 		if !(rate >= 0) || math.IsInf(rate, 1) { // the negated comparison also rejects NaN
-			errs = append(errs, &InvalidError{Key: key, Value: rate, Reason: "must not be negative; 0 = none"})
+			errs = append(errs, &InvalidError{Key: key, Value: rate, Reason: "must not be negative; 0 means no limit"})
 		}
 	}
 	check(fieldRecords, l.RecordsPerSecond)
@@ -169,7 +169,7 @@ func readSettings(fields map[string]string) (Settings, error) {
 		}
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			errs = append(errs, &InvalidError{Key: key, Value: text, Reason: "must be a number; 0 = none"})
+			errs = append(errs, &InvalidError{Key: key, Value: text, Reason: "must be a number; 0 means no limit"})
 			return
 		}
 		*into = n

@@ -78,7 +78,7 @@ func rewriteSingle(b batch.Batch, change func(*batch.Record)) (batch.Batch, erro
 		return nil, fmt.Errorf("rewrite a record: %w", err)
 	}
 	if len(pieces) != 1 {
-		return nil, fmt.Errorf("rewrite a record: got %d batches, expected 1", len(pieces)) //nolint:err113 // only displayed
+		return nil, fmt.Errorf("rewriting one record produced %d batches, expected 1", len(pieces)) //nolint:err113 // only displayed
 	}
 	return pieces[0].Batch, nil
 }

@@ -329,7 +329,7 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 		err = w.write(ctx, p, again)
 	}
 	if err != nil {
-		return fmt.Errorf("append the record at offset %d, which was rejected again, to the dead-letter topic: %w", rec.First, err)
+		return fmt.Errorf("the record at offset %d was rejected again and could not be written back to the dead-letter topic: %w", rec.First, err)
 	}
 	w.result.Rejected++
 	return nil

@@ -166,7 +166,7 @@ func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg promet
 			Name: "causeway_events_total", Help: "Events by type.", ConstLabels: prometheus.Labels{"route": r.String()},
 		}, []string{"type"}),
 		errors: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_error_events_total", Help: "Events of severity error by type.", ConstLabels: prometheus.Labels{"route": r.String()},
+			Name: "causeway_error_events_total", Help: "Events whose severity is error, by event type.", ConstLabels: prometheus.Labels{"route": r.String()},
 		}, []string{"type"}),
 		waits:  purgatory.New[Type]("events", r.String(), reg),
 		nextID: time.Now().UnixMicro(),

@@ -42,7 +42,7 @@ func (c claim) text() string {
 
 func (c claim) store(ctx context.Context, target MarkerStore) error {
 	if err := target.SaveGroupMetadata(ctx, c.group(), map[string]string{c.target: c.text()}); err != nil {
-		return fmt.Errorf("loops: drop: failed to reserve producer ID %d for topic %s on the target: %w", c.id, c.from.Topic, err)
+		return fmt.Errorf("loop prevention (loops: drop): failed to reserve producer ID %d for topic %s on the target: %w", c.id, c.from.Topic, err)
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (c claim) store(ctx context.Context, target MarkerStore) error {
 func Claim(ctx context.Context, target MarkerStore, route, topic string, id int64) error {
 	texts, err := target.GroupMetadata(ctx, Group(route))
 	if err != nil {
-		return fmt.Errorf("loops: drop: read this route's loop markers on the target: %w", err)
+		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's loop markers on the target: %w", err)
 	}
 	found := false
 	for to, text := range texts {

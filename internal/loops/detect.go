@@ -32,9 +32,9 @@ func (e *LoopError) Error() string {
 		return e.describePath(origin, routes) + " would copy it back; set loops: drop on both routes, or on neither"
 	}
 	if origin.From() == e.Target {
-		return fmt.Sprintf("%s would copy it back; exclude the topic from one of the routes", e.describePath(origin, routes))
+		return fmt.Sprintf("%s would copy the topic back to that cluster; exclude the topic from one of the routes", e.describePath(origin, routes))
 	}
-	return fmt.Sprintf("%s would copy it back to that cluster as topic %s, which would be copied again; exclude that topic", e.describePath(origin, routes), e.Target.Topic)
+	return fmt.Sprintf("%s would copy the topic back to that cluster as topic %s; that new topic would be copied again, so exclude it", e.describePath(origin, routes), e.Target.Topic)
 }
 
 // describePath returns the common beginning of all LoopError messages.

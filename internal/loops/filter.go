@@ -175,7 +175,7 @@ func (w *Watch) lookUp(ctx context.Context) bool {
 
 // ErrUnannounced means that the producer IDs of a topic cannot be stored in a loop marker. The reverse route would then
 // be unable to recognize the batches that this route copies.
-var ErrUnannounced = errors.New("loops: drop: cannot store the producer IDs in a loop marker")
+var ErrUnannounced = errors.New("loop prevention (loops: drop): cannot store the producer IDs in a loop marker")
 
 // Announce registers the producer IDs that the route is about to use for copying a source topic. The caller must not
 // produce with an ID before Announce has returned nil. With `loops: drop`, the IDs are stored in the topic's loop
@@ -210,7 +210,7 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	c.declared = true
 	if markers := w.changedMarkers(map[string]string{topic: c.target}, false); len(markers) > 0 {
 		if err := w.write(ctx, markers); err != nil {
-			return fmt.Errorf("loops: drop: failed to write the producer IDs of topic %s to the loop marker on the target: %w", topic, err)
+			return fmt.Errorf("loop prevention (loops: drop): failed to write the producer IDs of topic %s to the loop marker on the target: %w", topic, err)
 		}
 	}
 	wanted := c.ids
@@ -255,11 +255,11 @@ func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated 
 func (w *Watch) refreshMarkers(ctx context.Context) error {
 	if w.failures[msgSourceRead] != nil {
 		if err := w.readSourceMarkers(ctx); err != nil {
-			return fmt.Errorf("loops: drop: read the loop markers on the source: %w", err)
+			return fmt.Errorf("loop prevention (loops: drop): failed to read the loop markers on the source: %w", err)
 		}
 	}
 	if err := w.readOwnMarkers(ctx); err != nil {
-		return fmt.Errorf("loops: drop: read this route's loop markers on the target: %w", err)
+		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's loop markers on the target: %w", err)
 	}
 	return nil
 }

@@ -117,7 +117,7 @@ func Parse(text string) (Marker, error) {
 	}
 	for i := range m.Hops {
 		if h := &m.Hops[i]; h.Cluster == "" || h.Topic == "" || h.Route == "" {
-			return Marker{}, fmt.Errorf("%w: a hop has no route, cluster or topic", ErrMarker)
+			return Marker{}, fmt.Errorf("%w: an entry in the list of hops lacks its route, cluster or topic", ErrMarker)
 		}
 	}
 	m.Hops = withoutCycles(m.Hops, nil, 0)

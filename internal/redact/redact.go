@@ -68,7 +68,7 @@ func SecretFile(name string, err error) (string, error) {
 		return Mask, errors.New(strings.ReplaceAll(err.Error(), name, Mask))
 	}
 	dir, _ := os.Getwd() // only a hint
-	return Mask, fmt.Errorf("%w in %s (the name is masked because it can be the secret itself)", pathErr.Err, dir)
+	return Mask, fmt.Errorf("%w in %s (the file name is masked, because the secret may have been entered as the file name by mistake)", pathErr.Err, dir)
 }
 
 // looksLikePath reports whether name is probably a file path. That is the case if the file exists, if its directory

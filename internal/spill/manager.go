@@ -216,7 +216,7 @@ func (s *Manager) setFull(full bool, why string) {
 	if changed && full {
 		s.deps.Events.Emit(events.Event{
 			Type: events.DiskFull, Severity: events.Warning, Reason: why,
-			Message: "no space left for spilling; partitions with a stalled target have stopped fetching; free disk space or raise the worker.spill limit that was reached",
+			Message: "no space left for spilling batches to disk, so fetching has stopped for partitions whose target is stalled; free disk space or raise the worker.spill limit that was reached",
 		})
 	}
 }

@@ -110,11 +110,11 @@ func (c *comparison) compareCleanup() {
 	switch {
 	case have.compacts && !want.compacts:
 		c.differs(CleanupPolicy, policy, DeletesEarlier,
-			"removes older records of a key that the source keeps, and rejects records without a key")
+			"makes the target compact records that the source keeps; the target also rejects records without a key")
 	case have.deletes && !want.deletes && expires:
-		c.differs(CleanupPolicy, policy, DeletesEarlier, "deletes old records that the compacted source keeps")
+		c.differs(CleanupPolicy, policy, DeletesEarlier, "makes the target delete old records that the compacted source keeps")
 	case have != want:
-		c.differs(CleanupPolicy, policy, KeepsMore, "keeps records that the source removes")
+		c.differs(CleanupPolicy, policy, KeepsMore, "makes the target keep records that the source removes")
 	}
 	for _, rule := range []struct {
 		key, reason string

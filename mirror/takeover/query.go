@@ -88,7 +88,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 		return m.halt(now, err)
 	case m.logDenied:
 		return m.halt(now, &route.PartitionError{Class: err.Class, Code: err.Code, Err: fmt.Errorf(
-			"takeover must read the target's log, which requires the READ ACL on the topic: %w", err)})
+			"to take over the partition, the worker must read the target's log, which requires the READ ACL on the topic: %w", err)})
 	default:
 		m.readLog, m.logDenied = false, true // the log cannot be read, but DescribeProducers may be enough
 	}
@@ -115,7 +115,7 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 			"the target topic was recreated: its ID is %s, but the checkpoint has %s", r.TopicID, c.TargetTopicID))
 	case sameEpoch && storedBeforeCheckpoint(c, r):
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target stored a new batch below offset %d, although it had already acknowledged all records below that offset", c.TargetOffset))
+			"the target may have lost records: it stored a new batch below offset %d, although it had already acknowledged all records below that offset", c.TargetOffset))
 	case sameEpoch:
 		return m.sequenceFound(now, v, r)
 	case r.Known && r.Epoch > c.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails

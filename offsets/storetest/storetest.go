@@ -20,20 +20,20 @@ type Open func() offsets.Store
 func Run(t *testing.T, fresh func(t *testing.T) Open) {
 	t.Helper()
 	tests := map[string]func(*testing.T, Open){
-		"empty store":                        testAbsent,
-		"begin is compare and set":           testBegin,
-		"begin all":                          testBeginAll,
-		"save moves forward only":            testSave,
-		"only the last writer can set clean": testClean,
-		"save stores the checkpoints that are not rejected": testSaveSome,
-		"save rejects invalid checkpoints":                  testInvalid,
-		"all fields survive reopening":                      testDurable,
-		"route is compare and set":                          testRoute,
-		"events are kept in order and bounded":              testEvents,
-		"a canceled context writes nothing":                 testContext,
-		"concurrent begin":                                  testConcurrentBegin,
-		"concurrent save":                                   testConcurrentSave,
-		"random writes match the model":                     testModel,
+		"empty store":                          testAbsent,
+		"Begin is a compare-and-set operation": testBegin,
+		"begin all":                            testBeginAll,
+		"Save never lowers the stored offset":  testSave,
+		"only the last writer can mark a checkpoint as clean":       testClean,
+		"Save stores the other checkpoints when one is rejected":    testSaveSome,
+		"save rejects invalid checkpoints":                          testInvalid,
+		"all checkpoint fields are kept when the store is reopened": testDurable,
+		"writing the route record is a compare-and-set operation":   testRoute,
+		"events are kept in order and their number is limited":      testEvents,
+		"a canceled context writes nothing":                         testContext,
+		"concurrent begin":                                          testConcurrentBegin,
+		"concurrent save":                                           testConcurrentSave,
+		"random writes give the same results as a reference model":  testModel,
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -126,7 +126,7 @@ func testBegin(t *testing.T, open Open) {
 	requireStored(t, s, reset)
 
 	other := Checkpoint("a", 1, 5)
-	require.ErrorIs(t, s.Begin(t.Context(), &other, withEpoch(other, 9)), offsets.ErrConflict, "old is set, but nothing is stored")
+	require.ErrorIs(t, s.Begin(t.Context(), &other, withEpoch(other, 9)), offsets.ErrConflict, "Begin must fail if the expected previous checkpoint is not stored")
 }
 
 func testSave(t *testing.T, open Open) {
@@ -176,10 +176,10 @@ func testClean(t *testing.T, open Open) {
 		return load(t, s, c.Partition)
 	}
 	c := saved("w2", true)
-	require.False(t, c.Clean, "w1 may have records in flight")
+	require.False(t, c.Clean, "the checkpoint must not be clean, because worker w1 may have records in flight")
 	require.Equal(t, "w2", c.Writer)
 	require.True(t, saved("w2", true).Clean)
 	require.True(t, saved("w3", true).Clean, "the checkpoint is already clean")
 	require.False(t, saved("w4", false).Clean)
-	require.False(t, saved("w3", true).Clean, "w4 may have records in flight")
+	require.False(t, saved("w3", true).Clean, "the checkpoint must not be clean, because worker w4 may have records in flight")
 }

@@ -101,7 +101,7 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 		return r, corrupt(path, text, err)
 	}
 	if version.V == nil {
-		return r, corrupt(path, text, errors.New("missing version field v"))
+		return r, corrupt(path, text, errors.New("the version field \"v\" is missing"))
 	}
 	if *version.V != topicVersion {
 		return r, corrupt(path, text, &offsets.VersionError{Got: *version.V, Known: topicVersion})

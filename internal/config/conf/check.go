@@ -66,7 +66,7 @@ func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
 // are not removed. Instead, any error makes the whole alias invalid.
 func (c *checker) follow(n *yaml.Node, t reflect.Type, key string) bool {
 	if c.inside[n.Alias] {
-		c.addError(n, key, "the alias %s contains itself", n.Value)
+		c.addError(n, key, "the YAML alias %s refers to a value that contains the same alias", n.Value)
 		return false
 	}
 	before := len(c.errs)

@@ -71,7 +71,7 @@ func parse(data []byte) (*yaml.Node, error) {
 	case errors.Is(err, io.EOF):
 		return nil, nil //nolint:nilnil // an empty file is valid and sets nothing
 	case err != nil && bytes.Contains(data, []byte("${")):
-		return nil, fmt.Errorf("parse configuration: %w (inside { } a value with ${…} needs quotes)", err)
+		return nil, fmt.Errorf("parse configuration: %w (in a YAML { } mapping, put quotes around a value that contains ${…})", err)
 	case err != nil && strings.Contains(err.Error(), "cannot start any token") && bytes.ContainsRune(data, '\t'):
 		return nil, fmt.Errorf("parse configuration: %w (YAML must be indented with spaces, not tabs)", err)
 	case err != nil:

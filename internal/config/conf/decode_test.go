@@ -121,9 +121,9 @@ func TestDecodeErrors(t *testing.T) {
 		{"secret as a size", `memory: ${SECRET}`, `line 1: memory: the value of ${SECRET} is invalid`},
 		{"a tab", "source:\n\tname: a", "found character that cannot start any token (YAML must be indented with spaces, not tabs)"},
 		{"not yaml", "a: [", "parse configuration: yaml: line"},
-		{"variable in flow", "source: {name: ${HOST}}", "needs quotes"},
+		{"variable in flow", "source: {name: ${HOST}}", "put quotes around"},
 		{"second document", "streams: 1\n---\nstreams: 2", "a second document"},
-		{"alias of itself", "source: &x\n  <<: *x", "contains itself"},
+		{"alias of itself", "source: &x\n  <<: *x", "contains the same alias"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

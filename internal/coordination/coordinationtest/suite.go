@@ -145,7 +145,7 @@ func transitions(t *testing.T, b Backend) {
 		c.assign(t, "w1", state)
 		c.awaitView(t, "orders", "w1", state)
 	}
-	require.EqualValues(t, partitions+2, started.Load(), "other partitions were disturbed")
+	require.EqualValues(t, partitions+2, started.Load(), "other partitions were unexpectedly stopped or started")
 }
 
 func handover(t *testing.T, b Backend) {

@@ -176,9 +176,9 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 	for _, p := range partitions {
 		switch {
 		case is.Record.Map[p] == nil:
-			return reject(p, "not in the ideal state")
+			return reject(p, "the partition is not listed in the Helix ideal state")
 		case states[p] != Error:
-			return reject(p, "not in state ERROR")
+			return reject(p, "the partition is not in state ERROR")
 		case pending[p]:
 			return reject(p, "a state transition message is pending")
 		}

@@ -172,7 +172,7 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 			children.Go(func() {
 				err := c.deps.Lead(ctx, t)
 				if ctx.Err() == nil {
-					cancel(fmt.Errorf("lead: %w", cmp.Or(err, errors.New("the callback returned while this controller was still the leader"))))
+					cancel(fmt.Errorf("lead: %w", cmp.Or(err, errors.New("the leadership callback returned early, while this controller was still the leader"))))
 				}
 			})
 		}

@@ -437,7 +437,7 @@ func (t *Term) applyCurrentState(r readResult, instance, session, resource strin
 	case r.record != nil:
 		reported := newReportedStates(r.record, session)
 		if reported == nil {
-			t.log.Warn("skipping current state that belongs to another session or state model", "instance", instance, "resource", resource)
+			t.log.Warn("skipping a Helix current-state record that belongs to another session or state model", "instance", instance, "resource", resource)
 		}
 		t.snap.setReported(resource, instance, reported)
 	case !r.exists:

@@ -20,10 +20,10 @@ func newParticipantMetrics(reg prometheus.Registerer) *participantMetrics {
 			Name: "causeway_helix_transitions_total", Help: "Finished state transitions by result: ok, error, or forgotten (interrupted by shutdown or session loss).",
 		}, []string{"from", "to", "result"}),
 		messages: factory.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_helix_messages_total", Help: "Helix messages read, by verdict: run, discarded, or left (in the queue).",
+			Name: "causeway_helix_messages_total", Help: "Helix messages that this instance read. The verdict label says whether a message was run, discarded, or left in the queue.",
 		}, []string{"verdict"}),
 		commits: factory.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_helix_commits_total", Help: "ZooKeeper transactions that reported current states.",
+			Name: "causeway_helix_commits_total", Help: "ZooKeeper transactions in which this instance wrote the current states of its partitions.",
 		}),
 		joins: factory.NewCounter(prometheus.CounterOpts{
 			Name: "causeway_helix_joins_total", Help: "Times that the instance joined its cluster. Each join uses a new ZooKeeper session.",

@@ -64,9 +64,9 @@ func (b participantState) decide(m *Message) decision {
 	case m.Type == msgNoOp:
 		return decision{verdict: discard, reason: "no operation"}
 	case m.TargetSession != b.session && m.TargetSession != anySession:
-		return decision{verdict: stale, reason: "addressed to another session"}
+		return decision{verdict: stale, reason: "the message is addressed to another session"}
 	case m.Target != "" && m.Target != b.instance:
-		return decision{verdict: leave, reason: "addressed to another instance"}
+		return decision{verdict: leave, reason: "the message is addressed to another instance"}
 	case m.Status != msgNew && m.Status != "":
 		return decision{verdict: leave, reason: "state " + m.Status}
 	case m.Expiry > 0 && b.now.After(m.Created.Add(m.Expiry)):
@@ -84,7 +84,7 @@ func (b participantState) decide(m *Message) decision {
 }
 
 func (b participantState) decideTransition(m *Message) decision {
-	d := decision{verdict: discard, reason: "from-state does not match the current state"}
+	d := decision{verdict: discard, reason: "the message's FROM_STATE does not match the partition's current state"}
 	seen := make(map[string]bool, len(m.Partitions))
 	for _, name := range m.Partitions {
 		p := Partition{m.Resource, name}
@@ -111,7 +111,7 @@ func (b participantState) decideTransition(m *Message) decision {
 // expected reports whether this decision is part of normal operation. No warning is logged for such a decision.
 func (d decision) expected() bool {
 	switch d.reason {
-	case "", "no operation", "addressed to another session", "from-state does not match the current state",
+	case "", "no operation", "the message is addressed to another session", "the message's FROM_STATE does not match the partition's current state",
 		"cancellation", "expired":
 		return true
 	}

@@ -278,7 +278,7 @@ func (t *participantSession) carryOverSession(ctx context.Context, former string
 		case err == nil:
 			records[i] = record
 		case isUnreadable(err):
-			t.log.Warn("skipping malformed current state of an earlier session", "path", path, "error", err)
+			t.log.Warn("skipping a malformed Helix current-state record from an earlier session", "path", path, "error", err)
 		case !errors.Is(err, ErrNotFound):
 			return err
 		}

@@ -80,7 +80,7 @@ func lengthOf(records []byte) (int64, error) {
 		return 0, corrupt(records, "magic", magic, "unknown message format")
 	}
 	if size < smallest-prefixSize {
-		return 0, corrupt(records, "length", size, "shorter than the header")
+		return 0, corrupt(records, "length", size, "the batch is shorter than a batch header")
 	}
 	return prefixSize + int64(size), nil
 }
@@ -235,14 +235,14 @@ func (b Batch) Abort() bool {
 // batches that compaction leaves are valid. Check does not verify the records or the CRC.
 func (b Batch) Check() error {
 	if len(b) < minPrefix {
-		return corrupt(b, "length", len(b), "shorter than the header")
+		return corrupt(b, "length", len(b), "the batch is shorter than a batch header")
 	}
 	total, err := lengthOf(b)
 	if err != nil {
 		return err
 	}
 	if total != int64(len(b)) {
-		return corrupt(b, "length", total-prefixSize, "does not match the size of the batch")
+		return corrupt(b, "length", total-prefixSize, "the length field does not match the size of the batch")
 	}
 	if offset := b.BaseOffset(); offset < 0 {
 		return corrupt(b, "baseOffset", offset, "negative")
@@ -276,17 +276,17 @@ func (b Batch) checkCounts() error {
 	case last < 0:
 		return corrupt(b, "lastOffsetDelta", last, "negative")
 	case int64(b.BaseOffset()) > math.MaxInt64-1-int64(last):
-		return corrupt(b, "baseOffset", b.BaseOffset(), "too large for the last offset delta")
+		return corrupt(b, "baseOffset", b.BaseOffset(), "the base offset plus the last offset delta would overflow")
 	case count < 0:
 		return corrupt(b, "recordsCount", count, "negative")
 	case int64(count) > int64(last)+1:
-		return corrupt(b, "recordsCount", count, "more records than offsets")
+		return corrupt(b, "recordsCount", count, "the batch has more records than offsets")
 	case count > 0 && payload == 0:
-		return corrupt(b, "recordsCount", count, "the payload is empty")
+		return corrupt(b, "recordsCount", count, "the record count is positive, but the payload is empty")
 	case b.Codec() == None && int64(count)*minRecordSize > int64(payload):
 		return corrupt(b, "recordsCount", count, "too many records for the payload size")
 	case b.Codec() == None && count == 0 && payload > 0:
-		return corrupt(b, "recordsCount", count, "the payload is not empty")
+		return corrupt(b, "recordsCount", count, "the record count is 0, but the payload is not empty")
 	}
 	return nil
 }

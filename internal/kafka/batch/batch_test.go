@@ -183,7 +183,7 @@ func TestCorruptError(t *testing.T) {
 	b := dense(10, None, 3, 50).encode(t)
 	put32(b, countAt, -1)
 	require.EqualError(t, b.Check(), "corrupt batch at offset 10: recordsCount -1: negative")
-	require.EqualError(t, Batch(nil).Check(), "corrupt batch at offset -1: length 0: shorter than the header")
+	require.EqualError(t, Batch(nil).Check(), "corrupt batch at offset -1: length 0: the batch is shorter than a batch header")
 }
 
 func TestCodecNames(t *testing.T) {

@@ -14,7 +14,7 @@ func (b Batch) CheckCRC() error {
 		got = crc32.Checksum(b[attrsAt:], castagnoli)
 	}
 	if want := b.CRC(); got != want {
-		return corrupt(b, "crc", want, "does not match the contents")
+		return corrupt(b, "crc", want, "the checksum does not match the contents of the batch")
 	}
 	return nil
 }

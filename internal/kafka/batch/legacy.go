@@ -49,11 +49,11 @@ func (b Batch) checkLegacy() error {
 func (b Batch) legacyKeyValue() (key, value []byte, err error) {
 	key, rest, ok := legacyBytes(b[legacyKeyAt(b.Magic()):])
 	if !ok {
-		return nil, nil, corrupt(b, "key", nil, "length does not fit the entry")
+		return nil, nil, corrupt(b, "key", nil, "the length of this field does not match the size of the legacy message")
 	}
 	value, rest, ok = legacyBytes(rest)
 	if !ok || len(rest) > 0 {
-		return nil, nil, corrupt(b, "value", nil, "length does not fit the entry")
+		return nil, nil, corrupt(b, "value", nil, "the length of this field does not match the size of the legacy message")
 	}
 	return key, value, nil
 }
@@ -85,7 +85,7 @@ func (r *Reader) resetLegacy() error {
 		return err
 	}
 	if value == nil {
-		return corrupt(r.batch, "value", nil, "null in a compressed entry")
+		return corrupt(r.batch, "value", nil, "a compressed legacy message must not have a null value")
 	}
 	if err = r.open(value); err != nil || r.batch.Magic() == 0 {
 		return err
@@ -147,7 +147,7 @@ func (r *Reader) nextLegacy() (*Record, error) {
 	}
 	nested := inner.Codec() != None // an uncompressed entry is read as a message set with one entry
 	if inner.Magic() != r.batch.Magic() || nested {
-		return nil, r.fail("value", nil, "a nested entry is compressed or has a different message format")
+		return nil, r.fail("value", nil, "an inner message is compressed, or its format version differs from that of the wrapper message")
 	}
 	key, value, err := inner.legacyKeyValue()
 	if err != nil {
@@ -155,7 +155,7 @@ func (r *Reader) nextLegacy() (*Record, error) {
 	}
 	offset := inner.BaseOffset() + r.shift
 	if offset <= r.last || offset > r.batch.BaseOffset() {
-		return nil, r.fail("offset", offset, "out of order or greater than the wrapper's offset")
+		return nil, r.fail("offset", offset, "the offset of an inner message is out of order or greater than the wrapper's offset")
 	}
 	r.record = Record{Offset: offset, Timestamp: inner.legacyTimestamp(), Key: key, Value: value, Headers: r.headers[:0]}
 	r.last = offset

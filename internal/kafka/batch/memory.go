@@ -143,5 +143,5 @@ func (e *TooLargeError) Error() string {
 	const mib = 1 << 20
 	needed := int64(float64(e.Size)/float64(e.Limit)*float64(e.Memory))/mib + 1
 	return fmt.Sprintf("cannot decode the batch at offset %d within the memory limit: %s needs at least %d bytes, and worker.memory (--memory) of %dMiB "+
-		"allows %d; raise worker.memory to at least %dMiB", e.Offset, e.What, e.Size, e.Memory/mib, e.Limit, needed)
+		"allows only %d bytes; raise worker.memory to at least %dMiB", e.Offset, e.What, e.Size, e.Memory/mib, e.Limit, needed)
 }

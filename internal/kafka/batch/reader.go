@@ -144,18 +144,18 @@ func (r *Reader) nextRecord() (*Record, error) {
 	}
 	size, i := varint(r.rest, 0)
 	if i < 0 || size < minRecordSize-1 || size > int64(len(r.rest)-i) {
-		return nil, r.fail("record length", nil, "does not fit the batch")
+		return nil, r.fail("record length", nil, "the record length is invalid or exceeds the rest of the batch")
 	}
 	end := i + int(size)
 	bytes := r.rest[i:end:end]
 	timestampDelta, i := varint(bytes, 1) // skip the unused attributes byte
 	offsetDelta, i := varint(bytes, i)
 	if i < 0 || offsetDelta < 0 || offsetDelta > int64(r.batch.LastOffsetDelta()) {
-		return nil, r.fail("offset delta", offsetDelta, "outside the batch's offset range")
+		return nil, r.fail("offset delta", offsetDelta, "the record is outside the batch's offset range")
 	}
 	offset := r.batch.BaseOffset() + route.Offset(offsetDelta)
 	if offset <= r.last {
-		return nil, r.fail("offset delta", offsetDelta, "not greater than the previous record's")
+		return nil, r.fail("offset delta", offsetDelta, "the record's offset is not greater than the previous record's offset")
 	}
 	r.record.Offset, r.record.Timestamp = offset, r.batch.BaseTimestamp()+timestampDelta
 	r.body = bytes[i:]
@@ -180,7 +180,7 @@ func (r *Reader) decodeBody() error {
 		invalid = r.record.decodeHeaders(r.body[i:], count, r.headers)
 	}
 	if invalid != "" {
-		return r.fail(invalid, nil, "does not fit the record")
+		return r.fail(invalid, nil, "the field is invalid or extends past the end of the record")
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32)
 
 // TryPartitions checks whether CreatePartitions would succeed, without creating anything (KIP-195, validate only).
 func (a *Admin) TryPartitions(ctx context.Context, topic string, count int32) error {
-	return a.createPartitions(ctx, "try to create partitions of", topic, count, true)
+	return a.createPartitions(ctx, "validate adding partitions to", topic, count, true)
 }
 
 func (a *Admin) createPartitions(ctx context.Context, operation, topic string, count int32, validateOnly bool) error {

@@ -34,7 +34,7 @@ func parseJAAS(text string) (*loginModule, error) {
 		return nil, err
 	}
 	if len(tokens) < 3 {
-		return nil, errors.New("is not a login module with its options")
+		return nil, errors.New("is not a login module entry; expected a class name, a control flag, options and a semicolon")
 	}
 	out := &loginModule{module: tokens[0].text}
 	switch strings.ToLower(tokens[1].text) {
@@ -136,7 +136,7 @@ func (l *loginModule) apply(s *SASL) error {
 	}
 	for i, o := range l.options {
 		if !read(s, o) {
-			return fmt.Errorf("option %d is not supported for %s, or its value is invalid", i+1, class)
+			return fmt.Errorf("JAAS option number %d is not supported for %s, or its value is invalid", i+1, class)
 		}
 	}
 	if u := s.Unsecured; u != nil {
@@ -239,7 +239,7 @@ func (u *Unsecured) checkPrincipal(options []option) error {
 		}
 	}
 	if name, ok := u.Claims[principal].(string); !ok || name == "" {
-		return errors.New("has no string claim that names the principal: unsecuredLoginStringClaim_sub")
+		return errors.New("does not name the principal; set the JAAS option unsecuredLoginStringClaim_sub")
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func parseCertificates(text string) ([]*x509.Certificate, error) {
 			continue
 		}
 		if b.bad {
-			return nil, errors.New("a certificate is not base64")
+			return nil, errors.New("a PEM certificate is not valid base64")
 		}
 		certificate, err := x509.ParseCertificate(b.der)
 		if err != nil {

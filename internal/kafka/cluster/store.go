@@ -137,7 +137,7 @@ func (o *loadedStore) pemText() (text, setting string) {
 // pkcs12Error distinguishes a wrong password from other failures.
 func (o *loadedStore) pkcs12Error(err error, hint string) *ConfigError {
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) || errors.Is(err, pkcs12.ErrDecryption) {
-		return o.configError("password", "does not open the store", "", nil)
+		return o.configError("password", "is the wrong password for the keystore or truststore", "", nil)
 	}
 	return o.configError("location", "cannot be read as PKCS12", hint, err)
 }
@@ -155,7 +155,7 @@ func (o *loadedStore) loadJKS() (keystore.KeyStore, error) {
 		if o.password == "" {
 			return store, nil
 		}
-		return store, o.configError("password", "does not open the store, or the store is damaged", "", nil)
+		return store, o.configError("password", "is the wrong password for the keystore or truststore, or the file is damaged", "", nil)
 	}
 	return store, o.configError("location", "cannot be read as JKS", "", err)
 }
@@ -280,7 +280,7 @@ func (o *loadedStore) pair(private any, chain []*x509.Certificate) ([]tls.Certif
 func joinPair(private any, chain []*x509.Certificate) (tls.Certificate, error) {
 	signer, ok := private.(crypto.Signer)
 	if !ok {
-		return tls.Certificate{}, errors.New("the private key cannot sign")
+		return tls.Certificate{}, errors.New("the private key cannot be used for signing")
 	}
 	public, ok := signer.Public().(interface {
 		Equal(other crypto.PublicKey) bool

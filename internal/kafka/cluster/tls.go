@@ -154,7 +154,7 @@ func (c Config) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Cer
 // verifyChain verifies a broker's certificate chain without checking the host name.
 func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
 	if len(state.PeerCertificates) == 0 {
-		return errors.New("verify broker: the broker presented no certificate")
+		return errors.New("cannot verify the broker's identity: the broker presented no certificate")
 	}
 	intermediates := x509.NewCertPool()
 	for _, certificate := range state.PeerCertificates[1:] {

@@ -16,7 +16,7 @@ var (
 	ErrUnsupported = errors.New("the broker does not support this request")
 
 	// ErrClosed is the cause in a LinkError when this process closed the connection or the client.
-	ErrClosed = errors.New("closed by this process")
+	ErrClosed = errors.New("the connection was closed by this process")
 	// ErrTooLarge means that a batch exceeds a size limit of the topic.
 	ErrTooLarge = errors.New("the batch exceeds the topic's size limit")
 	// ErrRejected means that the broker rejected a batch with a non-retriable error.

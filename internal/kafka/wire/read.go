@@ -59,7 +59,7 @@ func (c *Conn) readResponse() (op string, err error) {
 	case w == nil:
 		return "invalid response", &FrameError{"no request is in flight for correlation ID", int64(corr)}
 	case w.corr != corr:
-		return "invalid response", &FrameError{fmt.Sprintf("out of order: expected correlation ID %d, got", w.corr), int64(corr)}
+		return "invalid response", &FrameError{fmt.Sprintf("response is out of order: expected correlation ID %d, got", w.corr), int64(corr)}
 	}
 	body, err := c.readBody(w, int(size-4))
 	if err != nil {

@@ -266,7 +266,7 @@ func TestUnusableFilesAreSetAside(t *testing.T) {
 		{"from the middle of an item", files, origin, firstOf(t, 2) + 1, 12, ""},
 		{"from its end", files, origin, next, 0, ""},
 		{"committed long ago", files, origin, next + 100, 0, ""},
-		{"a gap before it", tail, origin, second - 1, -1, "the spill starts at offset"},
+		{"a gap before it", tail, origin, second - 1, -1, "the spilled data starts at offset"},
 		{"no gap", tail, origin, second, -2, ""},
 		{"another source", files, "cluster-1/AgAAAAAAAAAAAAAAAAAAAA", 0, -1, "written for a different source"},
 		{"another version", newer, origin, 0, -1, "the file has version 2, and only version 1 is supported"},

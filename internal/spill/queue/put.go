@@ -63,7 +63,7 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 	q.mu.Unlock()
 	for _, i := range items {
 		if i.First != next || i.Next <= i.First {
-			return fmt.Errorf("%w: got offsets %d to %d, expected a start at %d", ErrNotContiguous, i.First, i.Next-1, next)
+			return fmt.Errorf("%w: got offsets %d to %d, but the first offset must be %d", ErrNotContiguous, i.First, i.Next-1, next)
 		}
 		next = i.Next
 	}
@@ -111,7 +111,7 @@ func (q *Queue) toMemory(ctx context.Context, items []Item) (stored bool, err er
 			return false, nil
 		case !l.fits(len(items), slots):
 			q.mu.Unlock()
-			return false, fmt.Errorf("%w: %d items need %d slots, and overflow_capacity is 0", ErrTooLarge, len(items), slots)
+			return false, fmt.Errorf("%w: %d items need %d memory slots, and spilling to disk is disabled (overflow_capacity is 0)", ErrTooLarge, len(items), slots)
 		case l.fits(len(q.memory)+len(items), q.slots+slots):
 			q.pushLocked(items)
 			q.mu.Unlock()
@@ -128,7 +128,7 @@ func (q *Queue) toMemory(ctx context.Context, items []Item) (stored bool, err er
 		case expired && disk:
 			return false, nil
 		case expired:
-			return false, fmt.Errorf("%w in memory, and overflow_capacity is 0", ErrFull)
+			return false, fmt.Errorf("%w in memory, and spilling to disk is disabled (overflow_capacity is 0)", ErrFull)
 		}
 	}
 }
@@ -246,7 +246,7 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 			return err
 		}
 		if err := q.log.trim(first); err != nil {
-			return fmt.Errorf("trim the spill of %s: %w", q.partition, err)
+			return fmt.Errorf("trim the spill files of %s: %w", q.partition, err)
 		}
 	}
 	if err := q.log.append(items, q.store.cfg.SegmentBytes); err != nil {

@@ -164,7 +164,7 @@ func (q *Queue) Trim(at route.Offset) error {
 	at = min(at, q.committed)
 	q.mu.Unlock()
 	if err := q.log.trim(at); err != nil {
-		return fmt.Errorf("trim the spill of %s: %w", q.partition, err)
+		return fmt.Errorf("trim the spill files of %s: %w", q.partition, err)
 	}
 	return nil
 }

@@ -65,11 +65,11 @@ func encodeHeader(origin string, base route.Offset) []byte {
 var (
 	errTruncated   = errors.New("the file is truncated")
 	errHeader      = errors.New("invalid segment header")
-	errOrigin      = errors.New("written for a different source cluster or topic")
+	errOrigin      = errors.New("the spill file was written for a different source cluster or topic")
 	errVersion     = errors.New("unsupported format version")
 	errFrameHeader = errors.New("invalid frame header")
 	errBody        = errors.New("checksum mismatch")
-	errIndex       = errors.New("inconsistent sizes or offsets")
+	errIndex       = errors.New("the spill file has inconsistent sizes or offsets")
 )
 
 // readHeader validates the header of a file of the given size and returns the header's length. It returns errTruncated,

@@ -172,7 +172,7 @@ func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Que
 	case p.Topic == "" || strings.ContainsAny(p.Topic, `/\`+"\x00") || p.Partition < 0:
 		return nil, fmt.Errorf("partition %q: not a valid directory name", p.String())
 	case len(origin) > math.MaxUint16:
-		return nil, fmt.Errorf("origin has %d bytes, and the limit is %d", len(origin), math.MaxUint16)
+		return nil, fmt.Errorf("the identifier of the source cluster and topic has %d bytes, and the limit is %d", len(origin), math.MaxUint16)
 	case from < 0:
 		return nil, fmt.Errorf("offset %d: must not be negative", from)
 	}
@@ -189,7 +189,7 @@ func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Que
 	s.mu.Unlock()
 	if err := q.open(origin, from); err != nil {
 		s.remove(q)
-		return nil, fmt.Errorf("open the spill of %s: %w", p, err)
+		return nil, fmt.Errorf("open the spill queue of %s: %w", p, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,7 +210,7 @@ func (q *Queue) open(origin string, from route.Offset) error {
 	case found.foreign != nil:
 		reason = found.foreign.Error()
 	case first > from:
-		reason = fmt.Sprintf("the spill starts at offset %d, after the committed offset %d", first, from)
+		reason = fmt.Sprintf("the spilled data starts at offset %d, after the committed offset %d", first, from)
 	}
 	if reason != "" {
 		if err := q.store.disk.moveAside(dir); err != nil {
