@@ -27,7 +27,7 @@ func TestOffsetsAreTranslated(t *testing.T) {
 		require.JSONEq(t, want, body)
 	}
 	for query, want := range map[string]string{
-		"": "is required", "?topic=orders": "is required", "?offset=5": "is required",
+		"": "set either", "?topic=orders": "set either", "?offset=5": "set either",
 		"?group=a&topic=b": "cannot be combined", "?topic=orders&offset=-1": "non-negative",
 		"?group=a&limit=0": "limit", "?topic=orders&offset=5&partition=4294967296": "partition",
 	} {
