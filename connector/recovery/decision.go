@@ -51,7 +51,7 @@ func (d *decision) markReplaced(old route.TopicID) {
 	})
 }
 
-// event returns an event whose offset range is the source offset of the stored checkpoint.
+// event returns an event for this partition. Its offset range starts and ends at the checkpoint's source offset.
 func (d *decision) event(kind events.Type, severity events.Severity, message, reason string) events.Event {
 	return events.Of(d.source, kind, severity, message).Range(d.at.SourceOffset, d.at.SourceOffset).Because(reason)
 }

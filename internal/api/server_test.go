@@ -196,7 +196,7 @@ func TestWaitReportsUnknownLagOnEarlyTimeout(t *testing.T) {
 	h.mirror.err = fmt.Errorf("list source offsets: dial a:9092: %w", context.DeadlineExceeded)
 	code, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=0s")
 	require.Equal(t, http.StatusRequestTimeout, code)
-	require.Contains(t, body, `"message":"list source offsets: dial a:9092: context deadline exceeded"`)
+	require.Contains(t, body, `"message":"list source offsets: dial a:9092: context deadline exceeded; orders-2 is halted: record too large"`)
 	require.Contains(t, body, `"lag_records":-1`)
 }
 

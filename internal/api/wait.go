@@ -46,6 +46,11 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 			last = waitResult{lag: remaining, obstacle: obstacle.Reason}
 		case err != nil && ctx.Err() != nil && last.obstacle != "":
 			return last, nil // the timeout expired during a retry, so return the previous result
+		case errors.Is(err, context.DeadlineExceeded): // the first check was cut short, but a problem may be known already
+			if reason := Obstacle(s.deps.Mirror.Snapshot(), topic); reason != "" {
+				err = fmt.Errorf("%w; %s", err, reason)
+			}
+			return waitResult{lag: remaining}, err
 		case err != nil || !ok:
 			return waitResult{lag: remaining}, err
 		default:

@@ -136,7 +136,7 @@ func (l *loginModule) apply(s *SASL) error {
 	}
 	for i, o := range l.options {
 		if !read(s, o) {
-			return fmt.Errorf("JAAS option number %d is not supported for %s, or its value is invalid", i+1, class)
+			return fmt.Errorf("option %d is not supported for %s, or its value is invalid", i+1, class)
 		}
 	}
 	if u := s.Unsecured; u != nil {
