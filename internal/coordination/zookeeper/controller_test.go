@@ -460,11 +460,11 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	require.True(t, term.State().Paused("orders"), "the pause lasts while the partitions go offline")
 	require.NoError(t, term.Add(ctx, "orders", 2))
 	require.Empty(t, term.State().Settings)
-	for _, node := range []string{"topics", "commands"} {
-		current, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", node, "orders"), nil)
-		require.NoError(t, err)
-		require.False(t, current, "a topic that is added again starts without settings or commands")
-	}
+	require.NoError(t, h.readSettings(ctx))
+	require.True(t, h.settings["orders"].IsZero(), "a topic that is added again starts without stored settings")
+	pending, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", "commands", "orders"), nil)
+	require.NoError(t, err)
+	require.False(t, pending, "a topic that is added again starts without commands")
 	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // simulates an election
 	require.NoError(t, err)
 	require.ErrorIs(t, r.backend.cluster.Load().Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), control.ErrNotLeader)
