@@ -61,6 +61,8 @@ type Checkpoint struct {
 	// been no acknowledgement. It is also zero if the worker found unacknowledged records on the target and then
 	// started this producer epoch.
 	AckedAt time.Time
+	// Map is the offset map. If it is zero, the map is derived from the other fields. Read it with Translate.
+	Map Map
 	// Foreign is true if SourceOffset was written by another program, such as uReplicator or an operator's ZooKeeper
 	// client. Only ProducerID, ProducerEpoch and the topic IDs are kept from the previous checkpoint (-1 and zero if
 	// there was none). The next write must use a newer epoch or a different producer ID. Foreign is set by Load and is

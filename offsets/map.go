@@ -1,0 +1,236 @@
+package offsets
+
+import (
+	"encoding/base64"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Map is the offset map of a partition. It records at which target offset each mirrored source record is stored. A Map
+// is immutable and comparable. Read it with [Checkpoint.Translate], and extend it with a [MapBuilder].
+//
+// A map starts at offset 0 of both logs and has its own end position. It therefore stays correct if its checkpoint
+// moves without it: the offsets between the two positions are translated conservatively.
+type Map struct {
+	encoded string // the two numbers of a recopy, and then the series; empty for the zero Map
+}
+
+// The limits for the size of an encoded map, in bytes. A gap in the source offsets takes one or two bytes.
+const (
+	MinMapBytes = 256
+	MaxMapBytes = 16 << 10
+)
+
+// position is a pair of a source offset and a target offset.
+type position struct{ source, target int64 }
+
+func (p position) after(s segment) position {
+	return position{p.source + s.source, p.target + s.target}
+}
+
+// recopy describes source records that are being copied a second time, after the checkpoint was moved backwards. Until
+// the second copy is complete, some records exist only in the first copy, and a consumer must start there.
+type recopy struct {
+	until int64 // the source offset that the first copy had reached; 0 if no records are being copied again
+	floor int64 // the target offset at which the first copy of these records starts
+}
+
+// Size returns the size of the encoded map in bytes.
+func (m Map) Size() int { return len(m.encoded) }
+
+// split returns the two parts of the encoding.
+func (m Map) split() (again recopy, encodedSeries string) {
+	d := decoder{rest: m.encoded}
+	again = recopy{until: d.offset(), floor: d.offset()}
+	return again, d.rest
+}
+
+// MarshalText returns the encoded map in base64.
+func (m Map) MarshalText() ([]byte, error) {
+	return base64.StdEncoding.AppendEncode(nil, []byte(m.encoded)), nil
+}
+
+// UnmarshalText decodes and validates the result of MarshalText.
+func (m *Map) UnmarshalText(text []byte) error {
+	raw, err := base64.StdEncoding.AppendDecode(nil, text)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errMalformedMap, err)
+	}
+	read := Map{string(raw)}
+	if !read.valid() {
+		return errMalformedMap
+	}
+	*m = read
+	return nil
+}
+
+func (m Map) valid() bool {
+	if m.encoded == "" {
+		return true
+	}
+	d := decoder{rest: m.encoded}
+	d.offset()
+	floor := d.offset()
+	var end position
+	for d.rest != "" {
+		r := d.series()
+		if d.failed || r.source > (maxOffset-1-end.source)/r.count || r.target > (maxOffset-1-end.target)/r.count {
+			return false
+		}
+		end = end.after(r.total())
+	}
+	return !d.failed && floor <= end.target
+}
+
+// Precision states how a translated offset relates to the consumer's next record. No precision allows a consumer to
+// skip a mirrored record.
+type Precision string
+
+// The precisions of a translation.
+const (
+	// Exact means that the consumer continues with the first mirrored record that it has not read.
+	Exact Precision = "exact"
+	// Earlier means that the consumer may read some records again.
+	Earlier Precision = "earlier"
+	// Clamped means that the consumer is ahead of the checkpoint, and the result is the mirrored position. Translate
+	// the offset again when the checkpoint has advanced.
+	Clamped Precision = "clamped"
+	// Unknown means that there is no result.
+	Unknown Precision = "unknown"
+)
+
+// Translation is the offset at which a consumer continues on the other cluster.
+type Translation struct {
+	// Offset is route.NoOffset if Precision is Unknown. It can be below the log start offset, which the map does not
+	// know. The caller must then use the log start offset.
+	Offset    route.Offset
+	Precision Precision
+	Reason    string // why the result is not exact; empty if it is
+}
+
+const (
+	reasonNotStarted  = "no records of the partition have been mirrored yet"
+	reasonNegative    = "the offset is negative"
+	reasonAhead       = "the offset is ahead of the mirrored position"
+	reasonApproximate = "the offset map has no exact entry for this offset"
+	reasonRecopy      = "the partition was reset to an earlier offset, and its records are being copied again"
+)
+
+// Translate returns the target offset for a consumer whose committed source offset is given. The offset may be in a
+// gap, such as a transaction marker. Translate reads neither log, so it cannot notice that a topic was recreated or
+// truncated after the checkpoint was written. Compare the topic IDs and TargetOffset with the clusters for that.
+func (c Checkpoint) Translate(source route.Offset) Translation {
+	again, encoded := c.currentMap().split()
+	t := c.lookup(encoded, source, func(s segment) segment { return s })
+	if int64(source) < again.until && int64(t.Offset) > again.floor {
+		return Translation{route.Offset(again.floor), Earlier, reasonRecopy}
+	}
+	if t.Precision == Clamped && source <= c.SourceOffset { // the checkpoint has no target offset
+		return Translation{t.Offset, Earlier, reasonApproximate}
+	}
+	return t
+}
+
+// TranslateBack is the reverse of Translate. It returns the source offset for a consumer whose committed target offset
+// is given. The consumer then skips no mirrored record that it has not read on the target.
+func (c Checkpoint) TranslateBack(target route.Offset) Translation {
+	_, encoded := c.currentMap().split()
+	return c.lookup(encoded, target, segment.reversed)
+}
+
+// lookup translates an offset in the source range of the segments that orient returns.
+func (c Checkpoint) lookup(encoded string, offset route.Offset, orient func(segment) segment) Translation {
+	switch {
+	case offset < 0:
+		return Translation{route.NoOffset, Unknown, reasonNegative}
+	case encoded == "" && !c.positioned():
+		return Translation{route.NoOffset, Unknown, reasonNotStarted}
+	}
+	var at position
+	for r := range decodeSeries(encoded) {
+		r.segment = orient(r.segment)
+		into := int64(offset) - at.source
+		if into >= r.source*r.count {
+			at = at.after(r.total())
+			continue
+		}
+		result := route.Offset(at.target + into/r.source*r.target + r.locate(into%r.source))
+		if !r.exact {
+			return Translation{result, Earlier, reasonApproximate}
+		}
+		return Translation{Offset: result, Precision: Exact}
+	}
+	if int64(offset) > at.source {
+		return Translation{route.Offset(at.target), Clamped, reasonAhead}
+	}
+	return Translation{Offset: route.Offset(at.target), Precision: Exact}
+}
+
+// Identical reports whether every mirrored record has the same offset on the source and on the target, and the next
+// record will too. It is false if that cannot be proven.
+func (c Checkpoint) Identical() bool {
+	if !c.positioned() || c.SourceOffset != c.TargetOffset {
+		return false
+	}
+	_, encoded := c.currentMap().split()
+	var at position
+	for r := range decodeSeries(encoded) {
+		beforeFirstRecord := at == position{} && r.records == 0
+		if r.source != r.target || !r.exact && !beforeFirstRecord {
+			return false
+		}
+		at = at.after(r.total())
+	}
+	return true
+}
+
+// positioned reports whether the checkpoint has a pair of corresponding offsets.
+func (c Checkpoint) positioned() bool {
+	return !c.Foreign && c.SourceOffset >= 0 && c.TargetOffset >= 0 && max(c.SourceOffset, c.TargetOffset) < maxOffset
+}
+
+// currentMap returns the checkpoint's map, extended or cut so that it ends at the checkpoint.
+func (c Checkpoint) currentMap() Map {
+	if c.Map == (Map{}) {
+		return c.impliedMap()
+	}
+	_, encoded := c.Map.split()
+	var end position
+	for r := range decodeSeries(encoded) {
+		end = end.after(r.total())
+	}
+	if !c.positioned() || end == (position{int64(c.SourceOffset), int64(c.TargetOffset)}) {
+		return c.Map
+	}
+	b := builderOf(c.Map)
+	b.MoveTo(c.SourceOffset, c.TargetOffset)
+	return b.snapshot()
+}
+
+// impliedMap returns the map that follows from the other fields of the checkpoint. The current producer epoch has
+// copied Sequence records before the checkpoint. If that number equals both offsets, the offsets are identical.
+func (c Checkpoint) impliedMap() Map {
+	if !c.positioned() {
+		return Map{}
+	}
+	source, target, records := int64(c.SourceOffset), int64(c.TargetOffset), int64(c.Sequence)
+	if c.ProducerID < 0 || records > min(source, target) {
+		records = 0
+	}
+	var b MapBuilder
+	b.add(approximate(source, target, records))
+	return b.snapshot()
+}
+
+// MapBuilder returns a builder that continues the checkpoint's map at the checkpoint's position.
+func (c Checkpoint) MapBuilder() MapBuilder { return builderOf(c.currentMap()) }
+
+// WithMap returns the checkpoint with the builder's map. Call it after setting the other fields. If those fields imply
+// the same map, Map is left zero, and releases without offset maps can still read the stored checkpoint.
+func (c Checkpoint) WithMap(b *MapBuilder) Checkpoint {
+	if c.Map = b.snapshot(); c.Map == c.impliedMap() {
+		c.Map = Map{}
+	}
+	return c
+}

@@ -1,0 +1,222 @@
+package offsets
+
+import (
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// MapBuilder extends an offset map. The zero value is an empty map that ends at offset 0 of both logs. Adding records
+// that continue the last segment does not allocate. A MapBuilder must not be copied while it is in use, and is not safe
+// for concurrent use.
+type MapBuilder struct {
+	closed []byte  // the encoding of the series before last
+	last   series  // may still get a higher count
+	open   segment // follows last, and may still grow
+	end    position
+	again  recopy
+}
+
+func builderOf(m Map) MapBuilder {
+	again, encoded := m.split()
+	b := MapBuilder{again: again}
+	for r := range decodeSeries(encoded) {
+		b.addSeries(r)
+	}
+	return b
+}
+
+func (b *MapBuilder) snapshot() Map {
+	if b.end == (position{}) {
+		return Map{}
+	}
+	again := b.again
+	if again.until <= b.end.source {
+		again = recopy{}
+	}
+	return Map{string(b.appendSeries(appendNumbers(make([]byte, 0, b.Size()), again.until, again.floor)))}
+}
+
+// appendSeries appends the encoding of all series.
+func (b *MapBuilder) appendSeries(to []byte) []byte {
+	tail := MapBuilder{closed: append(to, b.closed...), last: b.last, open: b.open}
+	tail.closeSegment()
+	return tail.last.appendTo(tail.closed)
+}
+
+func (b *MapBuilder) allSeries() []series {
+	return slices.Collect(decodeSeries(string(b.appendSeries(nil))))
+}
+
+// unencodedBytes is the most that the recopy, last and open can take in the encoding.
+const unencodedBytes = 9 * (2 + 4 + 3)
+
+// Size returns an upper bound for the size of the encoded map in bytes.
+func (b *MapBuilder) Size() int { return len(b.closed) + unencodedBytes }
+
+// End returns the source offset and the target offset at which the map ends.
+func (b *MapBuilder) End() (source, target route.Offset) {
+	return route.Offset(b.end.source), route.Offset(b.end.target)
+}
+
+func (b *MapBuilder) add(s segment) {
+	if s.source == 0 && s.target == 0 {
+		return
+	}
+	b.end = b.end.after(s)
+	if b.open.continuedBy(s) {
+		b.open = b.open.plus(s)
+		return
+	}
+	b.closeSegment()
+	b.open = s
+}
+
+func (b *MapBuilder) closeSegment() {
+	switch b.open {
+	case segment{}:
+	case b.last.segment:
+		b.last.count++
+	default:
+		b.closed = b.last.appendTo(b.closed)
+		b.last = series{b.open, 1}
+	}
+	b.open = segment{}
+}
+
+func (b *MapBuilder) addSeries(r series) {
+	for range min(r.count, 2) { // the first segment may be joined with the previous one
+		b.add(r.segment)
+	}
+	more := series{r.segment, r.count - 2}
+	switch {
+	case more.count <= 0:
+	case r.continuedBy(r.segment):
+		b.add(segment{r.source * more.count, r.target * more.count, r.records * more.count, true})
+	default:
+		b.closeSegment()
+		b.last.count += more.count - 1
+		b.open, b.end = r.segment, b.end.after(more.total())
+	}
+}
+
+// Add adds records that have consecutive offsets in both logs, starting at the given offsets. The caller guarantees
+// that no mirrored record lies between the end of the map and these offsets. With 0 records, Add adds only that gap.
+// Offsets before the end of the map cut the map, as in MoveTo.
+func (b *MapBuilder) Add(source, target route.Offset, records int64) {
+	to := position{int64(source), int64(target)}
+	if to.source < b.end.source || to.target < b.end.target {
+		b.MoveTo(source, target)
+	}
+	b.add(segment{to.source - b.end.source + records, to.target - b.end.target + records, records, true})
+}
+
+// Append adds the records of another map, whose source offsets count from the end of b, and whose target offsets count
+// its records. The records are stored somewhere between the end of b and the given target offset. Their positions are
+// exact if they fill that range.
+func (b *MapBuilder) Append(more *MapBuilder, target route.Offset) {
+	if b.end.target+more.end.target == int64(target) {
+		for _, r := range more.allSeries() {
+			b.addSeries(r)
+		}
+		return
+	}
+	if b.end.target+more.end.target > int64(target) { // the target has lost records
+		b.MoveTo(route.Offset(b.end.source+more.end.source), target)
+		return
+	}
+	b.add(approximate(more.end.source, int64(target)-b.end.target, min(more.end.source, more.end.target)))
+}
+
+// MoveTo makes the map end at the given offsets, when nothing is known about the records in between. A lower target
+// offset means that the target was truncated. A lower source offset means that records will be copied again.
+func (b *MapBuilder) MoveTo(source, target route.Offset) {
+	to := position{int64(source), int64(target)}
+	if b.again.until <= b.end.source {
+		b.again = recopy{}
+	}
+	if to.target < b.end.target {
+		b.cut(to.target, segment.reversed)
+		b.again.floor = min(b.again.floor, b.end.target)
+	}
+	if reached := b.end.source; to.source < reached {
+		b.cut(to.source, func(s segment) segment { return s })
+		if b.again.until == 0 || b.end.target < b.again.floor {
+			b.again.floor = b.end.target
+		}
+		b.again.until = max(b.again.until, reached)
+	}
+	b.add(approximate(to.source-b.end.source, to.target-b.end.target, 0))
+}
+
+// cut removes the records from an offset on. The offset is in the source range of the segments that orient returns.
+func (b *MapBuilder) cut(offset int64, orient func(segment) segment) {
+	kept := MapBuilder{again: b.again}
+	for _, r := range b.allSeries() {
+		s := orient(r.segment)
+		if offset >= s.source*r.count {
+			kept.addSeries(r)
+			offset -= s.source * r.count
+			continue
+		}
+		kept.addSeries(series{r.segment, offset / s.source})
+		if removed := s.source - offset%s.source; removed < s.records {
+			part := segment{s.source - removed, s.target - removed, s.records - removed, true}
+			if !s.exact { // keep only the target offsets that certainly hold earlier records
+				part = approximate(part.source, part.records, part.records)
+			}
+			kept.add(orient(part))
+		}
+		break
+	}
+	*b = kept
+}
+
+// Thin reduces the map to at most limit bytes, if it is larger. The limit must be at least MinMapBytes. The newest
+// segments stay as they are. Older segments are joined, which makes their translations earlier but never later.
+func (b *MapBuilder) Thin(limit int) {
+	if b.Size() <= limit {
+		return
+	}
+	// An eighth of the space is left free, so that the next segments do not cause another pass.
+	all, space := b.allSeries(), limit-unencodedBytes
+	recent, buf := len(all), make([]byte, 0, limit)
+	for recent > 0 {
+		if buf = all[recent-1].appendTo(buf); len(buf) > space*3/4 {
+			break
+		}
+		recent--
+	}
+	old := all[:recent]
+	for fraction := 1.0 / 256; len(old) > 1; fraction *= 2 {
+		old, buf = joinOld(old, b.end, fraction), buf[:0]
+		for _, r := range old {
+			buf = r.appendTo(buf)
+		}
+		if len(buf) <= space/8 {
+			break
+		}
+	}
+	thinned := MapBuilder{again: b.again, closed: buf[:0]}
+	for _, r := range slices.Concat(old, all[recent:]) {
+		thinned.addSeries(r)
+	}
+	*b = thinned
+}
+
+// joinOld joins neighbouring series, in place, as long as the result is shorter than a fraction of its distance from
+// the end of the map. The records that a consumer reads again are thus a small part of its lag, and a long range
+// without gaps stays exact.
+func joinOld(all []series, end position, fraction float64) []series {
+	joined, at := all[:1], position{}.after(all[0].total())
+	for _, r := range all[1:] {
+		at = at.after(r.total())
+		previous := &joined[len(joined)-1]
+		if sum := previous.total().plus(r.total()); float64(sum.target) <= fraction*float64(end.target-at.target+1) {
+			*previous = series{sum, 1}
+		} else {
+			joined = append(joined, r)
+		}
+	}
+	return joined
+}

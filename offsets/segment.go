@@ -1,0 +1,168 @@
+package offsets
+
+import (
+	"encoding/binary"
+	"errors"
+	"iter"
+)
+
+// segment is one entry of an offset map. It covers the next source offsets and the next target offsets after the
+// previous segment. Mirrored records of its source range are in its target range, in the same order.
+type segment struct {
+	source, target int64 // lengths of the two ranges
+	// records is the number of mirrored records. In a segment that is not exact, it is a lower bound.
+	records int64
+	// exact is true if the records have the last offsets of both ranges. The offsets before them are a gap: transaction
+	// markers or removed records on the source, and records of other producers on the target.
+	exact bool
+}
+
+// approximate returns a segment in which the positions of the records are unknown. The segment is exact nevertheless
+// if its lengths allow only one arrangement.
+func approximate(source, target, records int64) segment {
+	return segment{source, target, records, source == 0 || target == 0 || source == records && target == records}
+}
+
+// plus returns the segment that covers s and the following segment.
+func (s segment) plus(next segment) segment {
+	sum := approximate(s.source+next.source, s.target+next.target, s.records+next.records)
+	sum.exact = sum.exact || s.continuedBy(next)
+	return sum
+}
+
+// continuedBy reports whether s and the following segment form one exact segment.
+func (s segment) continuedBy(next segment) bool {
+	return s.exact && next.exact && (s.records == 0 || next.source == next.records && next.target == next.records)
+}
+
+// locate returns the position in the target range that corresponds to a position in the source range. In a segment that
+// is not exact, it returns the lowest position that is possible.
+func (s segment) locate(source int64) int64 {
+	remaining := min(s.records, s.source-source) // at most this many records are at or after the position
+	if s.exact {
+		return s.target - remaining
+	}
+	return s.records - remaining
+}
+
+// reversed returns the segment with source and target exchanged.
+func (s segment) reversed() segment { return segment{s.target, s.source, s.records, s.exact} }
+
+// series is a segment that occurs count times in a row. A producer that commits transactions of a fixed size needs only
+// one series.
+type series struct {
+	segment
+	count int64
+}
+
+// total returns one segment that covers the whole series.
+func (r series) total() segment {
+	if r.count == 1 {
+		return r.segment
+	}
+	return approximate(r.source*r.count, r.target*r.count, r.records*r.count)
+}
+
+// The encoding of a series starts with an unsigned varint. Its two low bits are one of these tags, and the other bits
+// are a number. docs/formats.md describes the encoding.
+const (
+	tagMarker  = iota // the number of records after a source gap of one offset
+	tagGap            // the number of records; the length of the source gap follows
+	tagRepeat         // the count of the series; its segment follows
+	tagGeneral        // twice the number of records, plus 1 if exact; the source gap and the target gap follow
+	tagBits    = 2
+)
+
+// maxOffset limits the offsets in a map, so that no sum or tagged number overflows.
+const maxOffset = 1 << 60
+
+var errMalformedMap = errors.New("the offset map is malformed")
+
+// appendTo appends the encoding of the series. A series with count 0 has an empty encoding.
+func (r series) appendTo(b []byte) []byte {
+	if r.count == 0 {
+		return b
+	}
+	if r.count > 1 {
+		b = appendNumbers(b, r.count<<tagBits|tagRepeat)
+	}
+	gap := r.source - r.records
+	switch {
+	case !r.exact:
+		return appendNumbers(b, 2*r.records<<tagBits|tagGeneral, gap, r.target-r.records)
+	case r.target != r.records:
+		return appendNumbers(b, (2*r.records+1)<<tagBits|tagGeneral, gap, r.target-r.records)
+	case gap == 1:
+		return appendNumbers(b, r.records<<tagBits|tagMarker)
+	}
+	return appendNumbers(b, r.records<<tagBits|tagGap, gap)
+}
+
+func appendNumbers(b []byte, numbers ...int64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+	return b
+}
+
+// decoder reads the encoding of a map. After malformed input, failed is true and the results are meaningless.
+type decoder struct {
+	rest   string
+	failed bool
+}
+
+// varint reads an unsigned varint of at most 63 bits.
+func (d *decoder) varint() (n int64) {
+	for i := range min(len(d.rest), 9) {
+		c := d.rest[i]
+		n |= int64(c&0x7f) << (7 * i)
+		if c < 0x80 {
+			d.rest = d.rest[i+1:]
+			return n
+		}
+	}
+	d.rest, d.failed = "", true
+	return 0
+}
+
+// offset reads an offset or a length.
+func (d *decoder) offset() int64 {
+	n := d.varint()
+	d.failed = d.failed || n >= maxOffset
+	return n
+}
+
+func (d *decoder) series() series {
+	r, first := series{count: 1}, d.varint()
+	if first&(1<<tagBits-1) == tagRepeat {
+		r.count, first = first>>tagBits, d.varint()
+	}
+	r.records, r.exact = first>>tagBits, true
+	switch first & (1<<tagBits - 1) {
+	case tagMarker:
+		r.source = 1
+	case tagGap:
+		r.source = d.offset()
+	case tagGeneral:
+		r.records, r.exact = r.records/2, r.records%2 == 1
+		r.source = d.offset()
+		r.target = d.offset()
+	default:
+		d.failed = true
+	}
+	r.source += r.records
+	r.target += r.records
+	d.failed = d.failed || r.count == 0 || r.source+r.target == 0
+	return r
+}
+
+// decodeSeries returns the series in an encoding that is known to be valid.
+func decodeSeries(encoded string) iter.Seq[series] {
+	return func(yield func(series) bool) {
+		for d := (decoder{rest: encoded}); d.rest != ""; {
+			if !yield(d.series()) {
+				return
+			}
+		}
+	}
+}
