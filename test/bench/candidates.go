@@ -21,6 +21,8 @@ type job struct {
 	replicas   int // replication factor of the target topic
 	codec      string
 	records    int64
+	// sourceLogin and targetLogin are the settings of the SASL_SSL listeners. They are zero for plaintext listeners.
+	sourceLogin, targetLogin kafkatest.Secure
 }
 
 // jobRun is one execution of a copy job by one of the compared mirrors.
@@ -38,6 +40,7 @@ func (r jobRun) targetTopic() string { return r.name + "." + r.topic }
 // copies the topic and keeps running.
 type candidate struct {
 	name  string
+	jvm   bool // the mirror needs a longer warm-up, for its just-in-time compiler
 	start func(jobRun) (*kafkatest.Program, error)
 }
 

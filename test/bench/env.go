@@ -46,7 +46,8 @@ type testEnv struct {
 type kafkaCluster struct {
 	*kafkatest.Cluster
 
-	adm *kadm.Client
+	adm    *kadm.Client
+	shared bool // the brokers were started by another process, so their CPU time is not measured
 }
 
 func newTestEnv(ctx context.Context, o options, stdout io.Writer) (*testEnv, error) {
@@ -88,7 +89,7 @@ func (l *testEnv) open(ctx context.Context) error {
 // openCluster starts a cluster whose brokers remove deleted topics immediately.
 func openCluster(ctx context.Context, brokers int) (*kafkaCluster, error) {
 	c, err := kafkatest.Open(ctx, kafkatest.Options{
-		Version: kafkatest.Kafka3, Brokers: brokers, Proxy: brokers == 1, Heap: "1g",
+		Version: kafkatest.Kafka3, Brokers: brokers, Proxy: brokers == 1, Secure: brokers == 1, Heap: "1g",
 		Config: map[string]string{
 			"log.segment.delete.delay.ms": "1000", "num.network.threads": "3", "num.io.threads": "8", "num.replica.fetchers": "1",
 		},

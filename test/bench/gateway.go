@@ -56,7 +56,7 @@ func (l *testEnv) gatewayLatency(ctx context.Context) (rep *report, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, g.end()) }()
-	return l.measureLatency(ctx, 20*time.Second, candidate{name: "source"}, l.causeway("direct", "", "--start", "latest"), l.viaGateways("both", g.from, g.to, "--start", "latest"))
+	return l.measureLatency(ctx, lightLoad(20*time.Second), candidate{name: "source"}, l.causeway("direct", "", "--start", "latest"), l.viaGateways("both", g.from, g.to, "--start", "latest"))
 }
 
 // viaGateways returns a benchmark candidate that runs Causeway through gateways. The arguments "from" and "to" are the

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"sync"
@@ -17,46 +18,68 @@ import (
 )
 
 const (
-	latencyRate       = 5000 // records per second
-	latencyPartitions = 8
-	// latencyWarmUp is excluded from measurement, so that the JVM can compile its hot paths.
+	latencyRate = 5000 // records per second
+	// The warm-up is excluded from the measurement. A mirror that runs in a JVM needs longer to compile its hot paths.
 	latencyWarmUp = 10 * time.Second
-	latencyValue  = 200 // bytes
+	jvmWarmUp     = 45 * time.Second
 	// latencyArrival is how long to wait for the last records of a measurement to reach the target.
 	latencyArrival = 15 * time.Second
 )
 
+// steadyLoad describes a producer that writes latencyRate records per second, round-robin over the partitions.
+type steadyLoad struct {
+	partitions int
+	value      int           // size of a record's value, in bytes
+	linger     time.Duration // the producer's linger.ms
+	length     time.Duration // measurement period, after the warm-up
+}
+
+// lightLoad has few partitions and a producer that sends every record at once.
+func lightLoad(length time.Duration) steadyLoad {
+	return steadyLoad{partitions: 8, value: 200, length: length}
+}
+
 // latency measures the time from producing a record to consuming it from the target, under a light steady load. A
 // consumer of the source is the baseline.
 func (l *testEnv) latency(ctx context.Context) (*report, error) {
-	return l.measureLatency(ctx, time.Minute, candidate{name: "source"}, l.floor("floor", "-follow"), l.causeway("causeway", "", "--start", "latest"), l.mirrorMaker())
+	return l.measureLatency(ctx, lightLoad(30*time.Second), candidate{name: "source"}, l.floor("floor", "-follow"), l.causeway("causeway", "", "--start", "latest"), l.mirrorMaker())
 }
 
-// measureLatency measures the latency of each compared mirror for the given duration.
-func (l *testEnv) measureLatency(ctx context.Context, length time.Duration, candidates ...candidate) (*report, error) {
+// measureLatency measures the latency and the CPU use of each compared mirror under a steady load.
+func (l *testEnv) measureLatency(ctx context.Context, load steadyLoad, candidates ...candidate) (*report, error) {
 	if l.opts.quick {
-		length = 5 * time.Second
+		load.length = 5 * time.Second
 	}
 	rep := &report{
-		about: fmt.Sprintf("%d records/s of %d bytes in %d partitions, lz4, one replica. Each run lasts %v, after a warm-up of %v. Latency is measured from the produce call until a consumer receives the record. Each value is the median over all runs. `source` is the baseline: a consumer of the source topic.",
-			latencyRate, latencyValue, latencyPartitions, length, latencyWarmUp),
-		results: table{head: []string{"case", "mirror", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "% of a core", "resident MB", "runs", "remarks"}},
+		about: fmt.Sprintf("%d records/s of %d bytes in %d partitions, lz4, a producer linger of %v, one replica. Each run lasts %v, after a warm-up of %v (%v for `mm2`). "+
+			"Latency is measured from the produce call until a consumer receives the record. CPU use is in percent of one core; that of the brokers includes the work for this producer and consumer. Each value is the median over all runs.",
+			latencyRate, load.value, load.partitions, load.linger, load.length, latencyWarmUp, jvmWarmUp),
+		results: table{head: []string{"case", "mirror", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "mirror CPU", "source broker CPU", "target broker CPU", "resident MB", "runs", "remarks"}},
+		ratios:  table{head: []string{"case", "ratio", "p99", "mirror CPU", "source broker CPU", "target broker CPU"}},
 	}
 	results := map[string][]delays{}
 	var err error
 	for round := range l.opts.pairs {
 		for i := range candidates {
 			e := candidates[(round+i)%len(candidates)]
-			d := l.delay(ctx, e, length)
-			l.logf("latency: round %d, %s: p50 %s ms, p99 %s ms %s", round+1, e.name, decimal(d.p50, 1), decimal(d.p99, 1), d.note)
+			d := l.delay(ctx, e, load)
+			l.logf("round %d, %s: p50 %s ms, p99 %s ms, CPU of the mirror %s %%, source %s %%, target %s %% %s", round+1, e.name,
+				decimal(d.p50, 1), decimal(d.p99, 1), decimal(d.mirrorLoad(), 1), decimal(d.sourceLoad(), 1), decimal(d.targetLoad(), 1), d.note)
 			results[e.name] = append(results[e.name], d)
 		}
 		if err = ctx.Err(); err != nil {
 			break
 		}
 	}
+	name := fmt.Sprintf("%d/s", latencyRate)
 	for _, e := range candidates {
-		rep.addDelays(fmt.Sprintf("%d/s", latencyRate), e.name, results[e.name])
+		rep.addDelays(name, e.name, results[e.name])
+	}
+	if ours, theirs := results["causeway"], results["mm2"]; len(ours) > 0 && len(theirs) > 0 {
+		ratio := func(metric func(delays) float64) string {
+			return ratios(column(ours, metric), column(theirs, metric)).String()
+		}
+		rep.ratios.add(name, "causeway / mm2", ratio(func(d delays) float64 { return d.p99 }), ratio(delays.mirrorLoad), ratio(delays.sourceLoad), ratio(delays.targetLoad))
 	}
 	return rep, err
 }
@@ -67,14 +90,22 @@ type delays struct {
 	result
 }
 
-func (r *report) addDelays(name, candidate string, all []delays) {
-	pick := func(metric func(delays) float64) float64 {
-		var values []float64
-		for _, d := range all {
-			values = append(values, metric(d))
-		}
-		return median(known(values))
+// mirrorLoad, sourceLoad and targetLoad return the CPU use in percent of one core.
+func (d delays) mirrorLoad() float64 { return 100 * d.rate / d.perCPU }
+func (d delays) sourceLoad() float64 { return 100 * d.rate * d.sourceCost / 1e6 }
+func (d delays) targetLoad() float64 { return 100 * d.rate * d.targetCost / 1e6 }
+
+// column returns one value for each run.
+func column(all []delays, metric func(delays) float64) []float64 {
+	var values []float64
+	for _, d := range all {
+		values = append(values, metric(d))
 	}
+	return values
+}
+
+func (r *report) addDelays(name, candidate string, all []delays) {
+	pick := func(metric func(delays) float64) float64 { return median(known(column(all, metric))) }
 	var results []result
 	for _, d := range all {
 		results = append(results, d.result)
@@ -82,8 +113,7 @@ func (r *report) addDelays(name, candidate string, all []delays) {
 	r.results.add(name, candidate,
 		decimal(pick(func(d delays) float64 { return d.p50 }), 1), decimal(pick(func(d delays) float64 { return d.p99 }), 1),
 		decimal(pick(func(d delays) float64 { return d.p999 }), 1), decimal(pick(func(d delays) float64 { return d.largest }), 1),
-		// Compute the CPU use as a percentage of one core: divide records per second by records per CPU second.
-		decimal(pick(func(d delays) float64 { return 100 * d.rate / d.perCPU }), 1),
+		decimal(pick(delays.mirrorLoad), 1), decimal(pick(delays.sourceLoad), 1), decimal(pick(delays.targetLoad), 1),
 		thousands(pick(func(d delays) float64 { return d.resident })), strconv.Itoa(len(all)), notes(results))
 }
 
@@ -93,13 +123,13 @@ func noDelays(err error) delays {
 
 // delay measures the latency of one mirror on a new topic. If the candidate has no start function, delay measures the
 // latency of consuming directly from the source.
-func (l *testEnv) delay(ctx context.Context, e candidate, length time.Duration) delays {
-	t, err := l.newJobRun(l.job("latency", latencyPartitions, "lz4", 0))
+func (l *testEnv) delay(ctx context.Context, e candidate, load steadyLoad) delays {
+	t, err := l.newJobRun(l.job("latency", load.partitions, "lz4", 0))
 	if err != nil {
 		return noDelays(err)
 	}
 	t.topic = "latency-" + t.name
-	d := l.delayed(ctx, t, e, length)
+	d := l.delayed(ctx, t, e, load)
 	err = errors.Join(l.source.clean(ctx, t.topic, "mm2-"), l.target.clean(ctx, t.targetTopic(), "mm2-"), os.RemoveAll(t.dir))
 	if err != nil && d.note == "" {
 		d.note = "cleanup failed: " + err.Error()
@@ -107,11 +137,14 @@ func (l *testEnv) delay(ctx context.Context, e candidate, length time.Duration) 
 	return d
 }
 
-func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, length time.Duration) delays {
+func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, load steadyLoad) delays {
 	if err := l.source.createTopic(ctx, t.topic, t.partitions, 1); err != nil {
 		return noDelays(err)
 	}
-	s := stopwatch{from: t.from, at: t.from, topic: t.topic, read: t.topic, length: length}
+	s := stopwatch{from: t.from, at: t.from, topic: t.topic, read: t.topic, load: load, warmUp: latencyWarmUp}
+	if e.jvm && !l.opts.quick {
+		s.warmUp = jvmWarmUp
+	}
 	var mirror *kafkatest.Program
 	if e.start != nil {
 		if err := l.target.createTopic(ctx, t.targetTopic(), t.partitions, 1); err != nil {
@@ -126,7 +159,7 @@ func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, length tim
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.opts.limit)
 	defer cancel()
-	d, err := s.run(ctx, mirror)
+	d, err := s.run(ctx, processes{mirror: mirror, source: l.source, target: l.target})
 	if mirror != nil && !mirror.Running() {
 		err = errors.Join(errors.New("the process exited unexpectedly: "+lastLine(mirror.Log())), err)
 	}
@@ -140,13 +173,14 @@ func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, length tim
 type stopwatch struct {
 	from, at    []string // bootstrap addresses to write to and read from
 	topic, read string
-	length      time.Duration // measurement period, after the warm-up
+	load        steadyLoad
+	warmUp      time.Duration
 }
 
 // run waits for the first record, to exclude the mirror's startup, and then measures. The mirror's resource use covers
 // only the measurement period.
-func (s stopwatch) run(ctx context.Context, mirror *kafkatest.Program) (delays, error) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(s.from...), kgo.DefaultProduceTopic(s.topic), kgo.ProducerLinger(0),
+func (s stopwatch) run(ctx context.Context, p processes) (delays, error) {
+	producer, err := kgo.NewClient(kgo.SeedBrokers(s.from...), kgo.DefaultProduceTopic(s.topic), kgo.ProducerLinger(s.load.linger),
 		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	if err != nil {
 		return delays{}, fmt.Errorf("create producer: %w", err)
@@ -163,11 +197,11 @@ func (s stopwatch) run(ctx context.Context, mirror *kafkatest.Program) (delays, 
 	defer wg.Wait()
 	defer cancel(nil)
 	wg.Go(func() { in.collect(ctx, consumer, cancel) })
-	wg.Go(func() { in.send(ctx, producer, cancel) })
+	wg.Go(func() { in.send(ctx, producer, s.load.value, cancel) })
 	if err := until(ctx, time.Minute, func() (bool, error) { return in.count() > 0, context.Cause(ctx) }); err != nil {
 		return delays{}, fmt.Errorf("wait for the first record: %w", err)
 	}
-	before, after, err := s.window(ctx, mirror)
+	before, after, err := s.window(ctx, p)
 	if err != nil {
 		return delays{}, err
 	}
@@ -182,41 +216,34 @@ func (s stopwatch) run(ctx context.Context, mirror *kafkatest.Program) (delays, 
 
 // window waits until the warm-up and then the measurement period have passed. It returns resource usage samples from
 // the start and the end of the measurement period.
-func (s stopwatch) window(ctx context.Context, mirror *kafkatest.Program) (before, after sample, err error) {
-	if err := pause(ctx, latencyWarmUp); err != nil {
+func (s stopwatch) window(ctx context.Context, p processes) (before, after sample, err error) {
+	if err := pause(ctx, s.warmUp); err != nil {
 		return before, after, err
 	}
-	if before, err = sampleUsage(mirror); err != nil {
+	if before, err = p.sample(); err != nil {
 		return before, after, err
 	}
-	if err := pause(ctx, s.length); err != nil {
+	if err := pause(ctx, s.load.length); err != nil {
 		return before, after, err
 	}
-	after, err = sampleUsage(mirror)
+	after, err = p.sample()
 	return before, after, err
 }
 
-// sampleUsage returns the current time and the mirror's resource use, if there is a mirror.
-func sampleUsage(mirror *kafkatest.Program) (sample, error) {
-	s := sample{at: time.Now()}
-	if mirror == nil {
-		s.usage = usage{cpu: math.NaN(), resident: math.NaN(), peak: math.NaN()}
-		return s, nil
-	}
-	var err error
-	s.usage, err = usageOf(mirror.Pid())
-	return s, err
-}
-
-// send produces at latencyRate until ctx is canceled. Each value starts with its send time.
-func (a *arrivals) send(ctx context.Context, producer *kgo.Client, fail context.CancelCauseFunc) {
+// send produces at latencyRate until ctx is canceled. Each value has size bytes: its send time, and then text that
+// compresses about as well as JSON events.
+func (a *arrivals) send(ctx context.Context, producer *kgo.Client, size int, fail context.CancelCauseFunc) {
 	const every = time.Second / latencyRate
 	startTime := time.Now()
 	for i := 0; ctx.Err() == nil; i++ {
 		if wait := time.Until(startTime.Add(time.Duration(i) * every)); wait > 0 && pause(ctx, wait) != nil {
 			return
 		}
-		value := make([]byte, latencyValue)
+		value := make([]byte, 8, size+32)
+		for len(value) < size {
+			value = append(strconv.AppendInt(append(value, `"field":"value-`...), rand.Int64N(1e9), 10), `",`...)
+		}
+		value = value[:size]
 		now := time.Now().UnixNano()
 		binary.BigEndian.PutUint64(value, uint64(now))
 		a.mu.Lock()

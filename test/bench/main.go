@@ -34,6 +34,9 @@ type part struct {
 func parts() []part {
 	return []part{
 		{"volume", (*testEnv).volume},
+		{"tls", (*testEnv).tls},
+		{"tiny", (*testEnv).tiny},
+		{"steady", (*testEnv).steady},
 		{"wan", (*testEnv).wan},
 		{"replicas", (*testEnv).replicas},
 		{"hot", (*testEnv).hot},

@@ -16,7 +16,10 @@ import (
 const (
 	// measureFrom is the fraction of records copied before measurement starts, to exclude the mirror's startup.
 	measureFrom = 0.1
-	pollEvery   = 20 * time.Millisecond
+	// The target's log end offsets are polled rarely while the end of the run is far away, because the polling counts
+	// towards the CPU time of the target broker and would penalize the slower mirror.
+	minPollInterval = 10 * time.Millisecond
+	maxPollInterval = 500 * time.Millisecond
 )
 
 // result holds the measurements of one mirror copying the topic once. Missing values are NaN.
@@ -25,7 +28,9 @@ type result struct {
 	perCPU   float64 // records per CPU second of the mirror's process
 	resident float64 // resident memory at the end, in MB
 	peak     float64 // peak resident memory, in MB
-	note     string  // description of a problem, if any
+	// sourceCost and targetCost are the CPU seconds that each cluster's brokers used per million records.
+	sourceCost, targetCost float64
+	note                   string // description of a problem, if any
 }
 
 func failed(err error) result {
@@ -33,7 +38,8 @@ func failed(err error) result {
 	if !errors.Is(err, errMissing) {
 		first = "failed: " + first
 	}
-	return result{rate: math.NaN(), perCPU: math.NaN(), resident: math.NaN(), peak: math.NaN(), note: first}
+	nan := math.NaN()
+	return result{rate: nan, perCPU: nan, resident: nan, peak: nan, sourceCost: nan, targetCost: nan, note: first}
 }
 
 // sample is the mirror's progress and resource use at one instant.
@@ -41,12 +47,48 @@ type sample struct {
 	at      time.Time
 	records int64 // number of records on the target
 	usage
+	sourceCPU, targetCPU float64 // CPU seconds of each cluster's brokers
+}
+
+// processes are the processes whose resource use a run measures.
+type processes struct {
+	mirror         *kafkatest.Program // nil in a baseline without a mirror
+	source, target *kafkaCluster
+}
+
+// sample returns the current time and the resource use of the processes.
+func (p processes) sample() (sample, error) {
+	s := sample{at: time.Now(), sourceCPU: p.source.cpuSeconds(), targetCPU: p.target.cpuSeconds()}
+	if p.mirror == nil {
+		s.usage = usage{cpu: math.NaN(), resident: math.NaN(), peak: math.NaN()}
+		return s, nil
+	}
+	var err error
+	s.usage, err = usageOf(p.mirror.Pid())
+	return s, err
+}
+
+// cpuSeconds returns the CPU time that all brokers have used, or NaN if the brokers belong to another process.
+func (s *kafkaCluster) cpuSeconds() float64 {
+	if s.shared {
+		return math.NaN()
+	}
+	var sum float64
+	for _, b := range s.Brokers() {
+		u, err := usageOf(b.Pid())
+		if err != nil {
+			return math.NaN()
+		}
+		sum += u.cpu
+	}
+	return sum
 }
 
 // between computes the result for the period from sample a to sample b.
 func between(a, b sample) result {
 	seconds, cpu, records := b.at.Sub(a.at).Seconds(), b.cpu-a.cpu, float64(b.records-a.records)
 	r := result{rate: records / seconds, perCPU: records / cpu, resident: b.resident, peak: b.peak}
+	r.sourceCost, r.targetCost = 1e6*(b.sourceCPU-a.sourceCPU)/records, 1e6*(b.targetCPU-a.targetCPU)/records
 	if records <= 0 {
 		r.rate, r.perCPU, r.note = math.NaN(), math.NaN(), "finished too quickly to be measured"
 	} else if cpu <= 0 {
@@ -57,13 +99,11 @@ func between(a, b sample) result {
 
 // watch measures a running mirror until the target topic has the expected number of records. If the time limit expires
 // first, the result covers the records copied so far.
-func watch(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkatest.Program, job runLimits) result {
+func watch(ctx context.Context, p processes, topic string, job runLimits) result {
 	deadline := time.Now().Add(job.limit)
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
 	var first sample
 	for {
-		now, err := takeSample(ctx, adm, topic, mirror)
+		now, err := takeSample(ctx, p, topic)
 		if err != nil {
 			return failed(err)
 		}
@@ -81,12 +121,19 @@ func watch(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkates
 			r.note = fmt.Sprintf("stopped after %v at %.0f %%", job.limit, 100*float64(now.records)/float64(job.records))
 			return r
 		}
-		select {
-		case <-ctx.Done():
-			return failed(ctx.Err())
-		case <-tick.C:
+		if err := pause(ctx, pollInterval(first, now, job.records)); err != nil {
+			return failed(err)
 		}
 	}
+}
+
+// pollInterval returns a quarter of the estimated remaining time of a run, within the limits of the poll interval.
+func pollInterval(first, now sample, records int64) time.Duration {
+	if first.at.IsZero() || now.records <= first.records {
+		return minPollInterval
+	}
+	remaining := float64(now.at.Sub(first.at)) * float64(records-now.records) / float64(now.records-first.records)
+	return min(max(time.Duration(remaining/4), minPollInterval), maxPollInterval)
 }
 
 // runLimits defines when a measurement ends.
@@ -97,21 +144,20 @@ type runLimits struct {
 
 // takeSample reads the target's log end offsets and the resource use of the process. Offset requests occasionally fail
 // and succeed on the next attempt.
-func takeSample(ctx context.Context, adm *kadm.Client, topic string, mirror *kafkatest.Program) (sample, error) {
-	if !mirror.Running() {
-		return sample{}, errors.New("the process exited unexpectedly: " + lastLine(mirror.Log()))
+func takeSample(ctx context.Context, p processes, topic string) (sample, error) {
+	if !p.mirror.Running() {
+		return sample{}, errors.New("the process exited unexpectedly: " + lastLine(p.mirror.Log()))
 	}
-	ends, err := adm.ListEndOffsets(ctx, topic)
+	ends, err := p.target.adm.ListEndOffsets(ctx, topic)
 	if err != nil {
 		return sample{}, fmt.Errorf("list end offsets of %s: %w", topic, err)
 	}
-	s := sample{at: time.Now()}
+	s, err := p.sample()
 	ends.Each(func(end kadm.ListedOffset) {
 		if end.Err == nil {
 			s.records += end.Offset
 		}
 	})
-	s.usage, err = usageOf(mirror.Pid())
 	return s, err
 }
 

@@ -13,7 +13,7 @@ import (
 // mirrorMaker runs MirrorMaker 2 in dedicated mode, tuned for throughput as vendors recommend. Each benchmark run uses
 // a different source cluster alias. Runs therefore share neither offsets nor target topics.
 func (l *testEnv) mirrorMaker() candidate {
-	return candidate{name: "mm2", start: func(r jobRun) (*kafkatest.Program, error) {
+	return candidate{name: "mm2", jvm: true, start: func(r jobRun) (*kafkatest.Program, error) {
 		if l.mm2Jars == "" {
 			return nil, errMissing
 		}
@@ -60,7 +60,22 @@ target.producer.linger.ms = 20
 target.producer.buffer.memory = 134217728
 `
 	return strings.NewReplacer("SOURCE", r.name, "FROM", strings.Join(r.from, ","), "TOPIC", r.topic, "TO", strings.Join(r.to, ","),
-		"REPLICAS", strconv.Itoa(r.replicas), "CODEC", r.codec).Replace(text)
+		"REPLICAS", strconv.Itoa(r.replicas), "CODEC", r.codec).Replace(text) +
+		loginProperties(r.name+".", r.sourceLogin) + loginProperties("target.", r.targetLogin)
+}
+
+// loginProperties returns the Java client properties for a SASL_SSL listener, each with the given prefix. It returns
+// an empty string for a plaintext listener.
+func loginProperties(prefix string, login kafkatest.Secure) string {
+	if login.CAFile == "" {
+		return ""
+	}
+	return fmt.Sprintf(`%[1]ssecurity.protocol = SASL_SSL
+%[1]sssl.truststore.type = PEM
+%[1]sssl.truststore.location = %[2]s
+%[1]ssasl.mechanism = PLAIN
+%[1]ssasl.jaas.config = org.apache.kafka.common.security.plain.PlainLoginModule required username=%[3]q password=%[4]q;
+`, prefix, login.CAFile, login.User, login.Password)
 }
 
 func mirrorMakerLogging(dir string) string {

@@ -106,7 +106,8 @@ func TestBetweenSamples(t *testing.T) {
 	startTime := time.Unix(100, 0)
 	a := sample{at: startTime, records: 1000, usage: usage{cpu: 2}}
 	b := sample{at: startTime.Add(2 * time.Second), records: 5000, usage: usage{cpu: 2.5, resident: 30, peak: 40}}
-	require.Equal(t, result{rate: 2000, perCPU: 8000, resident: 30, peak: 40}, between(a, b))
+	b.sourceCPU, b.targetCPU = float64(b.records-a.records)/1e3, float64(b.records-a.records)/500
+	require.Equal(t, result{rate: 2000, perCPU: 8000, resident: 30, peak: 40, sourceCost: 1000, targetCost: 2000}, between(a, b))
 	same := between(b, b)
 	require.True(t, math.IsNaN(same.rate))
 	require.NotEmpty(t, same.note, "an unmeasurable result must have a note")

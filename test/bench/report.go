@@ -20,8 +20,8 @@ type report struct {
 func newReport(about string) *report {
 	return &report{
 		about:   about,
-		results: table{head: []string{"case", "mirror", "records/s", "records per CPU s", "resident MB", "peak MB", "runs", "remarks"}},
-		ratios:  table{head: []string{"case", "ratio", "records/s", "records per CPU s"}},
+		results: table{head: []string{"case", "mirror", "records/s", "records per CPU s", "source broker CPU", "target broker CPU", "resident MB", "peak MB", "runs", "remarks"}},
+		ratios:  table{head: []string{"case", "ratio", "records/s", "records per CPU s", "source broker CPU", "target broker CPU"}},
 	}
 }
 
@@ -34,15 +34,17 @@ func (r *report) add(s *series) {
 			continue
 		}
 		f := columns(results)
-		r.results.add(s.name, name, thousands(median(known(f.rate))), thousands(median(known(f.perCPU))), thousands(median(known(f.resident))),
-			thousands(median(known(f.peak))), strconv.Itoa(len(results)), notes(results))
+		r.results.add(s.name, name, thousands(median(known(f.rate))), thousands(median(known(f.perCPU))),
+			decimal(median(known(f.sourceCost)), 2), decimal(median(known(f.targetCost)), 2),
+			thousands(median(known(f.resident))), thousands(median(known(f.peak))), strconv.Itoa(len(results)), notes(results))
 	}
 	for _, p := range s.compare {
 		if len(s.results[p[0]]) == 0 || len(s.results[p[1]]) == 0 {
 			continue
 		}
 		a, b := columns(s.results[p[0]]), columns(s.results[p[1]])
-		r.ratios.add(s.name, p[0]+" / "+p[1], ratios(a.rate, b.rate).String(), ratios(a.perCPU, b.perCPU).String())
+		r.ratios.add(s.name, p[0]+" / "+p[1], ratios(a.rate, b.rate).String(), ratios(a.perCPU, b.perCPU).String(),
+			ratios(a.sourceCost, b.sourceCost).String(), ratios(a.targetCost, b.targetCost).String())
 	}
 }
 
@@ -57,13 +59,15 @@ func (r *report) String() string {
 }
 
 // resultColumns holds one column for each measured quantity. A column has one value per benchmark run, in run order.
-type resultColumns struct{ rate, perCPU, resident, peak []float64 }
+type resultColumns struct{ rate, perCPU, sourceCost, targetCost, resident, peak []float64 }
 
 func columns(results []result) resultColumns {
 	var f resultColumns
 	for _, r := range results {
 		f.rate = append(f.rate, r.rate)
 		f.perCPU = append(f.perCPU, r.perCPU)
+		f.sourceCost = append(f.sourceCost, r.sourceCost)
+		f.targetCost = append(f.targetCost, r.targetCost)
 		f.resident = append(f.resident, r.resident)
 		f.peak = append(f.peak, r.peak)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ type benchCase struct {
 	name       string
 	job        job
 	batch      int // uncompressed size of a source batch, in bytes
+	value      int // size of a record's value, in bytes; 0 means valueSize
 	pairs      int
 	candidates []candidate
 	compare    [][2]string // pairs of mirror names whose result ratios are reported
@@ -71,7 +73,7 @@ func (l *testEnv) fill(ctx context.Context, c benchCase) error {
 		return err
 	}
 	_, err := kafkatest.Generate(ctx, l.source.Bootstrap(), kafkatest.LoadOptions{
-		Topic: c.job.topic, Records: int(c.job.records), ValueBytes: valueSize, Codec: c.job.codec, BatchBytes: c.batch,
+		Topic: c.job.topic, Records: int(c.job.records), ValueBytes: cmp.Or(c.value, valueSize), Codec: c.job.codec, BatchBytes: c.batch,
 	})
 	if err != nil {
 		return fmt.Errorf("fill topic %s: %w", c.job.topic, err)
@@ -115,7 +117,7 @@ func (l *testEnv) measure(ctx context.Context, c benchCase, r jobRun, e candidat
 	if err != nil {
 		return failed(err)
 	}
-	res := watch(ctx, c.target.adm, r.targetTopic(), mirror, runLimits{records: r.records, limit: l.opts.limit})
+	res := watch(ctx, processes{mirror: mirror, source: l.source, target: c.target}, r.targetTopic(), runLimits{records: r.records, limit: l.opts.limit})
 	if err := mirror.Kill(); err != nil && res.note == "" {
 		res.note = err.Error()
 	}

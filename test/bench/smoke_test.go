@@ -23,6 +23,7 @@ func smokeEnv(t *testing.T) *testEnv {
 		s, err := newKafkaCluster(k)
 		require.NoError(t, err)
 		t.Cleanup(s.adm.Close)
+		s.shared = true
 		*place = s
 	}
 	if err := l.diskFree(); err != nil {
