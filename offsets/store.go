@@ -14,6 +14,8 @@ import (
 // A method returns the context's error if the context is done before the write starts. After any other error except a
 // conflict, the write may or may not have been applied, and the caller must load the state again.
 type Store interface {
+	DocumentStore
+
 	// Load reads the checkpoints of the given partitions. Partitions without a checkpoint are absent from the map.
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]Checkpoint, error)
 	// Save advances checkpoints according to [Advance]. It returns a *ConflictError that lists the rejected

@@ -52,6 +52,7 @@ func (l layout) offsetsOf(t string) string { return l.offsets() + "/" + t }
 func (l layout) causeway() string          { return l.group + "/causeway" } // this znode holds the route state
 func (l layout) topic(t string) string     { return l.causeway() + "/" + t }
 func (l layout) events() string            { return l.group + "/causeway-events" }
+func (l layout) documents() string         { return l.group + "/causeway-documents" }
 func (l layout) offsetPath(p route.Partition) string {
 	return l.offsetsOf(p.Topic) + "/" + strconv.Itoa(int(p.Partition))
 }
