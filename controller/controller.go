@@ -30,6 +30,16 @@ type Deps struct {
 	Workload       Workload
 	Liveness       Liveness
 	Events         *events.Log
+	Jobs           []Job
+}
+
+// Job is a periodic job of the leader that another package implements.
+type Job struct {
+	Name     string
+	Interval time.Duration // 0 disables the job
+	// Start is called at the start of each term, with a context that ends with the term. It must not block. The returned
+	// function is called immediately and then periodically. Its errors are logged and counted.
+	Start func(ctx context.Context, t *Term) func(context.Context) error
 }
 
 // Controller takes part in leader election and manages the route while it is the leader.
@@ -149,6 +159,9 @@ func (t *Term) run(ctx context.Context) {
 	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
 	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)
+	for _, job := range t.deps.Jobs {
+		start(job.Name, 0, job.Interval, true, job.Start(ctx, t))
+	}
 }
 
 // backoffFactor is the minimum wait between two runs of a job, as a multiple of the duration of the last run. It keeps
