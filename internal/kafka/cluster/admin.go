@@ -147,14 +147,9 @@ func (a *Admin) createPartitions(ctx context.Context, operation, topic string, c
 	return err
 }
 
-// SetTopicConfig sets one topic config and leaves the others unchanged. It needs Kafka 2.3 or later (KIP-339).
+// SetTopicConfig sets one topic config and leaves the others unchanged.
 func (a *Admin) SetTopicConfig(ctx context.Context, topic, key, value string) error {
-	entries := map[string]sarama.IncrementalAlterConfigsEntry{key: {Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value}}
-	_, err := do(ctx, a, "set "+key+" of topic "+topic, func(s *session) (struct{}, error) {
-		err := s.admin.IncrementalAlterConfig(sarama.TopicResource, topic, entries, false)
-		return struct{}{}, a.denied(TopicACL("AlterConfigs", topic), err)
-	})
-	return err
+	return a.AlterTopicConfigs(ctx, map[string]map[string]string{topic: {key: value}}, false)[topic]
 }
 
 // BrokerConfig returns the configs of the first broker that responds, such as min.insync.replicas and

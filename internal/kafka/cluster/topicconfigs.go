@@ -32,7 +32,19 @@ func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ..
 func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics ...string) (
 	configs map[string]map[string]string, failed map[string]error,
 ) {
-	configs, failed = map[string]map[string]string{}, map[string]error{}
+	settings, failed := a.DescribeTopicSettings(ctx, names, topics...)
+	configs = make(map[string]map[string]string, len(settings))
+	for topic, s := range settings {
+		configs[topic] = s.Effective
+	}
+	return configs, failed
+}
+
+// DescribeTopicSettings is like DescribeTopicConfigs, but also returns which configs are set on the topics themselves.
+func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (
+	configs map[string]TopicSettings, failed map[string]error,
+) {
+	configs, failed = map[string]TopicSettings{}, map[string]error{}
 	if len(topics) == 0 {
 		return configs, failed
 	}
@@ -50,7 +62,7 @@ func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics
 		failed[topic] = err
 	}
 	for _, result := range results {
-		values, err := settingsOf(result)
+		values, err := topicSettingsOf(result)
 		if err != nil {
 			failed[result.Name] = fmt.Errorf("describe topic configs on %s: %w", a.cfg.Label(),
 				withKafkaNames(a.denied(TopicACL("DescribeConfigs", result.Name), err)))

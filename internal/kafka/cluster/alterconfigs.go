@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/IBM/sarama"
+)
+
+// TopicSettings are the configs of one topic, without the sensitive configs.
+type TopicSettings struct {
+	Effective map[string]string // including broker defaults
+	Overrides map[string]string // the configs that are set on the topic itself
+	// hiddenOverride names a sensitive config that is set on the topic. Brokers do not return its value.
+	hiddenOverride string
+}
+
+func topicSettingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error) {
+	effective, err := settingsOf(result)
+	s := TopicSettings{Effective: effective, Overrides: map[string]string{}}
+	for _, entry := range result.Configs {
+		// Version 0 of DescribeConfigs has no source. It marks every value that is not set on the topic as a default.
+		switch {
+		case entry.Source != sarama.SourceTopic && entry.Source != sarama.SourceUnknown:
+		case entry.Sensitive:
+			s.hiddenOverride = entry.Name
+		default:
+			s.Overrides[entry.Name] = entry.Value
+		}
+	}
+	return s, err
+}
+
+// AlterTopicConfigs sets configs, given by topic and key, and leaves all other configs unchanged. It returns the errors
+// by topic. The broker applies either all changes of a topic or none. With validateOnly, nothing is changed.
+func (a *Admin) AlterTopicConfigs(ctx context.Context, changes map[string]map[string]string, validateOnly bool) map[string]error {
+	failed := map[string]error{}
+	for topics := range slices.Chunk(slices.Sorted(maps.Keys(changes)), maxTopicsPerRequest) {
+		results, err := do(ctx, a, "alter topic configs", func(s *session) (map[string]error, error) {
+			return s.alterTopicConfigs(topics, changes, validateOnly)
+		})
+		for _, topic := range topics {
+			switch {
+			case err != nil:
+				failed[topic] = err
+			case results[topic] != nil:
+				failed[topic] = fmt.Errorf("alter the configs of topic %s on %s: %w", topic, a.cfg.Label(),
+					withKafkaNames(a.denied(TopicACL("AlterConfigs", topic), results[topic])))
+			}
+		}
+	}
+	return failed
+}
+
+// alterTopicConfigs sends one IncrementalAlterConfigs request (KIP-339). It bypasses sarama's ClusterAdmin, which can
+// alter only one topic per request.
+func (s *session) alterTopicConfigs(topics []string, changes map[string]map[string]string, validateOnly bool) (map[string]error, error) {
+	broker, err := s.client.Controller()
+	if err != nil {
+		return nil, err
+	}
+	request, failed := &sarama.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly}, map[string]error{}
+	for _, topic := range topics {
+		entries := map[string]sarama.IncrementalAlterConfigsEntry{}
+		for key, value := range changes[topic] {
+			entries[key] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value}
+		}
+		request.Resources = append(request.Resources, &sarama.IncrementalAlterConfigsResource{
+			Type: sarama.TopicResource, Name: topic, ConfigEntries: entries,
+		})
+		failed[topic] = sarama.ErrIncompleteResponse
+	}
+	response, err := broker.IncrementalAlterConfigs(request)
+	if errors.Is(err, sarama.ErrUnsupportedVersion) {
+		for _, topic := range topics {
+			if failed[topic] = s.replaceTopicConfigs(topic, changes[topic], validateOnly); stale(failed[topic]) {
+				return nil, failed[topic]
+			}
+		}
+		return failed, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range response.Resources {
+		if failed[r.Name] = nil; r.ErrorCode != 0 {
+			failed[r.Name] = &sarama.AlterConfigError{Err: sarama.KError(r.ErrorCode), ErrMsg: r.ErrorMsg}
+		}
+	}
+	return failed, nil
+}
+
+// replaceTopicConfigs changes configs on a broker before Kafka 2.3. Its AlterConfigs request resets every config that
+// the request omits, so the request must repeat the topic's other overrides. They are read immediately before the
+// write, because a change that somebody else makes in between is lost.
+func (s *session) replaceTopicConfigs(topic string, changes map[string]string, validateOnly bool) error {
+	resource := &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic}
+	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{resource}, sarama.DescribeConfigsOptions{})
+	if err != nil {
+		return err
+	}
+	if len(results) != 1 {
+		return sarama.ErrIncompleteResponse
+	}
+	current, err := topicSettingsOf(results[0])
+	if err != nil {
+		return err
+	}
+	if current.hiddenOverride != "" {
+		return fmt.Errorf("a broker before Kafka 2.3 would reset the sensitive config %s; change the topic manually: %w",
+			current.hiddenOverride, sarama.ErrUnsupportedVersion)
+	}
+	maps.Copy(current.Overrides, changes)
+	entries := make(map[string]*string, len(current.Overrides))
+	for key, value := range current.Overrides {
+		entries[key] = &value
+	}
+	return s.admin.AlterConfig(sarama.TopicResource, topic, entries, validateOnly)
+}
