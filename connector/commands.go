@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/translate"
@@ -14,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Reset is an operator's request to move a partition's checkpoint.
@@ -149,50 +151,53 @@ func (c *Connector) pausedLocked(p route.Partition) bool {
 // SetLimits sets the rate limits for all partitions together.
 func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 
-// Translate finds the target offset of a source offset. If that is unknown, the result includes the reason. It returns
-// ErrNotAssigned, or an error of a broker or the store.
-func (c *Connector) Translate(ctx context.Context, p route.Partition, at route.Offset) (translate.Translation, error) {
-	out, err := c.translate(ctx, p, at)
-	// While the source is unreachable, topic discovery finds nothing, so no partition is assigned. In that case, return
-	// the connection error instead of ErrNotAssigned.
-	if errors.Is(err, ErrNotAssigned) {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		if _, err := c.source.Metadata(ctx, p.Topic); err != nil {
-			return out, fmt.Errorf("translate an offset of %s: the source cluster is unreachable, "+
-				"but offset translation needs to read from both clusters: %w", p, err)
-		}
+// Translate finds the target offset of a source offset. If that is unknown, the result includes the reason. The
+// partition need not be assigned to this worker, because the translation starts from the stored checkpoint. Translate
+// returns ErrNotAssigned for an unassigned partition without a checkpoint, or an error of a broker or the store.
+func (c *Connector) Translate(ctx context.Context, source route.Partition, at route.Offset) (translate.Translation, error) {
+	out := translate.Translation{Source: source, Offset: at, TargetOffset: route.NoOffset}
+	stored, err := c.deps.Store.Load(ctx, []route.Partition{source})
+	if err != nil {
+		return out, fmt.Errorf("load checkpoint: %w", err)
 	}
-	return out, err
+	from, found := stored[source]
+	c.mu.Lock()
+	p, reason := c.parts[source], ""
+	if p != nil {
+		out.Target, reason = p.target, inactiveReasonLocked(p)
+	}
+	c.mu.Unlock()
+	switch {
+	case reason != "":
+		out.Reason = reason
+		return out, nil
+	case !found && p == nil:
+		return out, fmt.Errorf("translate an offset of %s: %w", source, ErrNotAssigned)
+	case !found:
+		from = offsets.Checkpoint{Partition: source, SourceOffset: route.NoOffset}
+	}
+	return translate.Translator{
+		Handler: c.deps.Handler, Source: c.source, Target: c.target,
+		ReadCommitted: c.cfg.readCommitted(), DropLoops: c.cfg.DropLoops, SourceTimeout: translateSourceTimeout,
+	}.Translate(ctx, from, at)
 }
 
-func (c *Connector) translate(ctx context.Context, source route.Partition, at route.Offset) (translate.Translation, error) {
-	out := translate.Translation{Source: source, Offset: at, TargetOffset: route.NoOffset}
-	c.mu.Lock()
-	p := c.parts[source]
-	if p == nil {
-		c.mu.Unlock()
-		return out, fmt.Errorf("translate an offset of %s: %w", source, ErrNotAssigned)
-	}
+// inactiveReasonLocked returns why a halted or stopped partition is not mirrored, or "" for any other partition.
+func inactiveReasonLocked(p *partition) string {
 	inactive, reason := p.state == halted || p.state == stopped, p.reason
-	if out.Target = p.target; p.lane != nil {
+	if p.lane != nil {
 		var laneState mirror.State
 		laneState, reason = p.lane.State()
 		inactive = laneState == mirror.Halted || laneState == mirror.Stopped
 	}
-	c.mu.Unlock()
-	switch {
-	case inactive:
-		out.Reason = "the partition is not being mirrored: " + reason
-		return out, nil
-	case out.Target.Topic == "":
-		return out, fmt.Errorf("translate an offset of %s: the partition has not started: %s", source, reason)
+	if !inactive {
+		return ""
 	}
-	return translate.Translator{
-		Store: c.deps.Store, Handler: c.deps.Handler, Source: c.source, Target: c.target,
-		ReadCommitted: c.cfg.readCommitted(), DropLoops: c.cfg.DropLoops,
-	}.Translate(ctx, source, out.Target, at)
+	return "the partition is not being mirrored: " + reason
 }
+
+// translateSourceTimeout is how long an offset translation waits for a source that does not respond.
+const translateSourceTimeout = 10 * time.Second
 
 // TranslateGroup translates the committed offsets of a source consumer group for this worker's partitions, in order.
 func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]translate.Translation, error) {
@@ -202,11 +207,17 @@ func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]transla
 	}
 	all := make([]translate.Translation, 0, len(committed))
 	for _, p := range slices.SortedFunc(maps.Keys(committed), route.Partition.Compare) {
-		if one, err := c.translate(ctx, p, committed[p]); err == nil {
-			all = append(all, one)
-		} else if !errors.Is(err, ErrNotAssigned) {
+		c.mu.Lock()
+		assigned := c.parts[p] != nil
+		c.mu.Unlock()
+		if !assigned {
+			continue
+		}
+		one, err := c.Translate(ctx, p, committed[p])
+		if err != nil {
 			return nil, err
 		}
+		all = append(all, one)
 	}
 	return all, nil
 }

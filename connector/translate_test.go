@@ -34,15 +34,3 @@ func TestTranslateRejectsAHaltedPartitionWithItsReason(t *testing.T) {
 	require.Equal(t, route.NoOffset, got.TargetOffset)
 	require.Contains(t, got.Reason, stateOf(c, p).Reason)
 }
-
-func TestTranslateWithUnreachableSourceIsNotReportedAsUnassigned(t *testing.T) {
-	t.Parallel()
-	closed, p := []string{"127.0.0.1:1"}, route.Partition{Topic: "orders"}
-	c, _ := start(t, closed, closed, t.TempDir(), nil)
-	for range 2 { // before and after the partition is assigned
-		_, err := c.Translate(t.Context(), p, 0)
-		require.Error(t, err)
-		require.NotErrorIs(t, err, connector.ErrNotAssigned)
-		c.Add(p)
-	}
-}

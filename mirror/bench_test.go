@@ -15,7 +15,7 @@ func BenchmarkSendAndAcknowledge(b *testing.B) {
 	l, data := r.lane, batchSpec{numbers: []int{0}}.bytes()
 	b.ReportAllocs()
 	for next := route.Offset(2); b.Loop(); next++ {
-		l.out.queue.push(entry{batch: data, first: next, next: next + 1, seq: int32(next), records: 1, fetched: r.clock})
+		l.out.queue.push(entry{batch: data, first: next, next: next + 1, seq: int32(next), records: 1, sourceRecords: 1, fetched: r.clock})
 		l.in.held += int64(len(data))
 		l.Next()
 		l.Take()

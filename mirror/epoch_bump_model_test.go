@@ -49,6 +49,7 @@ func (w *world) restart(o *owner) {
 		if !w.variant.sameEpoch {
 			at.ProducerEpoch, at.Sequence, at.Opened = at.ProducerEpoch+1, 0, false
 		}
+		at = at.Continuing(w.store.now)
 		w.store.now, w.store.history = at, append(w.store.history, at)
 	}
 	w.start(w.store.now)

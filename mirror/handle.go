@@ -242,7 +242,7 @@ func (h *preparer) raw(e *entry) {
 
 func (h *preparer) ready(e entry) {
 	e.records = e.batch.Records()
-	e.single = e.records == 1
+	e.sourceRecords, e.single = e.records, e.records == 1
 	e.seq = h.producer.Sequence
 	e.batch.Patch(h.producer)
 	h.producer.Sequence = offsets.Plus(e.seq, e.records)
@@ -283,7 +283,7 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 		for es[from].next < p.Next && from < len(es)-1 {
 			from++ // the last record of this output batch comes from a later source batch
 		}
-		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size())}
+		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size()), runs: p.Runs}
 		if i == len(pieces)-1 && done == last.next {
 			e.next, e.epoch = last.next, last.epoch
 		}

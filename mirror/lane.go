@@ -106,6 +106,7 @@ type Lane struct {
 // progress holds a partition's checkpoint, whether that checkpoint is committed, and which events have been emitted.
 type progress struct {
 	checkpoint       offsets.Checkpoint
+	offsets          mapTracker // the offset map, which takeCheckpoint adds to the checkpoint
 	dirty            bool
 	committed        route.Offset
 	uncommittedSince time.Time    // when the checkpoint first differed from the committed one; zero if they are equal
@@ -133,6 +134,7 @@ type progress struct {
 func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l := &Lane{plan: plan, stream: s, wake: wake, active: true}
 	l.pos.checkpoint, l.pos.committed = at, at.SourceOffset
+	l.pos.offsets.adopt(&l.pos.checkpoint)
 	l.in.epochs = leaderEpochs{{at.LeaderEpoch, route.NoOffset}}
 	l.pos.shifted = true // another source partition may have written to the target partition since the checkpoint
 	l.seekToCheckpointLocked()
@@ -158,6 +160,7 @@ func (l *Lane) seekToCheckpointLocked() {
 	c := &l.pos.checkpoint
 	l.in.position, l.in.epoch = c.SourceOffset, c.LeaderEpoch
 	l.in.handled, l.in.handledEpoch = c.SourceOffset, c.LeaderEpoch
+	l.pos.offsets.seek(c.SourceOffset)
 	if l.in.rejected.endsBefore(c.SourceOffset) { // the source has deleted the rejected record in the meantime
 		l.in.rejected = rejectedRange{}
 	}
@@ -225,6 +228,7 @@ func (l *Lane) discard() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.setBacklogLocked(false)
+	l.releaseMapLocked()
 	if l.out.inFlight.len() > 0 {
 		l.removed = true
 		return
@@ -242,7 +246,8 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 		return offsets.Checkpoint{}, false
 	}
 	l.pos.dirty = false
-	c := l.pos.checkpoint
+	l.thinMapLocked(1)
+	c := l.pos.checkpoint.WithMap(&l.pos.offsets.placed)
 	c.Writer = l.stream.deps.Worker
 	if l.plan.SourceMarks != nil {
 		c.SourceMarks = l.plan.SourceMarks()

@@ -154,6 +154,7 @@ func (w *world) start(at offsets.Checkpoint) {
 
 // check verifies that a commit covers only replicated records.
 func (w *world) check(c offsets.Checkpoint) {
+	w.checkMap(c, c.SourceOffset-2)
 	if w.variant.truncates {
 		w.checkGaps(c, false)
 		return
@@ -527,6 +528,7 @@ func (w *world) drain() {
 	} else if got := w.target.forwarded(foreignID); !slices.Equal(got, w.want) {
 		broken("the target has\n%v, not\n%v", got, w.want)
 	}
+	w.checkMap(w.store.now, 0)
 	if w.store.now.SourceOffset != end {
 		broken("committed %d of %d", w.store.now.SourceOffset, end)
 	}
@@ -578,6 +580,7 @@ func (w *world) newEpoch() {
 	next := w.store.now
 	next.ProducerEpoch++
 	next.Sequence, next.Opened = 0, false
+	next = next.Continuing(w.store.now)
 	w.store.now, w.store.history = next, []offsets.Checkpoint{next}
 	w.grow(20)
 	w.faultFree = false

@@ -20,10 +20,14 @@ type entry struct {
 	seq     int32        // base sequence; set when the stream prepares the entry
 	records int32
 	epoch   int32 // the source's leader epoch of the entry's last record; -1 if unknown
-	raw     bool
-	single  bool      // the batch has one record, and first is its exact source offset
-	fetched time.Time // when the fetch response arrived
-	sent    time.Time // when the producer last took the batch
+	// sourceRecords and runs give the source offsets of the records for the offset map (see batch.Piece.Runs). They do
+	// not change when a takeover rebuilds the batch.
+	sourceRecords int32
+	runs          []batch.Run
+	raw           bool
+	single        bool      // the batch has one record, and first is its exact source offset
+	fetched       time.Time // when the fetch response arrived
+	sent          time.Time // when the producer last took the batch
 }
 
 // end returns the sequence after the entry's last record.

@@ -84,6 +84,7 @@ func (l *Lane) dropStoredLocked(last uint64) {
 			l.out.incomplete = true
 			l.takeover.Dropped(e.sequenced())
 		}
+		l.pos.offsets.pass(q.at(q.head))
 		l.popLocked()
 	}
 }
@@ -101,8 +102,10 @@ func (l *Lane) acceptLogLocked(last uint64) {
 	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, end
 	l.checkpointMovedLocked()
 	for q.head <= last {
+		l.pos.offsets.pass(q.at(q.head))
 		l.popLocked()
 	}
+	l.pos.offsets.place(end)
 	l.out.incomplete = false
 	l.confirmLocked(q.head)
 	l.trimLocked()

@@ -317,6 +317,11 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	if base >= 0 {
 		c.TargetOffset = base + route.Offset(e.records)
 	}
+	for k := q.head; k < i; k++ {
+		l.pos.offsets.pass(q.at(k))
+	}
+	l.pos.offsets.acknowledged(e, base)
+	l.thinMapLocked(mapSlack)
 	for q.head <= i {
 		if e := q.at(q.head); e.records > 0 {
 			l.meter.acked(now, e)
@@ -353,6 +358,7 @@ func (l *Lane) trimLocked() {
 	}
 	for q.len() > 0 && q.at(q.head).records == 0 {
 		l.pos.checkpoint.SourceOffset, l.pos.checkpoint.LeaderEpoch = q.at(q.head).next, q.at(q.head).epoch
+		l.pos.offsets.skipped(q.at(q.head))
 		l.checkpointMovedLocked()
 		q.pop()
 	}

@@ -64,13 +64,13 @@ func New(cfg Config, deps Deps) *Mirror {
 		deps.Moved = func(route.Partition) {}
 	}
 	m := &Mirror{limits: newLimits()}
-	backlogs := &atomic.Int32{}
+	backlogs, largeMaps := &atomic.Int32{}, &atomic.Int32{}
 	output := newOutputBudget(deps.Pool.Budget(), cfg.Streams)
 	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes, deps.Waiting)
 	for range cfg.Streams {
 		s := &Stream{
 			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
-			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{},
+			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{}, largeMaps: largeMaps,
 		}
 		s.preparer.output = output
 		m.streams = append(m.streams, s)
@@ -191,6 +191,8 @@ type Stream struct {
 	backlogs *atomic.Int32
 	limits   *limits     // shared by all streams
 	urgent   atomic.Bool // a lane is blocked until its checkpoint is committed
+	// largeMaps counts the lanes of the whole route that share mapBudget.
+	largeMaps *atomic.Int32
 	// postponed is set when a partition has stopped re-encoding batches until memory is free.
 	postponed atomic.Bool
 

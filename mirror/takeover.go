@@ -204,6 +204,7 @@ func (l *Lane) Follow(stored offsets.Checkpoint) {
 	}
 	stored.Clean = false
 	*c = stored
+	l.pos.offsets.adopt(c)
 	l.pos.committed, l.pos.shifted, l.pos.uncommittedSince = stored.SourceOffset, true, time.Time{}
 	for q.len() > 0 && q.at(q.head).next <= c.SourceOffset {
 		l.popLocked()

@@ -9,6 +9,7 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,10 +18,7 @@ import (
 
 // Version is the latest version of the stored checkpoint format. Adding, removing or redefining a field requires a new
 // version, because a reader that misinterprets a checkpoint would duplicate or lose records.
-const Version = 2
-
-// versionWithoutMarks is written for a checkpoint that has no SourceMarks, so that older releases can still read it.
-const versionWithoutMarks = 1
+const Version = 3
 
 // Checkpoint is the stored mirroring progress of one source partition. All forwarded records before SourceOffset have
 // been acknowledged by the target with acks=all.
@@ -64,9 +62,9 @@ type Checkpoint struct {
 	// Map is the offset map. If it is zero, the map is derived from the other fields. Read it with Translate.
 	Map Map
 	// Foreign is true if SourceOffset was written by another program, such as uReplicator or an operator's ZooKeeper
-	// client. Only ProducerID, ProducerEpoch and the topic IDs are kept from the previous checkpoint (-1 and zero if
-	// there was none). The next write must use a newer epoch or a different producer ID. Foreign is set by Load and is
-	// never stored.
+	// client. Only ProducerID, ProducerEpoch, the topic IDs and the map are kept from the previous checkpoint (-1 and
+	// zero if there was none). The next write must use a newer epoch or a different producer ID. Foreign is set by Load
+	// and is never stored.
 	Foreign bool
 }
 
@@ -90,43 +88,58 @@ type stored struct {
 	AckedAt       *time.Time     `json:"acked_at"`
 }
 
-// storedMarks holds Checkpoint.SourceMarks, the field that was added in version 2 of the stored format.
-type storedMarks struct {
-	SourceMarks *route.LogMarks `json:"source_marks,omitempty"`
+// storedOptional holds the fields that were added after version 1 of the stored format.
+type storedOptional struct {
+	SourceMarks *route.LogMarks `json:"source_marks,omitzero"`
+	Map         *Map            `json:"offset_map,omitzero"`
+}
+
+// version returns the lowest format version that has all fields that are set. A checkpoint is written with that
+// version, so that older releases can read it whenever possible.
+func (s storedOptional) version() int {
+	switch {
+	case s.Map != nil:
+		return 3
+	case s.SourceMarks != nil:
+		return 2
+	}
+	return 1
 }
 
 // storedAnyVersion has the fields of all versions.
 type storedAnyVersion struct {
 	stored
-	storedMarks
+	storedOptional
 }
 
 // MarshalJSON encodes the checkpoint in the versioned format.
 func (c Checkpoint) MarshalJSON() ([]byte, error) {
-	version, acked := versionWithoutMarks, c.AckedAt.UTC()
-	var marks storedMarks
+	var optional storedOptional
 	if !c.SourceMarks.IsZero() {
-		version, marks.SourceMarks = Version, &c.SourceMarks
+		optional.SourceMarks = &c.SourceMarks
 	}
+	if c.Map != (Map{}) {
+		optional.Map = &c.Map
+	}
+	version, acked := optional.version(), c.AckedAt.UTC()
 	return json.Marshal(storedAnyVersion{stored{
 		V: &version, Topic: &c.Partition.Topic, Partition: &c.Partition.Partition,
 		SourceOffset: &c.SourceOffset, TargetOffset: &c.TargetOffset, Sequence: &c.Sequence,
 		ProducerID: &c.ProducerID, ProducerEpoch: &c.ProducerEpoch,
 		SourceTopicID: &c.SourceTopicID, TargetTopicID: &c.TargetTopicID, LeaderEpoch: &c.LeaderEpoch,
 		Fingerprint: &c.Fingerprint, Writer: &c.Writer, Opened: &c.Opened, Clean: &c.Clean, AckedAt: &acked,
-	}, marks})
+	}, optional})
 }
 
 // UnmarshalJSON decodes the versioned format strictly. An unknown version, an unknown or missing field, or an invalid
 // value is an error, because a field that defaulted to zero could make the partition be mirrored again from the start.
 func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 	var s storedAnyVersion
-	var into any = &s
-	if checkVersion(text, []int{versionWithoutMarks}) == nil {
-		into = &s.stored
-	}
-	if err := decodeStrict(text, into, versionWithoutMarks, Version); err != nil {
+	if err := decodeStrict(text, &s, 1, 2, Version); err != nil {
 		return fmt.Errorf("decode checkpoint: %w", err)
+	}
+	if *s.V != s.version() {
+		return fmt.Errorf("decode checkpoint: v is %d, but the fields belong to version %d", *s.V, s.version())
 	}
 	read := Checkpoint{
 		Partition:    route.Partition{Topic: *s.Topic, Partition: *s.Partition},
@@ -137,6 +150,9 @@ func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 	}
 	if s.SourceMarks != nil {
 		read.SourceMarks = *s.SourceMarks
+	}
+	if s.Map != nil {
+		read.Map = *s.Map
 	}
 	if err := read.Validate(); err != nil {
 		return fmt.Errorf("decode checkpoint: %w", err)
@@ -175,6 +191,19 @@ func (c Checkpoint) Validate() error {
 		atLeast("producer_epoch", int64(c.ProducerEpoch), -1)
 	}
 	return errors.Join(errs...)
+}
+
+// TargetMark precedes the number of the target partition at the end of a Fingerprint.
+const TargetMark = ">"
+
+// TargetPartition returns the number of the target partition. The Fingerprint has that number if it differs from the
+// number of the source partition.
+func (c Checkpoint) TargetPartition() int32 {
+	_, number, _ := strings.Cut(c.Fingerprint, TargetMark)
+	if n, err := strconv.ParseInt(number, 10, 32); err == nil {
+		return int32(n)
+	}
+	return c.Partition.Partition
 }
 
 // Equal reports whether two checkpoints have the same content. It compares AckedAt as an instant, because a stored time
@@ -218,13 +247,13 @@ func checkVersion(text []byte, known []int) error {
 }
 
 // missing returns an error that lists the nil fields of a struct of pointers. A nil field was absent or null in the
-// JSON.
+// JSON. Fields with the option omitzero may be absent.
 func missing(from any) error {
 	v := reflect.ValueOf(from).Elem()
 	var errs []error
 	for _, field := range reflect.VisibleFields(v.Type()) {
-		if !field.Anonymous && v.FieldByIndex(field.Index).IsNil() {
-			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		name, option, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if !field.Anonymous && option != "omitzero" && v.FieldByIndex(field.Index).IsNil() {
 			errs = append(errs, fmt.Errorf("missing field %s", name))
 		}
 	}

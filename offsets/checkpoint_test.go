@@ -39,7 +39,7 @@ func TestCheckpointJSON(t *testing.T) {
 func TestCheckpointIsReadStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, old, replacement, want string }{
-		{"newer version", `"v":1`, `"v":3`, "unsupported format version 3 (the latest that this Causeway release supports is 2)"},
+		{"newer version", `"v":1`, `"v":99`, "unsupported format version 99 (the latest that this Causeway release supports is"},
 		{"no version", `"v":1,`, ``, `the version field "v" is missing`},
 		{"null version", `"v":1`, `"v":null`, `the version field "v" is missing`},
 		{"unknown field", `"v":1`, `"v":1,"shard":4`, "unknown field"},

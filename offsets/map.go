@@ -109,25 +109,27 @@ type Translation struct {
 	Reason    string // why the result is not exact; empty if it is
 }
 
+// ReasonApproximate is the Reason of a result that can be improved by reading the two logs.
+const ReasonApproximate = "the offset map has no exact entry for this offset"
+
 const (
-	reasonNotStarted  = "no records of the partition have been mirrored yet"
-	reasonNegative    = "the offset is negative"
-	reasonAhead       = "the offset is ahead of the mirrored position"
-	reasonApproximate = "the offset map has no exact entry for this offset"
-	reasonRecopy      = "the partition was reset to an earlier offset, and its records are being copied again"
+	reasonNotStarted = "no records of the partition have been mirrored yet"
+	reasonNegative   = "the offset is negative"
+	reasonAhead      = "the offset is ahead of the mirrored position"
+	reasonRecopy     = "the partition was reset to an earlier offset, and its records are being copied again"
 )
 
 // Translate returns the target offset for a consumer whose committed source offset is given. The offset may be in a
 // gap, such as a transaction marker. Translate reads neither log, so it cannot notice that a topic was recreated or
 // truncated after the checkpoint was written. Compare the topic IDs and TargetOffset with the clusters for that.
 func (c Checkpoint) Translate(source route.Offset) Translation {
-	again, encoded := c.currentMap().split()
-	t := c.lookup(encoded, source, func(s segment) segment { return s })
+	again, encoded := c.CurrentMap().split()
+	t := c.lookup(encoded, source, segment.forward)
 	if int64(source) < again.until && int64(t.Offset) > again.floor {
 		return Translation{route.Offset(again.floor), Earlier, reasonRecopy}
 	}
 	if t.Precision == Clamped && source <= c.SourceOffset { // the checkpoint has no target offset
-		return Translation{t.Offset, Earlier, reasonApproximate}
+		return Translation{t.Offset, Earlier, ReasonApproximate}
 	}
 	return t
 }
@@ -135,7 +137,7 @@ func (c Checkpoint) Translate(source route.Offset) Translation {
 // TranslateBack is the reverse of Translate. It returns the source offset for a consumer whose committed target offset
 // is given. The consumer then skips no mirrored record that it has not read on the target.
 func (c Checkpoint) TranslateBack(target route.Offset) Translation {
-	_, encoded := c.currentMap().split()
+	_, encoded := c.CurrentMap().split()
 	return c.lookup(encoded, target, segment.reversed)
 }
 
@@ -148,21 +150,26 @@ func (c Checkpoint) lookup(encoded string, offset route.Offset, orient func(segm
 		return Translation{route.NoOffset, Unknown, reasonNotStarted}
 	}
 	var at position
+	stale := false // the checkpoint has passed stored records without learning their target offsets
 	for r := range decodeSeries(encoded) {
 		r.segment = orient(r.segment)
+		stale = !r.exact && r.target == 0 && c.Sequence > 0
 		into := int64(offset) - at.source
 		if into >= r.source*r.count {
 			at = at.after(r.total())
 			continue
 		}
 		result := route.Offset(at.target + into/r.source*r.target + r.locate(into%r.source))
-		if !r.exact {
-			return Translation{result, Earlier, reasonApproximate}
+		if !r.exact && offset > 0 { // a consumer at offset 0 has read nothing that it could read again
+			return Translation{result, Earlier, ReasonApproximate}
 		}
 		return Translation{Offset: result, Precision: Exact}
 	}
-	if int64(offset) > at.source {
+	switch {
+	case int64(offset) > at.source:
 		return Translation{route.Offset(at.target), Clamped, reasonAhead}
+	case stale:
+		return Translation{route.Offset(at.target), Earlier, ReasonApproximate}
 	}
 	return Translation{Offset: route.Offset(at.target), Precision: Exact}
 }
@@ -173,7 +180,7 @@ func (c Checkpoint) Identical() bool {
 	if !c.positioned() || c.SourceOffset != c.TargetOffset {
 		return false
 	}
-	_, encoded := c.currentMap().split()
+	_, encoded := c.CurrentMap().split()
 	var at position
 	for r := range decodeSeries(encoded) {
 		beforeFirstRecord := at == position{} && r.records == 0
@@ -190,8 +197,8 @@ func (c Checkpoint) positioned() bool {
 	return !c.Foreign && c.SourceOffset >= 0 && c.TargetOffset >= 0 && max(c.SourceOffset, c.TargetOffset) < maxOffset
 }
 
-// currentMap returns the checkpoint's map, extended or cut so that it ends at the checkpoint.
-func (c Checkpoint) currentMap() Map {
+// CurrentMap returns the checkpoint's map, extended or cut so that it ends at the checkpoint.
+func (c Checkpoint) CurrentMap() Map {
 	if c.Map == (Map{}) {
 		return c.impliedMap()
 	}
@@ -214,17 +221,17 @@ func (c Checkpoint) impliedMap() Map {
 	if !c.positioned() {
 		return Map{}
 	}
-	source, target, records := int64(c.SourceOffset), int64(c.TargetOffset), int64(c.Sequence)
-	if c.ProducerID < 0 || records > min(source, target) {
+	records := int64(c.Sequence)
+	if c.ProducerID < 0 {
 		records = 0
 	}
 	var b MapBuilder
-	b.add(approximate(source, target, records))
+	b.Cover(c.SourceOffset, c.TargetOffset, records)
 	return b.snapshot()
 }
 
 // MapBuilder returns a builder that continues the checkpoint's map at the checkpoint's position.
-func (c Checkpoint) MapBuilder() MapBuilder { return builderOf(c.currentMap()) }
+func (c Checkpoint) MapBuilder() MapBuilder { return builderOf(c.CurrentMap()) }
 
 // WithMap returns the checkpoint with the builder's map. Call it after setting the other fields. If those fields imply
 // the same map, Map is left zero, and releases without offset maps can still read the stored checkpoint.
@@ -233,4 +240,20 @@ func (c Checkpoint) WithMap(b *MapBuilder) Checkpoint {
 		c.Map = Map{}
 	}
 	return c
+}
+
+// Continuing returns the checkpoint with the map of the checkpoint that it replaces. The map is not kept if the two
+// checkpoints refer to different logs.
+func (c Checkpoint) Continuing(previous Checkpoint) Checkpoint {
+	c.Map = Map{}
+	moved := !previous.Foreign && previous.TargetPartition() != c.TargetPartition() // a foreign checkpoint has no fingerprint
+	if moved || previous.SourceTopicID.Differs(c.SourceTopicID) || previous.TargetTopicID.Differs(c.TargetTopicID) {
+		return c
+	}
+	b := previous.MapBuilder()
+	if c.positioned() {
+		b.MoveTo(c.SourceOffset, c.TargetOffset)
+	}
+	b.Thin(MaxMapBytes)
+	return c.WithMap(&b)
 }

@@ -27,7 +27,7 @@ func builderOf(m Map) MapBuilder {
 }
 
 func (b *MapBuilder) snapshot() Map {
-	if b.end == (position{}) {
+	if b.end == (position{}) || max(b.end.source, b.end.target) >= maxOffset {
 		return Map{}
 	}
 	again := b.again
@@ -111,26 +111,12 @@ func (b *MapBuilder) Add(source, target route.Offset, records int64) {
 	b.add(segment{to.source - b.end.source + records, to.target - b.end.target + records, records, true})
 }
 
-// Append adds the records of another map, whose source offsets count from the end of b, and whose target offsets count
-// its records. The records are stored somewhere between the end of b and the given target offset. Their positions are
-// exact if they fill that range.
-func (b *MapBuilder) Append(more *MapBuilder, target route.Offset) {
-	if b.end.target+more.end.target == int64(target) {
-		for _, r := range more.allSeries() {
-			b.addSeries(r)
-		}
-		return
-	}
-	if b.end.target+more.end.target > int64(target) { // the target has lost records
-		b.MoveTo(route.Offset(b.end.source+more.end.source), target)
-		return
-	}
-	b.add(approximate(more.end.source, int64(target)-b.end.target, min(more.end.source, more.end.target)))
-}
-
 // MoveTo makes the map end at the given offsets, when nothing is known about the records in between. A lower target
 // offset means that the target was truncated. A lower source offset means that records will be copied again.
-func (b *MapBuilder) MoveTo(source, target route.Offset) {
+func (b *MapBuilder) MoveTo(source, target route.Offset) { b.Cover(source, target, 0) }
+
+// Cover is like MoveTo, for a range that has at least the given number of mirrored records at unknown positions.
+func (b *MapBuilder) Cover(source, target route.Offset, records int64) {
 	to := position{int64(source), int64(target)}
 	if b.again.until <= b.end.source {
 		b.again = recopy{}
@@ -139,17 +125,27 @@ func (b *MapBuilder) MoveTo(source, target route.Offset) {
 		b.cut(to.target, segment.reversed)
 		b.again.floor = min(b.again.floor, b.end.target)
 	}
-	if reached := b.end.source; to.source < reached {
-		b.cut(to.source, func(s segment) segment { return s })
+	switch reached := b.end.source; {
+	case to.source < reached:
+		b.cut(to.source, segment.forward)
 		if b.again.until == 0 || b.end.target < b.again.floor {
 			b.again.floor = b.end.target
 		}
-		b.again.until = max(b.again.until, reached)
+		b.again.until, records = max(b.again.until, reached), 0
+	case to.source > reached && b.again.until > 0:
+		// The second copy may omit these records, so the new segment must include the first copy.
+		b.cut(b.again.floor, segment.reversed)
+		b.again.floor, records = b.end.target, 0
 	}
-	b.add(approximate(to.source-b.end.source, to.target-b.end.target, 0))
+	s := segment{source: to.source - b.end.source, target: to.target - b.end.target}
+	if records <= min(s.source, s.target) { // otherwise the target has lost some of the records
+		s = approximate(s.source, s.target, records)
+	}
+	b.add(s)
 }
 
 // cut removes the records from an offset on. The offset is in the source range of the segments that orient returns.
+// A segment that is not exact cannot be divided, so it is removed as a whole.
 func (b *MapBuilder) cut(offset int64, orient func(segment) segment) {
 	kept := MapBuilder{again: b.again}
 	for _, r := range b.allSeries() {
@@ -160,12 +156,8 @@ func (b *MapBuilder) cut(offset int64, orient func(segment) segment) {
 			continue
 		}
 		kept.addSeries(series{r.segment, offset / s.source})
-		if removed := s.source - offset%s.source; removed < s.records {
-			part := segment{s.source - removed, s.target - removed, s.records - removed, true}
-			if !s.exact { // keep only the target offsets that certainly hold earlier records
-				part = approximate(part.source, part.records, part.records)
-			}
-			kept.add(orient(part))
+		if removed := s.source - offset%s.source; s.exact && removed < s.records {
+			kept.add(orient(segment{s.source - removed, s.target - removed, s.records - removed, true}))
 		}
 		break
 	}

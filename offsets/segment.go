@@ -18,9 +18,9 @@ type segment struct {
 }
 
 // approximate returns a segment in which the positions of the records are unknown. The segment is exact nevertheless
-// if its lengths allow only one arrangement.
+// if the records fill both ranges.
 func approximate(source, target, records int64) segment {
-	return segment{source, target, records, source == 0 || target == 0 || source == records && target == records}
+	return segment{source, target, records, source == records && target == records}
 }
 
 // plus returns the segment that covers s and the following segment.
@@ -44,6 +44,9 @@ func (s segment) locate(source int64) int64 {
 	}
 	return s.records - remaining
 }
+
+// forward returns the segment unchanged. It is the counterpart of reversed.
+func (s segment) forward() segment { return s }
 
 // reversed returns the segment with source and target exchanged.
 func (s segment) reversed() segment { return segment{s.target, s.source, s.records, s.exact} }

@@ -90,6 +90,9 @@ func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoc
 // storeEpoch replaces the stored checkpoint with d.next, as the first checkpoint of its epoch.
 func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	d.next.Sequence, d.next.Opened, d.next.Clean, d.next.Writer, d.next.Foreign = 0, false, false, d.cfg.Worker, false
+	if d.next.Map = (offsets.Map{}); !d.sourceReplaced {
+		d.next = d.next.Continuing(d.at)
+	}
 	if d.missing[d.source] != nil {
 		err = d.deps.Store.BeginAll(ctx, []offsets.BeginRequest{{Next: d.next, ReplacesMissing: true}})
 	} else {

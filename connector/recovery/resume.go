@@ -154,7 +154,7 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 	}
 	first, err := d.sourceOffset(ctx, wire.AtStart)
 	d.seek(first)
-	d.next.SourceTopicID = d.pair.Source.ID
+	d.next.SourceTopicID, d.sourceReplaced = d.pair.Source.ID, true
 	d.emitWhenStored(d.event(events.TopicRecreated, events.Warning,
 		"the source topic was recreated; copying it from its first record", reason).Range(first, d.at.SourceOffset))
 	return err
@@ -174,7 +174,7 @@ func (d *decision) discardSourceWithoutID(reason string) error {
 const (
 	uncommittedMark = "+read_uncommitted"
 	dropMark        = "+drop"
-	targetMark      = ">" // precedes the number of the target partition if it differs from the source partition's
+	targetMark      = offsets.TargetMark // precedes the number of the target partition if it differs from the source partition's
 )
 
 // fingerprint identifies everything that decides which records of a partition are forwarded, and to which partition.

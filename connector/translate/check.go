@@ -11,7 +11,8 @@ import (
 
 // Every translation starts from the source offset and target offset in the checkpoint. Those offsets are invalid once
 // either log has been deleted, recreated or truncated. The worker may not have noticed that yet, because the partition
-// can be idle, paused or still starting. Each translation therefore checks the checkpoint against both logs.
+// can be idle, paused or still starting. Each translation therefore checks the checkpoint against both logs, or
+// against the target log alone if the source is unavailable.
 
 // untranslatableError is the reason why the offsets of a partition cannot be translated. It becomes Translation.Why.
 type untranslatableError struct{ why string }
@@ -47,7 +48,7 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 		}
 	}
 	switch {
-	case l.source.End < at.SourceOffset:
+	case l.source != nil && l.source.End < at.SourceOffset:
 		return false, untranslatable("the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
 			l.source.End, at.SourceOffset)
 	case l.target.End < at.TargetOffset:
@@ -89,6 +90,9 @@ func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 // checkExpired handles a target that has deleted every copied record. That is normal for an idle topic if the source
 // has deleted them too.
 func (l *lookup) checkExpired(ctx context.Context) error {
+	if l.source == nil {
+		return nil
+	}
 	first, _, err := l.source.First(ctx, l.source.Start, l.from.SourceOffset)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
@@ -105,7 +109,7 @@ func (l *lookup) checkExpired(ctx context.Context) error {
 func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
 	// Skip the comparison with `loops: drop` or right after a reset, because the source record before the checkpoint
 	// may never have been copied.
-	if !l.from.SourceTopicID.IsZero() || !l.from.Opened || l.dropsLoops {
+	if l.source == nil || !l.from.SourceTopicID.IsZero() || !l.from.Opened || l.dropsLoops {
 		return nil
 	}
 	back, err := l.source.Back(ctx, l.from.SourceOffset, 0)

@@ -1,17 +1,20 @@
 // Package translate finds the target offset that corresponds to a source offset.
 //
-// A source record is found on the target by its sequence number. The checkpoint has a known sequence number, so the
-// translation needs only the number of records between the source record and the checkpoint. That number is first
+// The result comes from the offset map in the stored checkpoint, after the checkpoint has been compared with the target
+// log. The source is not needed. If the source is reachable, the checkpoint is also compared with the source log, and a
+// result that is not exact is refined by reading both logs.
+//
+// The refinement finds a source record on the target by its sequence number. The checkpoint has a known sequence
+// number, so it needs only the number of records between the source record and the checkpoint. That number is first
 // estimated as the difference of the two source offsets, which is exact for a log without gaps. If the estimate is
-// wrong, the source log is read and its records are counted. Each result is verified by comparing the source record
-// with the target record. If both methods fail, for example for a record of an earlier producer epoch, the first equal
-// record on the target is used.
+// wrong, the source log is read and its records are counted. The result is verified by comparing the two records.
 package translate
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -32,63 +35,70 @@ type Translation struct {
 	// Exact is set if TargetOffset points exactly to the consumer's next record, which may not have been copied yet.
 	// Otherwise TargetOffset may be too low, and the consumer may read some records again.
 	Exact  bool
-	Reason string // why TargetOffset is unknown
+	Reason string // why TargetOffset is unknown or not exact
 }
 
 // Translator translates the offsets of one route. It keeps no state.
 type Translator struct {
-	Store          offsets.Store
 	Handler        *handler.Handler
 	Source, Target *wire.Client
 	ReadCommitted  bool
 	DropLoops      bool // the route skips source batches that another route has copied there
+	// SourceTimeout is how long to wait for the source's metadata and log offsets before translating without the source.
+	SourceTimeout time.Duration
 }
 
-// Translate translates an offset of the source partition to an offset of the target partition. If the offset cannot be
-// translated, the result includes the reason. Errors come from the brokers or the store.
-func (t Translator) Translate(ctx context.Context, source, target route.Partition, at route.Offset) (Translation, error) {
-	out := Translation{Source: source, Offset: at, Target: target, TargetOffset: route.NoOffset}
-	err := t.fill(ctx, &out)
+// Translate translates an offset of the checkpoint's source partition to an offset of its target partition. If the
+// offset cannot be translated, the result includes the reason. Errors come from the brokers.
+func (t Translator) Translate(ctx context.Context, from offsets.Checkpoint, at route.Offset) (Translation, error) {
+	target := route.Partition{Topic: t.Handler.TargetName(from.Partition.Topic), Partition: from.TargetPartition()}
+	out := Translation{Source: from.Partition, Offset: at, Target: target, TargetOffset: route.NoOffset}
+	err := t.fill(ctx, from, &out)
 	if rejected, ok := errors.AsType[*untranslatableError](err); ok {
 		out.Reason, err = rejected.why, nil
 	}
 	return out, err
 }
 
-// fill fills in the target offset, after it has checked that the checkpoint still describes both logs.
-func (t Translator) fill(ctx context.Context, out *Translation) error {
-	p := out.Source
-	known, err := t.Store.Load(ctx, []route.Partition{p})
-	if err != nil {
-		return fmt.Errorf("load checkpoint: %w", err)
-	}
-	from, stored := known[p]
-	if !stored || from.Foreign {
+// fill fills in the target offset, after it has checked that the checkpoint still describes the logs.
+func (t Translator) fill(ctx context.Context, from offsets.Checkpoint, out *Translation) (err error) {
+	if from.Foreign || from.SourceOffset < 0 {
 		return untranslatable("no records of the partition have been copied yet")
 	}
-	topic, err := t.Handler.Topic(p.Topic)
-	if err != nil {
-		return fmt.Errorf("translate an offset of %s: %w", p, err)
-	}
-	source, err := logscan.Open(ctx, t.Source, p, t.ReadCommitted)
-	if err = checkOpened("source", p, from.SourceTopicID, source, err); err != nil {
+	l := lookup{from: from, dropsLoops: t.DropLoops}
+	if l.source, err = t.openSource(ctx, from); err != nil {
 		return err
 	}
-	target, err := logscan.Open(ctx, t.Target, out.Target, false)
-	if err = checkOpened("target", out.Target, from.TargetTopicID, target, err); err != nil {
+	l.target, err = logscan.Open(ctx, t.Target, out.Target, false)
+	if err = checkOpened("target", out.Target, from.TargetTopicID, l.target, err); err != nil {
 		return err
 	}
-	l := lookup{from: from, source: logscan.Source{Log: source, Records: topic.Records}, target: target, dropsLoops: t.DropLoops}
 	if l.confirmed, err = l.check(ctx); err != nil {
 		return err
 	}
 	return l.find(ctx, out)
 }
 
+// openSource opens the source log. It returns nil if the source is unavailable.
+func (t Translator) openSource(ctx context.Context, from offsets.Checkpoint) (*logscan.Source, error) {
+	p := from.Partition
+	topic, err := t.Handler.Topic(p.Topic)
+	if err != nil {
+		return nil, fmt.Errorf("translate an offset of %s: %w", p, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.SourceTimeout)
+	defer cancel()
+	log, err := logscan.Open(ctx, t.Source, p, t.ReadCommitted)
+	if err != nil && !logscan.IsMissing(err) {
+		return nil, nil //nolint:nilerr,nilnil // the offset map does not need the source
+	}
+	return &logscan.Source{Log: log, Records: topic.Records}, checkOpened("source", p, from.SourceTopicID, log, err)
+}
+
 // lookup holds the state of one offset translation.
 type lookup struct {
 	from       offsets.Checkpoint
-	source     logscan.Source
+	source     *logscan.Source // nil if the source is unavailable
 	target     logscan.Log
 	dropsLoops bool
 	confirmed  bool // the checkpoint is proven to belong to the current target log
@@ -96,34 +106,45 @@ type lookup struct {
 
 // find sets the target offset.
 func (l *lookup) find(ctx context.Context, out *Translation) error {
-	end := l.from.TargetOffset
-	switch at := out.Offset; {
-	case at >= l.from.SourceOffset:
-		out.TargetOffset, out.Exact = end, l.confirmed && at == l.from.SourceOffset
-		return nil
-	case at < l.source.Start:
-		return untranslatable("the source has deleted the record at the requested offset: its log start offset is %d", l.source.Start)
+	mapped := l.from.Translate(out.Offset)
+	if mapped.Precision == offsets.Unknown {
+		return untranslatable("%s", mapped.Reason)
 	}
-	first, digest, err := l.source.First(ctx, out.Offset, l.from.SourceOffset)
-	if err != nil {
-		return fmt.Errorf("source: %w", err)
+	refinable := mapped.Reason == offsets.ReasonApproximate
+	if mapped.Precision == offsets.Exact && !l.confirmed {
+		refinable, mapped.Reason = true, "the target topic has no topic ID, and no mirrored record was found that proves that it was not recreated"
 	}
-	if first < 0 { // the source has no record between the offset and the checkpoint
-		out.TargetOffset, out.Exact = end, l.confirmed
-		return nil
+	if refinable && l.source != nil && out.Offset >= l.source.Start {
+		switch at, err := l.refine(ctx, out.Offset); {
+		case err != nil:
+			return err
+		case at >= 0:
+			mapped = offsets.Translation{Offset: at}
+		}
 	}
-	if out.TargetOffset, err = l.findBySequence(ctx, first, digest); err != nil || out.TargetOffset >= 0 {
-		out.Exact = err == nil
-		return err
+	if mapped.Offset < l.target.Start && mapped.Reason == "" {
+		mapped.Reason = fmt.Sprintf("the target has deleted the record at offset %d; the result is its log start offset", mapped.Offset)
 	}
-	if out.TargetOffset, err = l.target.FirstLike(ctx, l.from.ProducerID, digest); err != nil {
-		return fmt.Errorf("target: %w", err)
-	}
-	if out.TargetOffset < 0 {
-		return untranslatable("the target does not have the record at %d: it was skipped, copied with an earlier "+
-			"producer ID, or deleted from the target", first)
-	}
+	out.TargetOffset, out.Exact, out.Reason = max(mapped.Offset, l.target.Start), mapped.Reason == "", mapped.Reason
 	return nil
+}
+
+// refine finds the exact target offset by reading both logs. It returns NoOffset if the record is not found, for
+// example because it was copied in an earlier producer epoch.
+func (l *lookup) refine(ctx context.Context, at route.Offset) (route.Offset, error) {
+	if at >= l.from.SourceOffset {
+		return route.NoOffset, nil
+	}
+	first, digest, err := l.source.First(ctx, at, l.from.SourceOffset)
+	switch {
+	case err != nil:
+		return route.NoOffset, fmt.Errorf("source: %w", err)
+	case first >= 0:
+		return l.findBySequence(ctx, first, digest)
+	case l.confirmed: // the source has no record between the offset and the checkpoint
+		return l.from.TargetOffset, nil
+	}
+	return route.NoOffset, nil
 }
 
 // findBySequence finds a source record on the target by its sequence number. It returns NoOffset if the target has a

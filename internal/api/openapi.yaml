@@ -598,7 +598,7 @@ components:
         target_partition: {type: integer, format: int32}
         target_offset: {$ref: '#/components/schemas/Offset'}
         exact: {type: boolean, description: 'True if target_offset is exactly the offset of the first record at or after the source offset (or of the next record to be written). If false, target_offset may be too low but is never too high.'}
-        reason: {type: string, description: Why the target offset is unknown.}
+        reason: {type: string, description: Why the target offset is unknown or not exact.}
     DeadLetterList:
       type: object
       required: [items, next]

@@ -108,10 +108,12 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 // accuracy describes how exact a translation is, or why it failed.
 func accuracy(t *api.Translation) string {
 	switch {
-	case t.Reason != "":
-		return t.Reason
 	case t.Exact:
 		return "exact"
+	case t.TargetOffset < 0:
+		return t.Reason
+	case t.Reason != "":
+		return "lower bound: " + t.Reason
 	default:
 		return "lower bound"
 	}

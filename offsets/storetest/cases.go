@@ -242,3 +242,34 @@ func testModel(t *testing.T, open Open) {
 		requireStored(t, s, *model)
 	})
 }
+
+// testMaps saves more large maps than fit into one ZooKeeper request.
+func testMaps(t *testing.T, open Open) {
+	t.Helper()
+	var b offsets.MapBuilder
+	for i := int64(0); b.Size() < offsets.MaxMapBytes-8; i++ {
+		source, target := b.End()
+		b.Add(source+route.Offset(1+i%97), target, 1+i%13)
+	}
+	s := open()
+	var firsts []offsets.BeginRequest
+	var saved []offsets.Checkpoint
+	for p := range int32(64) {
+		c := Checkpoint("a", p, 0)
+		firsts = append(firsts, offsets.BeginRequest{Next: c})
+		c.SourceOffset, c.TargetOffset = b.End()
+		saved = append(saved, c.WithMap(&b))
+	}
+	require.NoError(t, s.BeginAll(t.Context(), firsts))
+	require.NoError(t, s.Save(t.Context(), saved))
+	require.NoError(t, s.Close())
+
+	s = opened(t, open)
+	for _, c := range saved {
+		require.NotZero(t, c.Map)
+		requireStored(t, s, c)
+	}
+	withoutMap := saved[0]
+	withoutMap.Map = offsets.Map{}
+	require.ErrorIs(t, s.Begin(t.Context(), &withoutMap, withEpoch(withoutMap, 9)), offsets.ErrConflict, "Begin must compare the maps")
+}

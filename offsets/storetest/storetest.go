@@ -31,6 +31,7 @@ func Run(t *testing.T, fresh func(t *testing.T) Open) {
 		"writing the route record is a compare-and-set operation":   testRoute,
 		"events are kept in order and their number is limited":      testEvents,
 		"a canceled context writes nothing":                         testContext,
+		"offset maps of the maximum size are stored":                testMaps,
 		"concurrent updates of a table are all kept":                testTableUpdates,
 		"a full or unreadable table is an error":                    testTableLimits,
 		"concurrent begin":                                          testConcurrentBegin,

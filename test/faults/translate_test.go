@@ -75,7 +75,9 @@ func TestOffsetsAreTranslated(t *testing.T) {
 			require.Equal(t, []translated{{topic, want, true, ""}}, got, "%s at %d", topic, at)
 		}
 	}
-	require.Equal(t, []translated{{plain, 307, false, ""}}, m.translate(t, "topic="+plain+"&offset=400"))
+	ahead := m.translate(t, "topic="+plain+"&offset=400")
+	require.Equal(t, []translated{{plain, 307, false, ahead[0].Reason}}, ahead)
+	require.NotEmpty(t, ahead[0].Reason)
 
 	var offsets kadm.Offsets
 	offsets.AddOffset(plain, 0, 150, -1)
@@ -92,11 +94,44 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	m.committed(t, plain, 300)
 	require.EqualValues(t, 357, recordsOf(t, k, plain+".copy"))
 	require.Equal(t, []translated{{plain, 337, true, ""}}, m.translate(t, "topic="+plain+"&offset=280"))
-	require.Equal(t, []translated{{plain, 157, false, ""}}, m.translate(t, "topic="+plain+"&offset=150"))
+	require.Equal(t, []translated{{plain, 157, true, ""}}, m.translate(t, "topic="+plain+"&offset=150"))
 	var before kadm.Offsets
 	before.AddOffset(plain, 0, 20, -1)
 	_, err = kadm.NewClient(k.Client(t)).DeleteRecords(t.Context(), before)
 	require.NoError(t, err)
-	require.Regexp(t, `\b20\b`, m.translate(t, "topic="+plain+"&offset=5")[0].Reason, "the reason names the log start offset")
+	require.Equal(t, []translated{{plain, 5, true, ""}}, m.translate(t, "topic="+plain+"&offset=5"), "the target still has the record")
 	m.stop(t)
+}
+
+// The offset map must be complete after kill -9, when the takeover finds records that no checkpoint covers. It must
+// then be usable by a process that has never reached the source.
+func TestOffsetsAreTranslatedWithoutTheSource(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	topic, source := kafkatest.Name(t, "transactions"), k.Broker(0).Proxy()
+	m := newMirrorProcess(t, "mirror", routeFlags([]string{source.Addr()}, k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	k.CreateTopic(t, topic, 1, nil)
+	transact(t, k, topic, ranges([2]int{0, 5}), kgo.TryCommit)      // offsets 0 to 4, then a commit marker
+	transact(t, k, topic, ranges([2]int{1000, 1003}), kgo.TryAbort) // offsets 6 to 8, then an abort marker
+	transact(t, k, topic, ranges([2]int{5, 9}), kgo.TryCommit)      // offsets 10 to 13, then a commit marker
+	m.start(t, "--commit-interval", "1m")
+	m.caughtUp(t, topic)
+	m.kill(t)
+	transact(t, k, topic, ranges([2]int{9, 12}), kgo.TryCommit) // offsets 15 to 17, then a commit marker
+	m.start(t, "--commit-interval", "300ms")
+	m.committed(t, topic, 19)
+	source.Refuse()
+	requireExact := func() {
+		for at, want := range map[int64]int64{0: 0, 4: 4, 5: 5, 7: 5, 11: 6, 14: 9, 17: 11, 19: 12} {
+			require.Equal(t, []translated{{topic, want, true, ""}}, m.translate(t, fmt.Sprintf("topic=%s&offset=%d", topic, at)), at)
+		}
+	}
+	requireExact()
+	m.kill(t)
+	m.start(t)
+	require.Eventually(t, func() bool {
+		code, _ := get(t, m.api(t)+"/api/v1/offsets/translate?offset=0&topic="+topic)
+		return code == http.StatusOK
+	}, startTimeout, 50*time.Millisecond)
+	requireExact()
 }

@@ -18,8 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// translator implements api.Translator for the whole route. It forwards each offset translation to the worker that owns
-// the partition.
+// translator implements api.Translator for the whole route. It forwards each offset translation to a worker.
 type translator struct {
 	view   *view
 	source endpoint
@@ -32,7 +31,29 @@ func (t translator) Translate(ctx context.Context, p route.Partition, offset rou
 	if err != nil {
 		return api.Translation{}, err
 	}
-	return translateAtOwner(ctx, state, clients, p, offset)
+	undiscovered, missing := t.undiscovered(), state.CheckPartition(p)
+	if missing != nil && undiscovered == nil {
+		return api.Translation{}, missing
+	}
+	// After a restart without the source, standalone mode knows no topics, but it still has their checkpoints.
+	one, err := translateAtWorker(ctx, state, clients, p, offset)
+	if missing != nil && errors.Is(err, control.ErrNotFound) {
+		return one, undiscovered
+	}
+	return one, err
+}
+
+// undiscovered returns an error until the topics have been discovered. Without it, the error for an unknown topic would
+// be a misleading "not mirrored".
+func (t translator) undiscovered() error {
+	term, err := t.view.controller.Term()
+	if err != nil {
+		return err
+	}
+	if done, problem := term.DiscoveryStatus(); !done {
+		return fmt.Errorf("cannot translate offsets before the topics are discovered: %s", cmp.Or(problem, "retry later"))
+	}
+	return nil
 }
 
 // TranslateGroup implements api.Translator. The controller reads the consumer group's offsets itself, instead of asking
@@ -49,10 +70,13 @@ func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Tra
 	defer func() { _ = admin.Close() }()
 	committed, err := admin.GroupOffsets(ctx, group)
 	if err != nil {
-		return nil, fmt.Errorf("source: %w", err)
+		return nil, fmt.Errorf("read the committed offsets of group %s on the source (a single offset can be translated without the source): %w", group, err)
 	}
 	state, clients, err := t.owners(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.undiscovered(); err != nil && len(state.Topics) == 0 {
 		return nil, err
 	}
 	return t.translateAll(ctx, state, clients, committed), nil
@@ -62,9 +86,6 @@ func (t translator) owners(ctx context.Context) (*coordination.State, map[string
 	term, err := t.view.controller.Term()
 	if err != nil {
 		return nil, nil, err
-	}
-	if done, problem := term.DiscoveryStatus(); !done && len(term.Topics()) == 0 { // otherwise the error would be a misleading "not mirrored"
-		return nil, nil, fmt.Errorf("cannot translate offsets before the topics are discovered: %s", cmp.Or(problem, "retry later"))
 	}
 	clients, err := t.view.workers.clients(ctx)
 	return term.State(), clients, err
@@ -91,7 +112,9 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 			for _, i := range indexes {
 				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
 				if r := t.view.workers.last.Load().byWorker[owner]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
-					all[i], err = translateAtOwner(ctx, s, clients, parts[i], committed[parts[i]])
+					if err = s.CheckPartition(parts[i]); err == nil {
+						all[i], err = translateAtWorker(ctx, s, clients, parts[i], committed[parts[i]])
+					}
 				}
 				if p := parts[i]; err != nil {
 					all[i] = api.Translation{
@@ -106,15 +129,17 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 	return all
 }
 
-func translateAtOwner(ctx context.Context, s *coordination.State, clients map[string]workerClient, p route.Partition,
+// translateAtWorker prefers the partition's owner, which knows whether the partition is halted. Any other worker can
+// translate from the stored checkpoint.
+func translateAtWorker(ctx context.Context, s *coordination.State, clients map[string]workerClient, p route.Partition,
 	offset route.Offset,
 ) (api.Translation, error) {
-	if err := s.CheckPartition(p); err != nil {
-		return api.Translation{}, err
-	}
 	owner := s.Topics[p.Topic].Owner(p.Partition)
+	if len(clients) == 0 {
+		return api.Translation{}, fmt.Errorf("no live worker serves the API (owner of the partition: %q)", owner)
+	}
 	if clients[owner] == nil {
-		return api.Translation{}, fmt.Errorf("the partition is not assigned to a live worker that serves the API (owner: %q)", owner)
+		owner = slices.Min(slices.Collect(maps.Keys(clients)))
 	}
 	one, err := clients[owner].Translate(ctx, p, offset)
 	if err != nil {

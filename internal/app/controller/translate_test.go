@@ -19,7 +19,8 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 		if r.URL.Query().Get("partition") == "0" { // partition 0 is still moving to this worker
 			return http.StatusNotFound, api.ErrorResponse{Message: "elsewhere"}
 		}
-		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: 1, TargetOffset: 7}}}
+		p := int32(r.URL.Query().Get("partition")[0] - '0')
+		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: p, TargetOffset: 7}}}
 	})
 	var requests atomic.Int32
 	cutOff := serving(t, func(r *http.Request) (int, any) {
@@ -47,7 +48,8 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	require.Len(t, all, 7)
 	for p, one := range all {
 		require.EqualValues(t, p, one.Partition)
-		require.Equal(t, p != 1, one.TargetOffset < 0 && one.Reason != "", one)
+		translated := p == 1 || p == 4 || p == 5 // w1 also translates the partitions that have no live owner
+		require.Equal(t, !translated, one.TargetOffset < 0 && one.Reason != "", one)
 	}
 	require.EqualValues(t, 1, requests.Load())
 }

@@ -35,7 +35,7 @@ type workerClient interface {
 	// ConfirmTarget checks that the target cluster still has the records that it acknowledged for a topic ("" means all
 	// topics).
 	ConfirmTarget(ctx context.Context, topic string) error
-	// Translate returns the target offset that corresponds to a source offset in one of the worker's partitions.
+	// Translate returns the target offset that corresponds to a source offset.
 	Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error)
 }
 

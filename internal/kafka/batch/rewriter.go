@@ -45,13 +45,14 @@ type Piece struct {
 	First     route.Offset // source offset of the first record
 	Next      route.Offset // source offset at which mirroring continues after this batch and any dropped records
 	Oversized bool         // the batch has a single record and exceeds MaxBytes
+	Runs      []Run        // source offsets of the records; nil if they are consecutive from First
 }
 
 // PieceOverhead estimates the bytes that are needed to keep track of one batch. It matters for very small batches.
 const PieceOverhead = 256
 
 // Size returns the memory in bytes that the output batch uses.
-func (p Piece) Size() int { return len(p.Batch) + PieceOverhead }
+func (p Piece) Size() int { return len(p.Batch) + PieceOverhead + runBytes*len(p.Runs) }
 
 const (
 	markBytes = 32 // the size of the mark struct in memory
@@ -308,7 +309,7 @@ func (w *workspace) finish(pieces []Piece, marks []mark, codec Codec, payload []
 	b := make(Batch, 0, size)
 	b = append(append(b, header...), payload...)
 	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[attrsAt:], castagnoli))
-	return append(pieces, Piece{Batch: b, First: marks[0].offset}), nil
+	return append(pieces, Piece{Batch: b, First: marks[0].offset, Runs: runsOf(marks)}), nil
 }
 
 // Scan calls the function m for every record, without producing output. If m keeps all records unchanged, the caller

@@ -156,12 +156,6 @@ func TestRecordsOfAProducerAreFound(t *testing.T) {
 	at, _, err = l.Find(t.Context(), Sent{id, epoch + 1, 5}, l.End)
 	require.NoError(t, err)
 	require.Equal(t, route.NoOffset, at)
-
-	for number, want := range map[int]route.Offset{12: 32, 110: route.NoOffset, 500: route.NoOffset} {
-		at, err := l.FirstLike(t.Context(), id, digestOf(number))
-		require.NoError(t, err)
-		require.Equal(t, want, at, number)
-	}
 }
 
 // MatchDigests must find no match after records have been deleted from the scanned range. Otherwise it could mistake a

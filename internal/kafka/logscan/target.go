@@ -86,21 +86,3 @@ func (l Log) Find(ctx context.Context, s Sent, maxOffset route.Offset) (at route
 	}, func() bool { return passed || at >= 0 })
 	return at, digest, err
 }
-
-// FirstLike returns the offset of the first record with the given producer ID and digest, or NoOffset if there is none.
-func (l Log) FirstLike(ctx context.Context, id int64, digest uint64) (at route.Offset, err error) {
-	at = route.NoOffset
-	err = l.Each(ctx, l.Start, l.End, func(b batch.Batch) (bool, error) {
-		if !producedBy(id, b) {
-			return true, nil
-		}
-		err := batch.Each(b, func(r *batch.Record) error {
-			if at < 0 && r.Digest() == digest {
-				at = r.Offset
-			}
-			return nil
-		})
-		return at < 0, err
-	})
-	return at, err
-}

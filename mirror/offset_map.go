@@ -1,0 +1,160 @@
+package mirror
+
+import (
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// mapTracker maintains the offset map of a lane.
+//
+// The source offsets of a record are known when its entry leaves the send queue, but its target offset may be known
+// only later. That is the case for batches that were sent with acks=1, for records that a takeover finds on the target,
+// and for a duplicate that the broker acknowledges without an offset. Such records are pending until the next known
+// target offset. If they exactly fill the target range up to that offset, their positions are exact.
+type mapTracker struct {
+	placed offsets.MapBuilder
+	// The pending records follow the end of placed in this order: first the unlisted range, then the runs.
+	unlisted unlistedRange
+	runs     []batch.Run
+	next     route.Offset // the source offset after the pending records
+	large    bool         // the lane is counted in Stream.largeMaps
+}
+
+// unlistedRange is a range of source offsets whose records are not known individually.
+type unlistedRange struct {
+	next    route.Offset // the range is empty if this offset is not after the end of the map
+	records int64        // a lower bound
+}
+
+const (
+	// maxPendingRuns bounds the memory of a lane that skips many records during a takeover.
+	maxPendingRuns = 8192
+	// mapBudget is the size in bytes that the large offset maps of a worker's route share. Every commit rewrites the
+	// maps that have changed, so this bounds the load on the checkpoint store.
+	mapBudget = 2 << 20
+	// mapSlack is the factor by which a map may exceed its limit between two commits. It makes thinning rare.
+	mapSlack = 4
+)
+
+// pass makes the records of an entry pending.
+func (t *mapTracker) pass(e *entry) {
+	if e.runs == nil && e.sourceRecords > 0 {
+		t.add(batch.Run{First: e.first, Records: int64(e.sourceRecords)})
+	}
+	for _, r := range e.runs {
+		t.add(r)
+	}
+	t.next = max(t.next, e.next)
+}
+
+func (t *mapTracker) add(r batch.Run) {
+	if n := len(t.runs); n > 0 && t.runs[n-1].Next() == r.First {
+		t.runs[n-1].Records += r.Records
+		return
+	}
+	if len(t.runs) == maxPendingRuns {
+		older := t.runs[:maxPendingRuns/4]
+		t.unlisted = unlistedRange{older[len(older)-1].Next(), t.unlisted.records + countRecords(older)}
+		t.runs = slices.Delete(t.runs, 0, len(older))
+	}
+	t.runs = append(t.runs, r)
+}
+
+func countRecords(runs []batch.Run) (n int64) {
+	for _, r := range runs {
+		n += r.Records
+	}
+	return n
+}
+
+// place adds the pending records to the map. They are stored before the given target offset.
+func (t *mapTracker) place(end route.Offset) {
+	source, target := t.placed.End()
+	records, listed := t.unlisted.records+countRecords(t.runs), t.unlisted.next <= source
+	if target+route.Offset(records) == end || listed && records == 0 {
+		if !listed {
+			target += route.Offset(t.unlisted.records)
+			t.placed.Cover(t.unlisted.next, target, t.unlisted.records)
+		}
+		for _, r := range t.runs {
+			t.placed.Add(r.First, target, r.Records)
+			target += route.Offset(r.Records)
+		}
+		t.placed.Add(t.next, end, 0)
+	} else { // the target range also has records of another producer, or records that the source no longer has
+		t.placed.Cover(t.next, end, records)
+	}
+	t.unlisted, t.runs = unlistedRange{}, t.runs[:0]
+	if cap(t.runs) > maxPendingRuns/32 {
+		t.runs = nil // an idle lane must not keep a large buffer
+	}
+}
+
+// acknowledged adds an entry whose batch was stored at the target offset base, which is negative if it is unknown.
+func (t *mapTracker) acknowledged(e *entry, base route.Offset) {
+	// A rebuilt batch ends with the entry's last record, but it starts with another record.
+	if base >= 0 && e.records == e.sourceRecords {
+		t.place(base)
+	}
+	if t.pass(e); base >= 0 {
+		t.place(base + route.Offset(e.records))
+	}
+}
+
+// skipped adds an entry that has no records.
+func (t *mapTracker) skipped(e *entry) {
+	t.pass(e)
+	if source, target := t.placed.End(); len(t.runs) == 0 && t.unlisted.next <= source {
+		t.place(target)
+	}
+}
+
+// seek makes the pending records end at a source offset, from which the lane reads again. If that offset is after the
+// pending records, nothing is known about the records in between.
+func (t *mapTracker) seek(to route.Offset) {
+	t.runs = slices.DeleteFunc(t.runs, func(r batch.Run) bool { return r.First >= to })
+	if n := len(t.runs); n > 0 {
+		t.runs[n-1].Records = min(t.runs[n-1].Records, int64(to-t.runs[n-1].First))
+	}
+	if to > t.next || to < t.unlisted.next {
+		t.unlisted, t.runs = unlistedRange{next: to}, nil
+	}
+	t.next = to
+}
+
+// adopt continues from the map of a stored checkpoint. Pending records after that checkpoint stay pending.
+func (t *mapTracker) adopt(c *offsets.Checkpoint) {
+	t.placed, c.Map = c.MapBuilder(), offsets.Map{} // the lane needs only one copy of the map
+	from := c.SourceOffset
+	t.runs = slices.DeleteFunc(t.runs, func(r batch.Run) bool { return r.Next() <= from })
+	if len(t.runs) > 0 && t.runs[0].First < from {
+		t.runs[0] = batch.Run{First: from, Records: int64(t.runs[0].Next() - from)}
+	}
+	// The map ends before a checkpoint that has no target offset.
+	t.unlisted, t.next = unlistedRange{next: max(t.unlisted.next, from)}, max(t.next, from)
+}
+
+// thinMapLocked reduces the lane's offset map to slack times its share of mapBudget.
+func (l *Lane) thinMapLocked(slack int) {
+	t := &l.pos.offsets
+	if t.placed.Size() <= offsets.MinMapBytes {
+		return
+	}
+	if !t.large && !l.closing {
+		t.large = true
+		l.stream.largeMaps.Add(1)
+	}
+	share := mapBudget / max(1, int(l.stream.largeMaps.Load()))
+	t.placed.Thin(slack * min(max(share, offsets.MinMapBytes), offsets.MaxMapBytes))
+}
+
+// releaseMapLocked returns the lane's share of mapBudget.
+func (l *Lane) releaseMapLocked() {
+	if t := &l.pos.offsets; t.large {
+		t.large = false
+		l.stream.largeMaps.Add(-1)
+	}
+}

@@ -1,0 +1,118 @@
+package mirror
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// checkMap verifies the offset map of a checkpoint against the target's log, for the source offsets from the given one
+// on. A translation never skips a record, and an exact translation repeats none.
+func (w *world) checkMap(c offsets.Checkpoint, from route.Offset) {
+	stored, duplicates := map[int]route.Offset{}, false // the target offset of each record's last copy
+	for _, s := range w.target.leader.log[:w.target.committed] {
+		for i, n := range s.numbers {
+			_, again := stored[n]
+			stored[n], duplicates = s.base+route.Offset(i), duplicates || again && n >= 0
+		}
+	}
+	for at := max(from, 0); at <= c.SourceOffset+1; at++ {
+		lastRead, firstUnread := route.NoOffset, route.Offset(math.MaxInt64)
+		for _, s := range w.source {
+			for i, n := range s.batchSpec.numbers {
+				if target, ok := stored[n]; ok && s.batchSpec.base+route.Offset(i) < at {
+					lastRead = max(lastRead, target)
+				} else if ok {
+					firstUnread = min(firstUnread, target)
+				}
+			}
+		}
+		switch got := c.Translate(at); {
+		case got.Offset > firstUnread:
+			broken("source offset %d is translated to %+v, which skips target offset %d", at, got, firstUnread)
+		case got.Precision == offsets.Exact && got.Offset <= lastRead && !duplicates && !w.variant.truncates:
+			broken("source offset %d is translated to %+v, which repeats target offset %d", at, got, lastRead)
+		case got.Precision != offsets.Exact && at <= c.SourceOffset && w.foreignWrites == 0 && !w.variant.bumpsEpoch():
+			broken("source offset %d is translated to %+v, although nothing prevents an exact result", at, got)
+		}
+	}
+}
+
+// requireExact asserts the translations of source offsets after a commit.
+func (r *rig) requireExact(want map[route.Offset]route.Offset) {
+	r.t.Helper()
+	c := r.commit()
+	for source, target := range want {
+		require.Equal(r.t, offsets.Translation{Offset: target, Precision: offsets.Exact}, c.Translate(source), source)
+	}
+}
+
+func TestMapIsExactInsideACompactedBatch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	r.confirmFirst()
+	r.feed(30, batchSpec{base: 10, numbers: []int{12, 13, 17}, deltas: []int{2, 3, 7}})
+	r.take(true, 2, 12, 13, 17)
+	r.ok(true, 5) // another producer wrote three records
+	r.requireExact(map[route.Offset]route.Offset{1: 1, 2: 5, 11: 5, 12: 5, 13: 6, 14: 7, 17: 7, 18: 8, 30: 8})
+}
+
+func TestMapIsExactAfterAnAcknowledgementWithoutOffset(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	r.confirmFirst()
+	r.feed(9, batchSpec{base: 3, numbers: []int{3, 4}}, batchSpec{base: 7, numbers: []int{7, 8}})
+	r.take(true, 2, 3, 4)
+	r.ok(true, route.NoOffset)
+	got := r.commit().Translate(4)
+	require.Equal(t, offsets.Translation{Offset: 2, Precision: offsets.Earlier, Reason: got.Reason}, got)
+	r.take(true, 4, 7, 8)
+	r.ok(true, 4)
+	r.requireExact(map[route.Offset]route.Offset{2: 2, 4: 3, 5: 4, 8: 5})
+}
+
+func TestLongTakeoverKeepsItsNewestRecordsExact(t *testing.T) {
+	t.Parallel()
+	const records = 3 * maxPendingRuns
+	var m mapTracker
+	for i := range route.Offset(records) {
+		m.pass(&entry{first: 2 * i, next: 2*i + 1, sourceRecords: 1})
+		require.LessOrEqual(t, len(m.runs), maxPendingRuns)
+	}
+	m.place(records)
+	c := offsets.Checkpoint{SourceOffset: 2*records - 1, TargetOffset: records}.WithMap(&m.placed)
+	require.Equal(t, offsets.Translation{Offset: records - 100, Precision: offsets.Exact}, c.Translate(2*(records-100)))
+	require.Equal(t, offsets.Earlier, c.Translate(records).Precision)
+	require.LessOrEqual(t, c.Translate(records).Offset, route.Offset(records/2))
+}
+
+func TestLargeMapsShareABudget(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), 1, Plan{})
+	r.confirmFirst()
+	const others = mapBudget/512 - 1
+	r.lane.stream.largeMaps.Store(others)
+	for i := 1; i < 600; i++ {
+		base := route.Offset(100*i + i*i%61)
+		r.feed(base+1, batchSpec{base: base, numbers: []int{i}})
+		r.take(true, int32(i+1), i)
+		r.ok(true, route.Offset(i+1))
+	}
+	require.InDelta(t, 384, r.commit().Map.Size(), 128)
+	r.mirror.Remove(r.lane)
+	require.EqualValues(t, others, r.lane.stream.largeMaps.Load())
+}
+
+//nolint:paralleltest // AllocsPerRun cannot run in parallel with other tests
+func TestMapOfADenseTopicDoesNotAllocate(t *testing.T) {
+	var m mapTracker
+	e := entry{first: 1000, next: 1010, records: 10, sourceRecords: 10}
+	require.Zero(t, testing.AllocsPerRun(100, func() {
+		m.acknowledged(&e, e.first-1000)
+		e.first, e.next = e.next, e.next+10
+	}))
+}
