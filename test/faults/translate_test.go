@@ -12,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -33,6 +36,30 @@ func (m *mirrorProcess) translate(t *testing.T, query string) (all []translated)
 	require.Equal(t, http.StatusOK, code, body)
 	require.NoError(t, json.Unmarshal([]byte(body), &list))
 	return list.Items
+}
+
+// requireExact asserts the target offset of each source offset.
+func (m *mirrorProcess) requireExact(t *testing.T, topic string, rows map[int64]int64) {
+	t.Helper()
+	for at, want := range rows {
+		got := m.translate(t, fmt.Sprintf("topic=%s&offset=%d", topic, at))
+		require.Equal(t, []translated{{topic, want, true, ""}}, got, "%s at %d", topic, at)
+	}
+}
+
+// removeOffsetMap changes the checkpoint of a stopped process into one that an older release could have written.
+func (m *mirrorProcess) removeOffsetMap(t *testing.T, topic string) {
+	t.Helper()
+	store, err := bolt.Open(m.state())
+	require.NoError(t, err)
+	p := route.Partition{Topic: topic}
+	stored, err := store.Load(t.Context(), []route.Partition{p})
+	require.NoError(t, err)
+	c := stored[p]
+	require.NotZero(t, c.Map)
+	c.Map = offsets.Map{}
+	require.NoError(t, store.Save(t.Context(), []offsets.Checkpoint{c}))
+	require.NoError(t, store.Close())
 }
 
 // committed waits until the checkpoint of a one-partition topic reaches the given offset.
@@ -66,23 +93,23 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	m.caughtUp(t, holed)
 	m.committed(t, plain, 300)
 	m.committed(t, holed, 83)
-	for topic, rows := range map[string]map[int64]int64{
-		plain: {0: 0, 57: 57, 99: 99, 100: 107, 255: 262, 299: 306, 300: 307},
-		holed: {0: 0, 49: 49, 50: 50, 55: 50, 62: 50, 80: 68, 82: 70, 83: 70},
-	} {
-		for at, want := range rows {
-			got := m.translate(t, fmt.Sprintf("topic=%s&offset=%d", topic, at))
-			require.Equal(t, []translated{{topic, want, true, ""}}, got, "%s at %d", topic, at)
-		}
-	}
+	m.requireExact(t, plain, map[int64]int64{0: 0, 57: 57, 99: 99, 100: 107, 255: 262, 299: 306, 300: 307})
+	holedRows := map[int64]int64{0: 0, 49: 49, 50: 50, 55: 50, 62: 50, 80: 68, 82: 70, 83: 70}
+	m.requireExact(t, holed, holedRows)
+	m.stop(t)
+	m.removeOffsetMap(t, holed) // the same results must now come from reading the logs
+	m.start(t)
+	m.caughtUp(t, holed)
+	m.caughtUp(t, plain)
+	m.requireExact(t, holed, holedRows)
 	ahead := m.translate(t, "topic="+plain+"&offset=400")
 	require.Equal(t, []translated{{plain, 307, false, ahead[0].Reason}}, ahead)
 	require.NotEmpty(t, ahead[0].Reason)
 
-	var offsets kadm.Offsets
-	offsets.AddOffset(plain, 0, 150, -1)
-	offsets.AddOffset(holed, 0, 63, -1)
-	require.NoError(t, kadm.NewClient(k.Client(t)).CommitAllOffsets(t.Context(), group, offsets))
+	var commits kadm.Offsets
+	commits.AddOffset(plain, 0, 150, -1)
+	commits.AddOffset(holed, 0, 63, -1)
+	require.NoError(t, kadm.NewClient(k.Client(t)).CommitAllOffsets(t.Context(), group, commits))
 	require.Equal(t, []translated{{holed, 51, true, ""}, {plain, 157, true, ""}}, m.translate(t, "group="+group))
 	shown, err := exec.CommandContext(t.Context(), program, "offsets", "translate", "--group", group, "--api", m.api(t)).CombinedOutput()
 	require.NoError(t, err, string(shown))
@@ -121,17 +148,13 @@ func TestOffsetsAreTranslatedWithoutTheSource(t *testing.T) {
 	m.start(t, "--commit-interval", "300ms")
 	m.committed(t, topic, 19)
 	source.Refuse()
-	requireExact := func() {
-		for at, want := range map[int64]int64{0: 0, 4: 4, 5: 5, 7: 5, 11: 6, 14: 9, 17: 11, 19: 12} {
-			require.Equal(t, []translated{{topic, want, true, ""}}, m.translate(t, fmt.Sprintf("topic=%s&offset=%d", topic, at)), at)
-		}
-	}
-	requireExact()
+	rows := map[int64]int64{0: 0, 4: 4, 5: 5, 7: 5, 11: 6, 14: 9, 17: 11, 19: 12}
+	m.requireExact(t, topic, rows)
 	m.kill(t)
 	m.start(t)
 	require.Eventually(t, func() bool {
 		code, _ := get(t, m.api(t)+"/api/v1/offsets/translate?offset=0&topic="+topic)
 		return code == http.StatusOK
 	}, startTimeout, 50*time.Millisecond)
-	requireExact()
+	m.requireExact(t, topic, rows)
 }

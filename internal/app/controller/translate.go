@@ -36,7 +36,7 @@ func (t translator) Translate(ctx context.Context, p route.Partition, offset rou
 		return api.Translation{}, missing
 	}
 	// After a restart without the source, standalone mode knows no topics, but it still has their checkpoints.
-	one, err := translateAtWorker(ctx, state, clients, p, offset)
+	one, err := translateAt(ctx, clients, chooseWorker(state, clients, p), p, offset)
 	if missing != nil && errors.Is(err, control.ErrNotFound) {
 		return one, undiscovered
 	}
@@ -99,28 +99,34 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
 		return errors.Is(s.CheckTopic(p.Topic), control.ErrNotFound)
 	})
-	byOwner := map[string][]int{}
-	for i, p := range parts {
-		owner := s.Topics[p.Topic].Owner(p.Partition)
-		byOwner[owner] = append(byOwner[owner], i)
-	}
 	all := make([]api.Translation, len(parts))
+	fail := func(i int, err error) {
+		p := parts[i]
+		all[i] = api.Translation{
+			Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p]), TargetTopic: t.view.mapped(p.Topic),
+			TargetPartition: p.Partition, TargetOffset: -1, Reason: err.Error(),
+		}
+	}
+	byWorker := map[string][]int{}
+	for i, p := range parts {
+		if err := s.CheckPartition(p); err != nil {
+			fail(i, err)
+			continue
+		}
+		worker := chooseWorker(s, clients, p)
+		byWorker[worker] = append(byWorker[worker], i)
+	}
 	var requests sync.WaitGroup
-	for owner, indexes := range byOwner {
+	for worker, indexes := range byWorker {
 		requests.Go(func() {
 			var err error
 			for _, i := range indexes {
 				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
-				if r := t.view.workers.last.Load().byWorker[owner]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
-					if err = s.CheckPartition(parts[i]); err == nil {
-						all[i], err = translateAtWorker(ctx, s, clients, parts[i], committed[parts[i]])
-					}
+				if r := t.view.workers.last.Load().byWorker[worker]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
+					all[i], err = translateAt(ctx, clients, worker, parts[i], committed[parts[i]])
 				}
-				if p := parts[i]; err != nil {
-					all[i] = api.Translation{
-						Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p]), TargetTopic: t.view.mapped(p.Topic),
-						TargetPartition: p.Partition, TargetOffset: -1, Reason: err.Error(),
-					}
+				if err != nil {
+					fail(i, err)
 				}
 			}
 		})
@@ -129,21 +135,25 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 	return all
 }
 
-// translateAtWorker prefers the partition's owner, which knows whether the partition is halted. Any other worker can
+// chooseWorker prefers the partition's owner, which knows whether the partition is halted. Any other worker can
 // translate from the stored checkpoint.
-func translateAtWorker(ctx context.Context, s *coordination.State, clients map[string]workerClient, p route.Partition,
+func chooseWorker(s *coordination.State, clients map[string]workerClient, p route.Partition) string {
+	owner := s.Topics[p.Topic].Owner(p.Partition)
+	if clients[owner] == nil && len(clients) > 0 {
+		return slices.Min(slices.Collect(maps.Keys(clients)))
+	}
+	return owner
+}
+
+func translateAt(ctx context.Context, clients map[string]workerClient, worker string, p route.Partition,
 	offset route.Offset,
 ) (api.Translation, error) {
-	owner := s.Topics[p.Topic].Owner(p.Partition)
-	if len(clients) == 0 {
-		return api.Translation{}, fmt.Errorf("no live worker serves the API (owner of the partition: %q)", owner)
+	if clients[worker] == nil {
+		return api.Translation{}, fmt.Errorf("no live worker serves the API (owner of the partition: %q)", worker)
 	}
-	if clients[owner] == nil {
-		owner = slices.Min(slices.Collect(maps.Keys(clients)))
-	}
-	one, err := clients[owner].Translate(ctx, p, offset)
+	one, err := clients[worker].Translate(ctx, p, offset)
 	if err != nil {
-		return one, fmt.Errorf("worker %s: %w", owner, err)
+		return one, fmt.Errorf("worker %s: %w", worker, err)
 	}
 	return one, nil
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,8 +20,8 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 		if r.URL.Query().Get("partition") == "0" { // partition 0 is still moving to this worker
 			return http.StatusNotFound, api.ErrorResponse{Message: "elsewhere"}
 		}
-		p := int32(r.URL.Query().Get("partition")[0] - '0')
-		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: p, TargetOffset: 7}}}
+		p, _ := strconv.ParseInt(r.URL.Query().Get("partition"), 10, 32)
+		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: int32(p), TargetOffset: 7}}}
 	})
 	var requests atomic.Int32
 	cutOff := serving(t, func(r *http.Request) (int, any) {
