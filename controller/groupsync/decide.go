@@ -1,0 +1,93 @@
+package groupsync
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// situation is everything that the decision for one group and one target partition depends on.
+type situation struct {
+	// want holds the source offsets and their translation, which is inside the target's log.
+	want   marker
+	logEnd route.Offset // of the target partition
+
+	current route.Offset // the group's offset on the target; route.NoOffset if it has none
+	written *marker      // the marker of current; nil if group sync did not commit it
+	// lastWritten is the latest marker that this leader has seen on the partition, even if it has been replaced since.
+	lastWritten *marker
+
+	refresh time.Duration // the age at which an unchanged offset is committed again
+	force   bool          // replace the offset, whoever committed it
+}
+
+// decision is the outcome for one group and one target partition.
+type decision struct {
+	result  marker // the group's offset on the target after the round; valid if problem is empty
+	commit  bool   // result must be committed
+	problem Problem
+}
+
+// decide applies the rules of group sync.
+func decide(s *situation) decision {
+	switch {
+	case s.force || s.current < 0:
+		return decision{result: s.want, commit: true}
+	case s.written == nil:
+		return decideAfterConsumer(s)
+	case !sameRoute(s.written, &s.want):
+		// Each route knows only its own records, so the routes would overwrite each other in every round.
+		return decision{problem: OtherRoute}
+	}
+	result := s.want
+	unchanged := slices.Equal(s.written.sources, s.want.sources) || len(s.written.sources) == 0
+	// A translation can get worse although the group has not moved back: the offset map is thinned over time, and a
+	// refined result is not in the map. The offset on the target is then still safe, and better.
+	if !result.exact && s.current >= result.offset && s.current <= s.logEnd && !rewound(s.written, &s.want) {
+		result.offset, result.exact = s.current, unchanged && s.written.exact
+	}
+	unchanged = unchanged && result.offset == s.current && result.exact == s.written.exact
+	return decision{result: result, commit: !unchanged || s.want.at.Sub(s.written.at) >= s.refresh}
+}
+
+// decideAfterConsumer decides about an offset that a consumer, an operator or another tool has committed.
+func decideAfterConsumer(s *situation) decision {
+	// If the group has not moved on the source since the last sync, the target's commit is the newer one. An operator
+	// who resets the group on the target after a failover must not have that reset undone.
+	newer := s.lastWritten != nil && slices.Equal(s.lastWritten.sources, s.want.sources)
+	if s.current > s.want.offset || s.current < s.want.offset && newer {
+		return decision{problem: TargetOffsetWins}
+	}
+	return decision{result: s.want, commit: s.current < s.want.offset}
+}
+
+// sameRoute reports whether two markers describe offsets of the same source cluster and topic.
+func sameRoute(written, want *marker) bool {
+	shared := func(a sourceOffset) bool {
+		return slices.ContainsFunc(want.sources, func(b sourceOffset) bool { return a.partition.Topic == b.partition.Topic })
+	}
+	return written.cluster == want.cluster && (len(written.sources) == 0 || slices.ContainsFunc(written.sources, shared))
+}
+
+// rewound reports whether the written offset may skip records that the group now needs. That is the case if a source
+// offset has decreased, or if the written offset did not take a source partition into account.
+func rewound(written, want *marker) bool {
+	return !slices.EqualFunc(written.sources, want.sources, func(before, now sourceOffset) bool {
+		return before.partition == now.partition && before.topicID == now.topicID && before.offset <= now.offset
+	})
+}
+
+// reasonShared explains why an offset in a target partition with several source partitions is not exact.
+const reasonShared = "several source partitions share the target partition, so the lowest of their offsets is used"
+
+// lowest combines the translations of all source partitions that are mirrored to one target partition.
+func lowest(all []offsets.Translation) offsets.Translation {
+	if len(all) == 1 {
+		return all[0]
+	}
+	first := slices.MinFunc(all, func(a, b offsets.Translation) int { return cmp.Compare(a.Offset, b.Offset) })
+	return offsets.Translation{Offset: first.Offset, Precision: offsets.Earlier, Reason: reasonShared}
+}

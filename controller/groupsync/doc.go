@@ -1,0 +1,16 @@
+// Package groupsync translates the committed offsets of source consumer groups and commits them on the target. It runs
+// as a job of the leading controller, in rounds. docs/adr/022-group-sync.md explains the design.
+//
+// It guarantees the following:
+//   - A committed offset never skips a mirrored record that the group has not read, and is inside the target's log.
+//   - A group with members on the target is not changed. The coordinator enforces this, so there is no race.
+//   - An offset that a consumer or an operator committed on the target is never moved backwards, unless it is forced.
+//   - A group that is ahead of the mirror is corrected when the mirror catches up. That needs neither the source nor
+//     this process's memory, because each commit carries the source offsets in its metadata string (see marker).
+//   - An offset that came from the target through another route is not copied back.
+//   - A round in which nothing has changed commits nothing, apart from refreshing offsets before they expire.
+//   - A failure affects only the groups and partitions that it concerns.
+//
+// A round reads both clusters (round.go), decides for each target partition (decide.go, which does no I/O), commits,
+// and publishes the result (report.go). Run owns one more goroutine, which refines inexact translations (refine.go).
+package groupsync

@@ -1,0 +1,72 @@
+package groupsync
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// metrics has no label for the group, because the number of groups is not bounded. It computes the gauges when they are
+// scraped, so that the sync age grows even while a round is blocked.
+type metrics struct {
+	commits      prometheus.Counter
+	failures     *prometheus.CounterVec
+	roundSeconds prometheus.Histogram
+
+	status                 func() *Status // returns nil unless this controller is the leader
+	age, groups, unmatched *prometheus.Desc
+}
+
+func newMetrics(reg prometheus.Registerer, route string, status func() *Status) *metrics {
+	with := promauto.With(reg)
+	labels := prometheus.Labels{"route": route}
+	m := &metrics{
+		commits: with.NewCounter(prometheus.CounterOpts{
+			Name: "causeway_group_sync_commits_total", Help: "Offsets that group sync has committed on the target.", ConstLabels: labels,
+		}),
+		failures: with.NewCounterVec(prometheus.CounterOpts{
+			Name: "causeway_group_sync_failures_total", ConstLabels: labels,
+			Help: "Failures to sync a consumer group or to list the groups, by reason. They are counted in every round.",
+		}, []string{"reason"}),
+		roundSeconds: with.NewHistogram(prometheus.HistogramOpts{
+			Name: "causeway_group_sync_round_seconds", Help: "Duration of a round of group sync.", ConstLabels: labels,
+			Buckets: prometheus.ExponentialBuckets(0.01, 2, 12),
+		}),
+		status: status,
+		age: prometheus.NewDesc("causeway_group_sync_age_seconds",
+			"The longest time for which a selected consumer group has not been handled without a failure.", nil, labels),
+		groups: prometheus.NewDesc("causeway_group_sync_groups", "Number of selected consumer groups, by sync state.", []string{"state"}, labels),
+		unmatched: prometheus.NewDesc("causeway_group_sync_unmatched_patterns",
+			"Number of patterns in route.sync.groups.include that select no consumer group.", nil, labels),
+	}
+	for _, problem := range failures() {
+		m.failures.WithLabelValues(string(problem))
+	}
+	reg.MustRegister(m)
+	return m
+}
+
+// Describe implements prometheus.Collector.
+func (m *metrics) Describe(out chan<- *prometheus.Desc) {
+	out <- m.age
+	out <- m.groups
+	out <- m.unmatched
+}
+
+// Collect implements prometheus.Collector.
+func (m *metrics) Collect(out chan<- prometheus.Metric) {
+	status := m.status()
+	if status == nil {
+		return
+	}
+	out <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, time.Since(status.Current).Seconds())
+	out <- prometheus.MustNewConstMetric(m.unmatched, prometheus.GaugeValue, float64(len(status.Unmatched)))
+	counts := map[State]int{}
+	for i := range status.Groups {
+		counts[status.Groups[i].State]++
+	}
+	for _, state := range States() {
+		out <- prometheus.MustNewConstMetric(m.groups, prometheus.GaugeValue, float64(counts[state]), string(state))
+	}
+}

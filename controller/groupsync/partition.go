@@ -1,0 +1,123 @@
+package groupsync
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// sourcePartition is what a round knows about a source partition. All groups share it.
+type sourcePartition struct {
+	template commit // the fields of a consumer's commit that do not depend on the group
+
+	target       route.Partition // Partition is -1 if the target partition is unknown
+	targetLog    groups.Log
+	targetOrigin string // see originOf
+
+	checkpoint offsets.Checkpoint
+	topicID    string // digest of the checkpoint's source topic ID
+	// obstacle is why no offset of the partition can be translated. Its state is empty if there is no such reason.
+	obstacle Result
+	// translations caches the results of the offset map, because many groups have the same offset in an idle partition.
+	translations map[route.Offset]offsets.Translation
+}
+
+// partition returns what the round knows about a source partition.
+func (r *round) partition(p route.Partition) *sourcePartition {
+	if known := r.partitions[p]; known != nil {
+		return known
+	}
+	clusterID, checkpoint := r.source.listing.ClusterID, r.checkpoints[p]
+	// If the source has stopped responding since the offsets were read, they belong to the topic that is mirrored.
+	id := cmp.Or(r.source.topics[p.Topic].ID, checkpoint.SourceTopicID)
+	s := &sourcePartition{
+		template: commit{cluster: digest(clusterID), topicID: topicDigest(id), origin: originOf(clusterID, p.Topic, id)},
+		target:   route.Partition{Topic: r.topics[p.Topic].Target, Partition: -1},
+
+		checkpoint: checkpoint, topicID: topicDigest(checkpoint.SourceTopicID), translations: map[route.Offset]offsets.Translation{},
+	}
+	if s.obstacle = r.findTarget(p, s); s.obstacle.State == "" {
+		s.obstacle = r.checkLogs(p, s)
+	}
+	r.partitions[p] = s
+	return s
+}
+
+// findTarget sets the target partition, or returns why it is unknown.
+func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
+	topic, mirrored := r.topics[p.Topic]
+	onTarget := r.target.topics[topic.Target]
+	switch err := cmp.Or(r.target.topicsErr, onTarget.Err); {
+	case !mirrored:
+		return resultOf(TopicNotMirrored, fmt.Sprintf("topic %s is not mirrored", p.Topic))
+	case topic.Target == "":
+		return resultOf(NotMirroring, fmt.Sprintf("no worker has reported the target topic of topic %s yet", p.Topic))
+	case cluster.Classify(err) == cluster.NotFound:
+		return resultOf(NotMirroring, fmt.Sprintf("target topic %s does not exist", topic.Target))
+	case err != nil:
+		return failure(TargetUnavailable, fmt.Errorf("describe target topic %s: %w", topic.Target, err))
+	}
+	n, reported := topic.Targets[p.Partition]
+	if !reported {
+		n = p.Partition % int32(len(onTarget.Logs))
+	}
+	if int(n) >= len(onTarget.Logs) {
+		return resultOf(NotMirroring, fmt.Sprintf("target topic %s has no partition %d", topic.Target, n))
+	}
+	s.target.Partition, s.targetLog = n, onTarget.Logs[n]
+	s.targetOrigin = originOf(r.target.listing.ClusterID, topic.Target, onTarget.ID)
+	return Result{}
+}
+
+// checkLogs returns why the checkpoint cannot be used. The worker of an idle or paused partition may not have noticed
+// yet that a topic was recreated or truncated.
+func (r *round) checkLogs(p route.Partition, s *sourcePartition) Result {
+	c, stored := r.checkpoints[p]
+	sourceLog, sourceKnown := r.source.log(p)
+	switch suspended := r.topics[p.Topic].Suspended[p.Partition]; {
+	case suspended != "":
+		return resultOf(NotMirroring, suspended)
+	case !stored && r.loadErr != nil:
+		return resultOf(CheckpointsUnavailable, "read the checkpoint: "+r.loadErr.Error())
+	case !stored:
+		return resultOf(NotMirroring, "the partition has not started")
+	case s.targetLog.Err != nil:
+		return failure(TargetUnavailable, fmt.Errorf("list the offsets of target partition %s: %w", s.target, s.targetLog.Err))
+	case c.TargetTopicID.Differs(r.target.topics[s.target.Topic].ID):
+		return resultOf(LogChanged, fmt.Sprintf("target topic %s was recreated after the last checkpoint", s.target.Topic))
+	case s.targetLog.End < c.TargetOffset:
+		return resultOf(LogChanged, fmt.Sprintf("target partition %s was truncated: its log ends at offset %d, and the checkpoint is at %d",
+			s.target, s.targetLog.End, c.TargetOffset))
+	case sourceKnown && sourceLog.End < c.SourceOffset:
+		return resultOf(LogChanged, fmt.Sprintf("source partition %s was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
+			p, sourceLog.End, c.SourceOffset))
+	}
+	return Result{}
+}
+
+// translate returns the target offset of a commit, or why it has none.
+func (s *sourcePartition) translate(c commit) (offsets.Translation, Result) {
+	switch {
+	case s.obstacle.State != "":
+		return offsets.Translation{}, s.obstacle
+	case c.synced && c.origin == s.targetOrigin:
+		return offsets.Translation{}, resultOf(CameFromTarget, "another route synced this offset from the target to the source")
+	case c.topicID != s.topicID && c.topicID != "" && s.topicID != "":
+		return offsets.Translation{}, resultOf(LogChanged, "the source topic was recreated: the offset and the checkpoint have different topic IDs")
+	case c.beyond:
+		return offsets.Translation{}, resultOf(BeyondSourceEnd, fmt.Sprintf("offset %d is beyond the log end offset of the source partition", c.offset))
+	}
+	t, cached := s.translations[c.offset]
+	if !cached {
+		t = s.checkpoint.Translate(c.offset)
+		s.translations[c.offset] = t
+	}
+	if t.Precision == offsets.Unknown {
+		return t, resultOf(NotMirroring, t.Reason)
+	}
+	return t, Result{}
+}

@@ -1,0 +1,112 @@
+package groupsync
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// refinement identifies a source offset that the offset map cannot translate exactly. The other fields change when the
+// records are copied again, which makes an earlier result invalid.
+type refinement struct {
+	source        sourceOffset
+	targetTopicID route.TopicID
+	producerID    int64
+	producerEpoch int16
+}
+
+// refined is the state of a refinement.
+type refined struct {
+	offset route.Offset
+	found  bool
+	due    time.Time // when to read the logs, if found is false
+}
+
+// refineRetry is the time until the logs are read again for an offset that was not found.
+const refineRetry = 10 * time.Minute
+
+// refiner finds exact offsets by reading the logs, without delaying the rounds. It reads for one offset at a time, and
+// for at most half of the time. It holds only the offsets that the latest round asked for.
+type refiner struct {
+	mirror  Mirror
+	timeout time.Duration
+	wake    chan struct{}
+
+	mu       sync.Mutex
+	wanted   map[refinement]refined
+	sourceUp bool
+}
+
+func newRefiner(mirror Mirror, timeout time.Duration) *refiner {
+	return &refiner{mirror: mirror, timeout: timeout, wake: make(chan struct{}, 1), wanted: map[refinement]refined{}}
+}
+
+// result returns the exact target offset, if it has been found.
+func (f *refiner) result(key refinement) (route.Offset, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.wanted[key].offset, f.wanted[key].found
+}
+
+// request replaces the offsets to refine. The logs are read only while sourceUp is true.
+func (f *refiner) request(keys map[refinement]bool, sourceUp bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sourceUp = sourceUp
+	maps.DeleteFunc(f.wanted, func(key refinement, _ refined) bool { return !keys[key] })
+	now := time.Now()
+	for key := range keys {
+		if _, known := f.wanted[key]; !known {
+			f.wanted[key] = refined{due: now}
+		}
+	}
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// next returns the offset that has waited longest. Idle groups therefore come before groups that move in every round.
+func (f *refiner) next() (oldest refinement, found bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	due := time.Now()
+	for key, state := range f.wanted {
+		if !state.found && !state.due.After(due) {
+			oldest, due, found = key, state.due, true
+		}
+	}
+	return oldest, found && f.sourceUp
+}
+
+// run refines offsets until ctx ends.
+func (f *refiner) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		key, found := f.next()
+		if !found {
+			select {
+			case <-f.wake:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		start := time.Now()
+		f.refine(ctx, key)
+		backoff.Sleep(ctx, time.Since(start))
+	}
+}
+
+func (f *refiner) refine(ctx context.Context, key refinement) {
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	offset, found := f.mirror.Refine(ctx, key.source.partition, key.source.offset)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, wanted := f.wanted[key]; wanted {
+		f.wanted[key] = refined{offset: offset, found: found, due: time.Now().Add(refineRetry)}
+	}
+}

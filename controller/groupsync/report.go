@@ -1,0 +1,172 @@
+package groupsync
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// publish builds the status of the round, counts its failures and emits its events.
+func (r *round) publish() *Status {
+	t := r.term
+	status := &Status{Interval: r.cfg.Interval, Round: r.start, Groups: make([]Group, 0, len(r.names))}
+	if r.source.err == nil && r.source.listing.Err == nil {
+		t.listed = r.start
+		r.checkPatterns()
+	}
+	for _, problem := range t.unmatched {
+		status.Unmatched = append(status.Unmatched, problem.String())
+	}
+	status.Current = t.listed
+	news := map[Problem][]Group{}
+	for _, name := range r.names {
+		m := t.groups[name]
+		g, problems := r.summarize(name)
+		if g.State == "" { // all offsets of the group belong to other routes
+			m.current = r.start
+			continue
+		}
+		if g.State == Failed {
+			r.metrics.failures.WithLabelValues(string(g.Problem)).Inc()
+		} else {
+			m.current = r.start
+		}
+		if m.current.Before(status.Current) {
+			status.Current = m.current
+		}
+		for _, result := range m.reported.update(problems, r.start, r.cfg.Grace) {
+			news[result.Problem] = append(news[result.Problem], Group{Group: name, Result: result})
+		}
+		status.Groups = append(status.Groups, g)
+	}
+	status.Error = r.reportListing(news)
+	for _, problem := range slices.Sorted(maps.Keys(news)) {
+		r.emit(news[problem])
+	}
+	return status
+}
+
+// summarize returns the status of a group, and one example for each of its problems.
+func (r *round) summarize(name string) (Group, map[Problem]Result) {
+	rows := r.term.groups[name].rows
+	g := Group{Group: name, Topics: []string{}, PartitionCount: len(rows), Partitions: rows}
+	problems := map[Problem]Result{}
+	if _, err := r.source.group(name); err != nil {
+		g.Result = failure(SourceUnavailable, err)
+		problems[g.Problem] = g.Result
+	}
+	for i := range rows {
+		row := &rows[i]
+		if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != row.Topic {
+			g.Topics = append(g.Topics, row.Topic)
+		}
+		if row.State == Exact {
+			g.ExactCount++
+		}
+		if row.LastSync.After(g.LastSync) {
+			g.LastSync = row.LastSync
+		}
+		if row.worse(g.Result) {
+			g.Result = row.Result
+		}
+		if _, seen := problems[row.Problem]; !seen && row.Problem != "" {
+			problems[row.Problem] = Result{row.State, row.Problem, row.source().String() + ": " + row.Reason}
+		}
+	}
+	return g, problems
+}
+
+// reportListing returns why the groups could not all be listed. It emits an event for that failure, unless the groups
+// in news report the same problem.
+func (r *round) reportListing(news map[Problem][]Group) string {
+	var result Result
+	problems := map[Problem]Result{}
+	if err := cmp.Or(r.source.err, r.source.listing.Err); err != nil {
+		result = failure(SourceUnavailable, err)
+	} else if r.target.err != nil {
+		result = failure(TargetUnavailable, r.target.err)
+	}
+	if result.State != "" {
+		problems[result.Problem] = result
+		r.metrics.failures.WithLabelValues(string(result.Problem)).Inc()
+	}
+	if due := r.term.listing.update(problems, r.start, r.cfg.Grace); len(due) > 0 && news[result.Problem] == nil {
+		r.deps.Events.Emit(events.Event{
+			Type: events.GroupSyncFailed, Severity: events.Warning, Message: "failed to list the consumer groups", Reason: result.Reason,
+		})
+	}
+	return result.Reason
+}
+
+// emit emits one event for all groups that got the same problem in this round.
+func (r *round) emit(affected []Group) {
+	first := &affected[0]
+	subject := fmt.Sprintf("consumer group %q is", first.Group)
+	if len(affected) > 1 {
+		subject = fmt.Sprintf("consumer group %q and %s are", first.Group, human.Plural(len(affected)-1, "other group"))
+	}
+	r.deps.Events.Emit(events.Event{
+		Type: events.GroupSyncFailed, Severity: events.Warning,
+		Message: fmt.Sprintf("%s not fully synced (%s)", subject, first.Problem), Reason: first.Reason,
+	})
+}
+
+// checkPatterns finds the include patterns that select no group, and emits an event for each new one.
+func (r *round) checkPatterns() {
+	names := slices.Clone(r.names)
+	for name, listed := range r.source.listing.Groups {
+		if listed.Consumes() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	problems := r.cfg.Groups.Check(names)
+	for _, problem := range problems {
+		if !slices.ContainsFunc(r.term.unmatched, func(known selection.Problem) bool { return known.Entry == problem.Entry }) {
+			r.deps.Events.Emit(events.Event{
+				Type: events.PatternMatchesNothing, Severity: events.Warning,
+				Message: "a consumer group pattern matches nothing", Reason: problem.String(),
+			})
+		}
+	}
+	r.term.unmatched = problems
+}
+
+// reported tracks the problems of a group, so that each is reported once.
+type reported map[Problem]*occurrence
+
+type occurrence struct {
+	first, last time.Time
+	emitted     bool
+}
+
+// update records the current problems and returns those that are now due to be reported. A problem counts as solved
+// once it has been absent for the grace period. Otherwise a rebalancing group would be reported repeatedly.
+func (r reported) update(problems map[Problem]Result, now time.Time, grace time.Duration) (due []Result) {
+	maps.DeleteFunc(r, func(problem Problem, o *occurrence) bool {
+		_, present := problems[problem]
+		return !present && (!o.emitted || now.Sub(o.last) >= grace)
+	})
+	for problem, result := range problems {
+		if r[problem] == nil {
+			r[problem] = &occurrence{first: now}
+		}
+		o := r[problem]
+		o.last = now
+		if !o.emitted && problem != CameFromTarget && (!problem.transient() || now.Sub(o.first) >= grace) {
+			o.emitted, due = true, append(due, result)
+		}
+	}
+	return due
+}
+
+// transient reports whether the problem is normal for a short time, during a restart or a leader election.
+func (p Problem) transient() bool {
+	return slices.Contains([]Problem{SourceUnavailable, TargetUnavailable, CheckpointsUnavailable, NotMirroring, LogChanged}, p)
+}

@@ -1,0 +1,304 @@
+package groupsync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// progressPrefix starts the metadata of the offsets in a route's progress group, which has no consumers.
+const progressPrefix = "causeway-progress "
+
+// memory is what the syncer remembers about a group between rounds.
+type memory struct {
+	commits  map[route.Partition]commit  // the last known source offsets; nil if they have never been read
+	written  map[route.Partition]*marker // the latest marker that was seen, by target partition
+	current  time.Time                   // when the group was last handled without a failure, or first seen
+	rows     []Partition                 // the latest result
+	reported reported
+}
+
+// commit is a committed offset on the source.
+type commit struct {
+	offset  route.Offset
+	cluster string // digest of the source cluster's ID
+	topicID string // digest of the topic's ID
+	origin  string // see originOf
+	synced  bool   // another route's group sync committed the offset
+	beyond  bool   // the offset was beyond the log end offset when that was last known
+}
+
+// side is what one round has read from one cluster.
+type side struct {
+	listing   groups.Listing
+	err       error // the cluster is unreachable
+	offsets   map[string]groups.Fetched
+	topics    map[string]groups.Topic
+	topicsErr error
+}
+
+func (s *side) fetch(ctx context.Context, c Cluster, names []string) {
+	if s.err == nil {
+		s.offsets = c.Fetch(ctx, names)
+	}
+}
+
+func (s *side) describe(ctx context.Context, c Cluster, topics []string) {
+	if s.topicsErr = s.err; s.err == nil && len(topics) > 0 {
+		s.topics, s.topicsErr = c.Topics(ctx, topics)
+	}
+}
+
+// group returns the offsets of a group.
+func (s *side) group(name string) (groups.Offsets, error) {
+	return s.offsets[name].Offsets, cmp.Or(s.err, s.offsets[name].Err)
+}
+
+// log returns the offsets of a partition's log, and false if they are unknown.
+func (s *side) log(p route.Partition) (groups.Log, bool) {
+	if logs := s.topics[p.Topic].Logs; int(p.Partition) < len(logs) {
+		return logs[p.Partition], logs[p.Partition].Err == nil
+	}
+	return groups.Log{}, false
+}
+
+// round is one pass over all groups.
+type round struct {
+	*Syncer
+
+	req   Request
+	start time.Time
+
+	names          []string // the groups of this round, sorted
+	source, target side
+	topics         map[string]Topic // the mirrored topics on which the groups have offsets
+	checkpoints    map[route.Partition]offsets.Checkpoint
+	loadErr        error
+	partitions     map[route.Partition]*sourcePartition // filled on demand
+	inexact        map[refinement]bool
+}
+
+// run reads both clusters, and commits the offsets that have to change.
+//
+// The order of the reads matters. Each log end offset is read after the committed offsets and the checkpoints, so a
+// committed offset or a checkpoint beyond the log end offset is never the result of a race.
+func (r *round) run(ctx context.Context) {
+	source, target := r.deps.Source, r.deps.Target
+	both(func() { r.source.listing, r.source.err = source.List(ctx) }, func() { r.target.listing, r.target.err = target.List(ctx) })
+	r.names = r.candidates()
+	both(func() { r.source.fetch(ctx, source, r.names) }, func() { r.target.fetch(ctx, target, r.names); r.readRetention(ctx) })
+	r.names = slices.DeleteFunc(r.names, func(name string) bool { return !r.track(name) })
+
+	furthest := r.furthestOffsets()
+	r.loadCheckpoints(ctx, furthest)
+	var sourceTopics, targetTopics []string
+	for name, topic := range r.topics {
+		if sourceTopics = append(sourceTopics, name); topic.Target != "" && !slices.Contains(targetTopics, topic.Target) {
+			targetTopics = append(targetTopics, topic.Target)
+		}
+	}
+	both(func() { r.source.describe(ctx, source, sourceTopics) }, func() { r.target.describe(ctx, target, targetTopics) })
+	if ctx.Err() != nil {
+		return
+	}
+
+	r.partitions, r.inexact = map[route.Partition]*sourcePartition{}, map[refinement]bool{}
+	plans := make(map[string]*plan, len(r.names))
+	commits := map[string]groups.Offsets{}
+	for _, name := range r.names {
+		r.remember(name)
+		if plans[name] = r.plan(name); len(plans[name].commits) > 0 {
+			commits[name] = plans[name].commits
+		}
+	}
+	var failures map[string]groups.Failures
+	if len(commits) > 0 {
+		failures = target.Commit(ctx, commits)
+	}
+	for name, p := range plans {
+		r.metrics.commits.Add(float64(len(p.commits) - len(failures[name])))
+		p.finish(failures[name])
+	}
+	r.term.refiner.request(r.inexact, r.source.err == nil)
+}
+
+// both runs two functions concurrently.
+func both(a, b func()) {
+	var first sync.WaitGroup
+	first.Go(a)
+	b()
+	first.Wait()
+}
+
+// candidates returns the groups whose offsets are read. A group that the source does not list may only have lost its
+// coordinator, so the groups of earlier rounds and those on the target are included.
+func (r *round) candidates() []string {
+	names := slices.AppendSeq(r.cfg.Groups.Names(), maps.Keys(r.term.groups))
+	for _, listing := range []groups.Listing{r.source.listing, r.target.listing} {
+		for name, listed := range listing.Groups {
+			if r.term.groups[name] == nil && listed.Consumes() && r.cfg.Groups.Selects(name) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// track creates or deletes the memory of a group, and reports whether the group takes part in the round.
+func (r *round) track(name string) bool {
+	m := r.term.groups[name]
+	if m == nil {
+		m = &memory{current: r.start, written: map[route.Partition]*marker{}, reported: reported{}}
+	}
+	read, err := r.source.group(name)
+	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return strings.HasPrefix(c.Metadata, progressPrefix) })
+	listed, exists := r.source.listing.Groups[name]
+	tracked := len(read) > 0
+	if err != nil {
+		if m.commits == nil {
+			r.restore(name, m)
+		}
+		denied := r.source.err == nil && cluster.Classify(err) == cluster.Authorization
+		tracked = len(m.commits) > 0 || exists || denied
+	}
+	if !tracked || exists && !listed.Consumes() {
+		delete(r.term.groups, name)
+		return false
+	}
+	r.term.groups[name] = m
+	return true
+}
+
+// restore recovers a group's last known source offsets from the markers on the target.
+func (r *round) restore(name string, m *memory) {
+	onTarget, _ := r.target.group(name)
+	for _, committed := range onTarget {
+		written := markerOf(committed)
+		if written == nil || r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
+			continue
+		}
+		for _, s := range written.sources {
+			if m.commits == nil {
+				m.commits = map[route.Partition]commit{}
+			}
+			m.commits[s.partition] = commit{offset: s.offset, cluster: written.cluster, topicID: s.topicID, origin: written.origin}
+			m.rows = append(m.rows, Partition{Topic: s.partition.Topic, Partition: s.partition.Partition, LastSync: written.at})
+		}
+	}
+	slices.SortFunc(m.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
+}
+
+// furthestOffsets sets r.topics, and returns the highest committed offset in each partition of these topics.
+func (r *round) furthestOffsets() map[route.Partition]route.Offset {
+	furthest := map[route.Partition]route.Offset{}
+	for _, name := range r.names {
+		read, err := r.source.group(name)
+		for p, c := range read {
+			furthest[p] = max(furthest[p], c.Offset)
+		}
+		if err != nil {
+			for p, c := range r.term.groups[name].commits {
+				furthest[p] = max(furthest[p], c.offset)
+			}
+		}
+	}
+	names := map[string]bool{}
+	for p := range furthest {
+		names[p.Topic] = true
+	}
+	r.topics = r.deps.Mirror.Topics(slices.Collect(maps.Keys(names)))
+	maps.DeleteFunc(furthest, func(p route.Partition, _ route.Offset) bool { _, mirrored := r.topics[p.Topic]; return !mirrored })
+	for name, topic := range r.topics { // a partition without a commit may share its target partition with one that has
+		for n := range topic.Partitions {
+			p := route.Partition{Topic: name, Partition: n}
+			furthest[p] = max(furthest[p], 0)
+		}
+	}
+	return furthest
+}
+
+// loadCheckpoints reads the checkpoints. Workers store them only every few seconds, so a consumer at the end of a
+// partition is usually ahead of the stored checkpoint although the target has its records. In that case the workers
+// are asked to store their checkpoints first.
+func (r *round) loadCheckpoints(ctx context.Context, furthest map[route.Partition]route.Offset) {
+	if len(furthest) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
+	defer cancel()
+	parts := slices.Collect(maps.Keys(furthest))
+	r.checkpoints, r.loadErr = r.deps.Mirror.Load(ctx, parts)
+	behind := slices.DeleteFunc(parts, func(p route.Partition) bool {
+		c, stored := r.checkpoints[p]
+		return !stored || c.SourceOffset >= furthest[p]
+	})
+	if len(behind) == 0 {
+		return
+	}
+	committing, stop := context.WithTimeout(ctx, r.cfg.CheckpointTimeout)
+	defer stop()
+	r.deps.Mirror.CommitCheckpoints(committing)
+	newer, _ := r.deps.Mirror.Load(ctx, behind) // after an error, the older checkpoints give earlier offsets
+	maps.Copy(r.checkpoints, newer)
+}
+
+// readRetention adapts the refresh interval to the target's offset retention. If the retention cannot be read and is
+// shorter than the interval, offsets expire and are committed again in the next round.
+func (r *round) readRetention(ctx context.Context) {
+	t := r.term
+	if r.target.err != nil || !t.refreshKnown.IsZero() && r.start.Sub(t.refreshKnown) < r.cfg.Refresh {
+		return
+	}
+	t.refresh, t.refreshKnown = r.cfg.Refresh, r.start
+	if retention, err := r.deps.Target.Retention(ctx); err == nil && retention > 0 {
+		t.refresh = min(t.refresh, retention/3)
+	} else {
+		r.deps.Log.Debug("failed to read the offset retention of the target", "error", err, "refresh", t.refresh)
+	}
+}
+
+// remember stores the source offsets of a group that this round has read.
+func (r *round) remember(name string) {
+	read, err := r.source.group(name)
+	if err != nil {
+		return
+	}
+	m := r.term.groups[name]
+	commits := make(map[route.Partition]commit, len(read))
+	for p, committed := range read {
+		c := r.partition(p).template
+		c.offset = committed.Offset
+		if written := markerOf(committed); written != nil {
+			c.origin, c.synced = written.origin, true
+		}
+		if log, known := r.source.log(p); known {
+			c.beyond = c.offset > log.End
+		} else if before, seen := m.commits[p]; seen && before.offset == c.offset {
+			c = before
+		}
+		commits[p] = c
+	}
+	m.commits = commits
+}
+
+// failure returns the result for an error of a cluster.
+func failure(problem Problem, err error) Result {
+	switch {
+	case errors.Is(err, groups.ErrActive):
+		return resultOf(ActiveOnTarget, reasonActive)
+	case cluster.Classify(err) == cluster.Authorization:
+		problem = Unauthorized
+	}
+	return resultOf(problem, err.Error())
+}

@@ -1,0 +1,131 @@
+package groupsync
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// State is the result of syncing a partition. The state of a group is the worst state of its partitions.
+type State string
+
+// The states, from best to worst.
+const (
+	// Exact means that the group continues on the target with the first record that it has not read.
+	Exact State = "exact"
+	// Earlier means that the group may read some records again.
+	Earlier State = "earlier"
+	// Skipped means that a rule prevents the sync.
+	Skipped State = "skipped"
+	// Failed means that an error prevents the sync.
+	Failed State = "failed"
+)
+
+// States returns all states, from best to worst.
+func States() []State { return []State{Exact, Earlier, Skipped, Failed} }
+
+// Problem is the kind of reason why a partition is not synced. The values appear in the API and in metric labels.
+type Problem string
+
+// The problems of skipped partitions.
+const (
+	ActiveOnTarget   Problem = "active_on_target"
+	TargetOffsetWins Problem = "target_offset_wins"
+	BeyondSourceEnd  Problem = "beyond_source_end"
+	TopicNotMirrored Problem = "topic_not_mirrored"
+	NotMirroring     Problem = "partition_not_mirroring" // the partition has not started, is padding or is halted
+	CameFromTarget   Problem = "came_from_target"        // the opposite route wrote the source offset
+)
+
+// The problems of failed partitions.
+const (
+	SourceUnavailable      Problem = "source_unavailable"
+	TargetUnavailable      Problem = "target_unavailable"
+	CheckpointsUnavailable Problem = "checkpoints_unavailable"
+	Unauthorized           Problem = "unauthorized"
+	LogChanged             Problem = "log_changed" // a topic was recreated or truncated after the checkpoint
+	RecordsDeleted         Problem = "records_deleted"
+	OtherRoute             Problem = "other_route"
+)
+
+// failures returns the problems whose state is Failed.
+func failures() []Problem {
+	return []Problem{SourceUnavailable, TargetUnavailable, CheckpointsUnavailable, Unauthorized, LogChanged, RecordsDeleted, OtherRoute}
+}
+
+// Result is a state with its explanation.
+type Result struct {
+	State   State   `json:"state"`
+	Problem Problem `json:"problem"` // empty if State is Exact or Earlier
+	Reason  string  `json:"reason"`  // empty if State is Exact
+}
+
+// resultOf returns the result for a problem.
+func resultOf(problem Problem, reason string) Result {
+	if slices.Contains(failures(), problem) {
+		return Result{Failed, problem, reason}
+	}
+	return Result{Skipped, problem, reason}
+}
+
+// worse reports whether r has a worse state than other.
+func (r Result) worse(other Result) bool {
+	return slices.Index(States(), r.State) > slices.Index(States(), other.State)
+}
+
+// Partition is the sync status of one group in one source partition. Unknown offsets and partitions are -1.
+type Partition struct {
+	Topic           string       `json:"topic"`
+	Partition       int32        `json:"partition"`
+	SourceOffset    route.Offset `json:"source_offset"` // the last known committed offset on the source
+	TargetTopic     string       `json:"target_topic"`
+	TargetPartition int32        `json:"target_partition"`
+	TargetOffset    route.Offset `json:"target_offset"` // the committed offset on the target, whoever committed it
+
+	Result
+
+	// LastSync is when the target offset was last known to correspond to the source offset. It is zero if unknown.
+	LastSync time.Time `json:"last_sync,omitzero"`
+}
+
+func (p *Partition) source() route.Partition {
+	return route.Partition{Topic: p.Topic, Partition: p.Partition}
+}
+
+// Group is the sync status of one consumer group.
+type Group struct {
+	Group string `json:"group"`
+
+	Result
+
+	Topics         []string  `json:"topics"` // the source topics, sorted
+	PartitionCount int       `json:"partition_count"`
+	ExactCount     int       `json:"exact_count"`
+	LastSync       time.Time `json:"last_sync,omitzero"` // the latest LastSync of the partitions
+	// Partitions is sorted. The API omits it from lists.
+	Partitions []Partition `json:"partitions,omitempty"`
+}
+
+// Status is the result of the latest round. It must not be changed.
+type Status struct {
+	Interval time.Duration
+	Round    time.Time // when the latest round started; zero before the first round has finished
+	// Current is the time up to which all groups have been handled without a failure. The sync age is measured from it.
+	Current time.Time
+	// Error is why the groups of a cluster could not all be listed, or "".
+	Error string
+	// Unmatched describes the include patterns that select no group.
+	Unmatched []string
+	Groups    []Group // sorted by name
+}
+
+// Group returns the status of one group.
+func (s *Status) Group(name string) (Group, bool) {
+	i, found := slices.BinarySearchFunc(s.Groups, name, func(g Group, name string) int { return strings.Compare(g.Group, name) })
+	if !found {
+		return Group{}, false
+	}
+	return s.Groups[i], true
+}

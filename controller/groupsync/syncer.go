@@ -1,0 +1,204 @@
+package groupsync
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Config configures group sync for one route. Start from DefaultConfig.
+type Config struct {
+	Groups   selection.Groups
+	Interval time.Duration // between the starts of two rounds
+	// Refresh is the age at which an unchanged offset is committed again, so that it does not expire. A third of the
+	// target's offsets.retention.minutes is used if that is shorter.
+	Refresh time.Duration
+	// Grace is how long a problem that is normal during a restart or a leader election may last before it is reported
+	// as an event.
+	Grace time.Duration
+	// CheckpointTimeout limits the wait for the workers to commit their checkpoints, and LoadTimeout limits reading them.
+	CheckpointTimeout, LoadTimeout time.Duration
+	// RefineTimeout limits reading the logs for one offset.
+	RefineTimeout time.Duration
+}
+
+// DefaultConfig returns the defaults, which select no group.
+func DefaultConfig() Config {
+	return Config{
+		Interval: 5 * time.Second, Refresh: time.Hour, Grace: 30 * time.Second,
+		CheckpointTimeout: time.Second, LoadTimeout: 10 * time.Second, RefineTimeout: 30 * time.Second,
+	}
+}
+
+// Cluster accesses the consumer groups of a Kafka cluster. *groups.Client implements it and documents the methods.
+type Cluster interface {
+	List(ctx context.Context) (groups.Listing, error)
+	Fetch(ctx context.Context, names []string) map[string]groups.Fetched
+	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
+	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
+	Retention(ctx context.Context) (time.Duration, error)
+}
+
+// Mirror describes what the route has copied.
+type Mirror interface {
+	// Topics returns the mirrored topics among the named source topics. It does no I/O. Group sync does not change
+	// the offsets of a topic that is omitted.
+	Topics(names []string) map[string]Topic
+	// Load reads the stored checkpoints. It may return some checkpoints together with an error.
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+	// CommitCheckpoints asks the workers to store their checkpoints now, and waits until they have or ctx ends.
+	CommitCheckpoints(ctx context.Context)
+	// Refine finds the exact target offset by reading both logs. It returns false if that is not possible.
+	Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, bool)
+}
+
+// Topic describes a mirrored source topic.
+type Topic struct {
+	Target     string // the name on the target; empty if it is not known yet
+	Partitions int32  // 0 if unknown, which happens if the process has started while the source is down
+	// Targets holds the target partitions that the workers report. For other source partitions, the target partition
+	// is the source partition modulo the target's partition count.
+	Targets map[int32]int32
+	// Suspended holds the partitions whose offsets must not be synced now, with the reasons.
+	Suspended map[int32]string
+}
+
+// Deps are the dependencies of a Syncer. It never calls Source.Commit.
+type Deps struct {
+	Log            hclog.Logger
+	Registerer     prometheus.Registerer
+	Route          route.Route
+	Events         *events.Log
+	Source, Target Cluster
+	Mirror         Mirror
+}
+
+// Syncer syncs the consumer groups of one route. Its methods are safe for concurrent use.
+type Syncer struct {
+	cfg     Config
+	deps    Deps
+	metrics *metrics
+	status  atomic.Pointer[Status] // nil while Run is not running
+
+	turn chan struct{} // a lock that allows one round at a time; it guards term
+	term *term         // nil while Run is not running
+}
+
+// term is what the syncer remembers during one term of leadership.
+type term struct {
+	done    <-chan struct{} // closed when the term ends
+	groups  map[string]*memory
+	listed  time.Time // when the source groups were last listed completely
+	refiner *refiner
+
+	refresh      time.Duration
+	refreshKnown time.Time // when the target's retention was last requested
+
+	listing   reported // the failures to list the groups
+	unmatched []selection.Problem
+}
+
+// New returns a syncer. It opens no connections.
+func New(cfg Config, deps Deps) *Syncer {
+	s := &Syncer{cfg: cfg, deps: deps, turn: make(chan struct{}, 1)}
+	s.metrics = newMetrics(deps.Registerer, deps.Route.String(), s.status.Load)
+	return s
+}
+
+// Run syncs the groups at every interval until ctx ends. Call it once for each term of leadership.
+func (s *Syncer) Run(ctx context.Context) {
+	t := s.begin(ctx)
+	defer s.end()
+	var refining sync.WaitGroup
+	defer refining.Wait()
+	refining.Go(func() { t.refiner.run(ctx) })
+	ticker := time.NewTicker(s.cfg.Interval)
+	defer ticker.Stop()
+	for {
+		_, _ = s.SyncNow(ctx, Request{}) // fails only if ctx has ended
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+	}
+}
+
+func (s *Syncer) begin(ctx context.Context) *term {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	now := time.Now()
+	s.term = &term{
+		done: ctx.Done(), groups: map[string]*memory{}, listed: now, listing: reported{},
+		refiner: newRefiner(s.deps.Mirror, s.cfg.RefineTimeout),
+	}
+	s.status.Store(&Status{Interval: s.cfg.Interval, Current: now})
+	return s.term
+}
+
+func (s *Syncer) end() {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	s.term = nil
+	s.status.Store(nil)
+}
+
+// Status returns the result of the latest round, or control.ErrNotLeader.
+func (s *Syncer) Status() (*Status, error) {
+	if status := s.status.Load(); status != nil {
+		return status, nil
+	}
+	return nil, control.ErrNotLeader
+}
+
+// Request holds the options of one round.
+type Request struct {
+	// Force names a group whose target offsets are replaced even if a consumer or another route has committed them. A
+	// group with members on the target is still not changed.
+	Force string
+}
+
+// SyncNow runs a round that starts after the call, and returns its result. Any earlier round has finished by then. To
+// stop syncing a topic, omit it from Mirror.Topics and call SyncNow.
+//
+// The error is control.ErrNotLeader or the error of ctx. All other failures are part of the result.
+func (s *Syncer) SyncNow(ctx context.Context, req Request) (*Status, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if s.term == nil {
+		return nil, control.ErrNotLeader
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func(termDone <-chan struct{}) { // a former leader must stop committing; the goroutine ends with the round
+		select {
+		case <-termDone:
+			cancel()
+		case <-ctx.Done():
+		}
+	}(s.term.done)
+	r := &round{Syncer: s, req: req, start: time.Now()}
+	r.run(ctx)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	status := r.publish()
+	s.status.Store(status)
+	s.metrics.roundSeconds.Observe(time.Since(r.start).Seconds())
+	return status, nil
+}

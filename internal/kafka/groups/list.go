@@ -1,0 +1,154 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+)
+
+// Listing holds the groups of a cluster. Brokers silently omit the groups that the principal may not describe.
+type Listing struct {
+	ClusterID string
+	Groups    map[string]Listed
+	// Err is the error of a broker whose groups are missing from the listing. The groups of a broker that has left the
+	// cluster are missing without an error, until another broker becomes their coordinator.
+	Err error
+}
+
+// Listed describes a group.
+type Listed struct {
+	ProtocolType string
+	State        string // empty before Kafka 2.6 (KIP-518)
+}
+
+// Consumes reports whether the group commits consumer offsets. That excludes the groups of Kafka Connect workers and
+// share groups. A group without a protocol type belongs to consumers that assign partitions manually.
+func (l Listed) Consumes() bool {
+	return l.ProtocolType == "" || l.ProtocolType == "consumer" || l.ProtocolType == "streams"
+}
+
+// Active reports whether the group is known to have members.
+func (l Listed) Active() bool { return l.State != "" && l.State != "Empty" && l.State != "Dead" }
+
+// List lists the groups of every broker. It returns an error if no broker responds.
+func (c *Client) List(ctx context.Context) (Listing, error) {
+	m, err := c.metadata(ctx, nil)
+	if err != nil {
+		return Listing{}, err
+	}
+	out := Listing{ClusterID: m.ClusterID, Groups: map[string]Listed{}}
+	c.responsive = -1
+	var brokers sync.WaitGroup
+	for broker := range m.Brokers {
+		brokers.Go(func() {
+			listed, err := c.listOn(ctx, broker)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if err != nil {
+				out.Err = err
+				return
+			}
+			c.responsive = broker
+			for _, g := range listed {
+				out.Groups[g.Group], c.coordinators[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState}, broker
+			}
+		})
+	}
+	brokers.Wait()
+	if c.responsive < 0 {
+		return Listing{}, out.Err
+	}
+	return out, nil
+}
+
+func (c *Client) listOn(ctx context.Context, broker int32) ([]kmsg.ListGroupsResponseGroup, error) {
+	conn, err := c.conn(ctx, connKey{broker: broker})
+	if err != nil {
+		return nil, err
+	}
+	resp, err := call[*kmsg.ListGroupsResponse](ctx, conn, kmsg.NewPtrListGroupsRequest())
+	if err != nil {
+		return nil, c.observe(ctx, broker, err)
+	}
+	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, fmt.Errorf("%s, broker %d: list groups: %w", c.wire.Label(), broker, c.wire.Denied(cluster.ACLOnCluster("Describe"), err))
+	}
+	return resp.Groups, nil
+}
+
+// maxInFlight limits the pipelined requests on one connection.
+const maxInFlight = 64
+
+// locate returns the groups of each coordinator. It calls failed, concurrently, for a group without a coordinator.
+func (c *Client) locate(ctx context.Context, names []string, failed func(group string, err error)) map[int32][]string {
+	byBroker := map[int32][]string{}
+	var unknown []string
+	for _, name := range names {
+		if broker, known := c.coordinators[name]; known {
+			byBroker[broker] = append(byBroker[broker], name)
+		} else {
+			unknown = append(unknown, name)
+		}
+	}
+	if len(unknown) == 0 {
+		return byBroker
+	}
+	conn, connErr := c.conn(ctx, connKey{broker: c.responsive})
+	var lookups errgroup.Group
+	lookups.SetLimit(maxInFlight)
+	for _, name := range unknown {
+		if connErr != nil {
+			failed(name, connErr)
+			continue
+		}
+		lookups.Go(func() error {
+			broker, err := coordinatorOf(ctx, conn, name)
+			if err != nil {
+				failed(name, c.groupError("Describe", name, c.observe(ctx, c.responsive, err)))
+				return nil
+			}
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.coordinators[name], byBroker[broker] = broker, append(byBroker[broker], name)
+			return nil
+		})
+	}
+	_ = lookups.Wait() // the lookups report their own errors
+	return byBroker
+}
+
+func coordinatorOf(ctx context.Context, conn *wire.Conn, group string) (int32, error) {
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorKey, req.CoordinatorKeys = group, []string{group} // version 4 replaced the first field (KIP-699)
+	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, conn, req)
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Coordinators) > 0 {
+		resp.NodeID, resp.ErrorCode = resp.Coordinators[0].NodeID, resp.Coordinators[0].ErrorCode
+	}
+	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// groupError adds the cluster, and the missing ACL if there is one, to the error of a request for a group. It also
+// forgets the group's coordinator, which may have moved.
+func (c *Client) groupError(operation, group string, err error) error {
+	c.mu.Lock()
+	delete(c.coordinators, group)
+	c.mu.Unlock()
+	if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
+		return err // a connection error names the cluster and the broker
+	}
+	if cluster.Classify(err) == cluster.Authorization {
+		return c.wire.Denied(cluster.GroupACL(operation, group), err)
+	}
+	return fmt.Errorf("%s: %w", c.wire.Label(), err)
+}

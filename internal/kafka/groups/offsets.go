@@ -1,0 +1,255 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Committed is a committed offset with its metadata string.
+type Committed struct {
+	Offset   route.Offset
+	Metadata string
+}
+
+// Offsets holds the committed offsets of one group.
+type Offsets map[route.Partition]Committed
+
+// Fetched is the result of reading the offsets of one group. A group that does not exist has no offsets and no error.
+type Fetched struct {
+	Offsets Offsets
+	Err     error
+}
+
+// groupsPerFetch is the number of groups in one OffsetFetch request, if the broker supports batching (KIP-709).
+const groupsPerFetch = 50
+
+// Fetch returns an entry for each of the named groups. Call List first.
+func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
+	out := make(map[string]Fetched, len(names))
+	var mu sync.Mutex
+	store := func(group string, result Fetched) {
+		mu.Lock()
+		defer mu.Unlock()
+		out[group] = result
+	}
+	var brokers sync.WaitGroup
+	for broker, groups := range c.locate(ctx, names, func(group string, err error) { store(group, Fetched{Err: err}) }) {
+		brokers.Go(func() { c.fetchFrom(ctx, broker, groups, store) })
+	}
+	brokers.Wait()
+	// Short-lived groups would otherwise stay in the cache for ever.
+	maps.DeleteFunc(c.coordinators, func(group string, _ int32) bool { _, wanted := out[group]; return !wanted })
+	return out
+}
+
+func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, store func(string, Fetched)) {
+	const firstBatchedVersion = 8
+	conn, connErr := c.conn(ctx, connKey{broker: broker})
+	size := groupsPerFetch
+	if connErr == nil && conn.MaxVersion(kmsg.OffsetFetch.Int16()) < firstBatchedVersion {
+		size = 1
+	}
+	var requests errgroup.Group
+	requests.SetLimit(maxInFlight)
+	for chunk := range slices.Chunk(groups, size) {
+		requests.Go(func() error {
+			var results map[string]Fetched
+			err := connErr
+			if err == nil {
+				results, err = fetch(ctx, conn, chunk)
+			}
+			for _, group := range chunk {
+				result, found := results[group]
+				if !found {
+					result.Err = cmp.Or[error](c.observe(ctx, broker, err), kerr.UnknownServerError)
+				}
+				if result.Err != nil {
+					result = Fetched{Err: c.groupError("Describe", group, result.Err)}
+				}
+				store(group, result)
+			}
+			return nil
+		})
+	}
+	_ = requests.Wait() // errors are stored per group
+}
+
+// fetch sends one OffsetFetch request for all partitions of the groups.
+func fetch(ctx context.Context, conn *wire.Conn, groups []string) (map[string]Fetched, error) {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Group = groups[0]
+	for _, group := range groups {
+		g := kmsg.NewOffsetFetchRequestGroup()
+		g.Group = group
+		req.Groups = append(req.Groups, g)
+	}
+	resp, err := call[*kmsg.OffsetFetchResponse](ctx, conn, req)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Groups) == 0 { // convert the response of a version without batching
+		g := kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: resp.ErrorCode}
+		for _, t := range resp.Topics {
+			topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition(p))
+			}
+			g.Topics = append(g.Topics, topic)
+		}
+		resp.Groups = append(resp.Groups, g)
+	}
+	results := make(map[string]Fetched, len(groups))
+	for i := range resp.Groups {
+		results[resp.Groups[i].Group] = fetched(&resp.Groups[i])
+	}
+	return results, nil
+}
+
+func fetched(g *kmsg.OffsetFetchResponseGroup) Fetched {
+	if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
+		return Fetched{Err: kerr.ErrorForCode(g.ErrorCode)}
+	}
+	offsets := Offsets{}
+	for _, t := range g.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 { // an omitted offset would look like a deleted one
+				return Fetched{Err: kerr.ErrorForCode(p.ErrorCode)}
+			}
+			if p.Offset >= 0 {
+				metadata := cmp.Or(p.Metadata, new(string))
+				offsets[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Committed{route.Offset(p.Offset), *metadata}
+			}
+		}
+	}
+	return Fetched{Offsets: offsets}
+}
+
+// ErrActive means that the coordinator rejected a commit because the group has members.
+var ErrActive = errors.New("the group has members")
+
+// Failures holds the errors of the partitions whose offsets were not committed.
+type Failures map[route.Partition]error
+
+// commitConnections is the maximum number of connections to a coordinator. A broker processes one request of a
+// connection at a time, and a commit waits several milliseconds for the coordinator's batching and replication.
+const commitConnections = 8
+
+// Commit commits offsets without joining the groups, and returns the failures by group. A coordinator accepts such a
+// commit only while the group has no members; otherwise the error is ErrActive. No leader epoch is committed. Call List
+// first.
+func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[string]Failures {
+	out := map[string]Failures{}
+	var mu sync.Mutex
+	store := func(group string, failures Failures) {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(failures) > 0 {
+			out[group] = failures
+		}
+	}
+	fail := func(group string, err error) { store(group, failAll(commits[group], err)) }
+	var senders sync.WaitGroup
+	for broker, groups := range c.locate(ctx, slices.Collect(maps.Keys(commits)), fail) {
+		index := 0
+		for share := range slices.Chunk(groups, (len(groups)+commitConnections-1)/commitConnections) {
+			key := connKey{broker, index}
+			index++
+			senders.Go(func() {
+				conn, err := c.conn(ctx, key)
+				for _, group := range share {
+					var failures Failures
+					if err == nil {
+						failures, err = c.commit(ctx, conn, group, commits[group])
+					}
+					if err != nil { // the connection has failed, so the remaining groups fail too
+						failures = failAll(commits[group], c.groupError("Read", group, c.observe(ctx, broker, err)))
+					}
+					store(group, failures)
+				}
+			})
+		}
+	}
+	senders.Wait()
+	return out
+}
+
+func failAll(offsets Offsets, err error) Failures {
+	failures := make(Failures, len(offsets))
+	for p := range offsets {
+		failures[p] = err
+	}
+	return failures
+}
+
+// commit commits the offsets of one group. It returns an error if the connection fails.
+func (c *Client) commit(ctx context.Context, conn *wire.Conn, group string, offsets Offsets) (Failures, error) {
+	failures := Failures{}
+	for _, req := range commitRequests(group, offsets) {
+		resp, err := call[*kmsg.OffsetCommitResponse](ctx, conn, req)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != 0 {
+					failures[route.Partition{Topic: t.Topic, Partition: p.Partition}] = c.commitError(group, t.Topic, p.ErrorCode)
+				}
+			}
+		}
+	}
+	return failures, nil
+}
+
+func (c *Client) commitError(group, topic string, code int16) error {
+	err := kerr.ErrorForCode(code)
+	switch code {
+	case kerr.UnknownMemberID.Code, kerr.IllegalGeneration.Code, kerr.RebalanceInProgress.Code, kerr.StaleMemberEpoch.Code:
+		return fmt.Errorf("%w: %w", ErrActive, err)
+	case kerr.TopicAuthorizationFailed.Code:
+		return c.wire.Denied(cluster.TopicACL("Read", topic), err)
+	}
+	return c.groupError("Read", group, err)
+}
+
+// maxCommitBytes limits the size of one OffsetCommit request. The coordinator writes a commit as one record batch, and
+// rejects it if the batch exceeds the maximum message size.
+const maxCommitBytes = 256 << 10
+
+// commitRequests splits the offsets of a group into requests.
+func commitRequests(group string, offsets Offsets) (requests []*kmsg.OffsetCommitRequest) {
+	const overhead = 100 // approximate bytes that the broker adds per offset
+	var req *kmsg.OffsetCommitRequest
+	remaining := 0
+	for _, p := range slices.SortedFunc(maps.Keys(offsets), route.Partition.Compare) {
+		size := len(group) + len(p.Topic) + len(offsets[p].Metadata) + overhead
+		if size > remaining {
+			req, remaining = kmsg.NewPtrOffsetCommitRequest(), maxCommitBytes
+			req.Group = group
+			requests = append(requests, req)
+		}
+		remaining -= size
+		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != p.Topic {
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: p.Topic})
+		}
+		// The leader epoch keeps its default of -1. With an epoch of the source cluster, a consumer would report log
+		// truncation, or wait for metadata with that epoch (KIP-320).
+		one := kmsg.NewOffsetCommitRequestTopicPartition()
+		one.Partition, one.Offset, one.Metadata = p.Partition, int64(offsets[p].Offset), new(offsets[p].Metadata)
+		topic := &req.Topics[len(req.Topics)-1]
+		topic.Partitions = append(topic.Partitions, one)
+	}
+	return requests
+}

@@ -1,0 +1,74 @@
+package selection
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// GroupsKey is how messages refer to the setting that selects the consumer groups to sync.
+const GroupsKey = "route.sync.groups.include (--groups)"
+
+// ownGroupPrefix starts the names of the consumer groups in which Causeway stores its own state.
+const ownGroupPrefix = "__causeway."
+
+// Groups selects consumer groups by name. The zero value selects none.
+type Groups struct {
+	patterns         []string // the include patterns, split into their alternatives
+	include, exclude []*regexp.Regexp
+}
+
+// NewGroups compiles RE2 patterns that must match a whole name. It ignores invalid patterns, which the validation of
+// the configuration reports.
+func NewGroups(include, exclude []string) Groups {
+	compile := func(patterns []string) (compiled []*regexp.Regexp) {
+		for _, pattern := range patterns {
+			if re, err := regexp.Compile(`^(?:` + pattern + `)$`); err == nil {
+				compiled = append(compiled, re)
+			}
+		}
+		return compiled
+	}
+	g := Groups{include: compile(include), exclude: compile(exclude)}
+	for _, pattern := range include {
+		g.patterns = append(g.patterns, alternatives(pattern)...)
+	}
+	return g
+}
+
+// Enabled reports whether there is an include pattern.
+func (g Groups) Enabled() bool { return len(g.include) > 0 }
+
+// Selects reports whether a group is synced. Causeway's own groups are never synced.
+func (g Groups) Selects(group string) bool {
+	matches := func(re *regexp.Regexp) bool { return re.MatchString(group) }
+	return !strings.HasPrefix(group, ownGroupPrefix) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
+}
+
+// Names returns the selected groups that a pattern names literally. Brokers do not list a group that the principal may
+// not describe, so only a request for the name reveals a missing ACL.
+func (g Groups) Names() (names []string) {
+	for _, pattern := range g.patterns {
+		if name, ok := literal(pattern); ok && g.Selects(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Check returns the include patterns that select none of the given source groups.
+func (g Groups) Check(groups []string) (problems []Problem) {
+	for _, pattern := range g.patterns {
+		found := matching(pattern, groups)
+		if slices.ContainsFunc(found, g.Selects) {
+			continue
+		}
+		problem := Problem{Entry: Entry{Key: GroupsKey, Text: pattern}, Reason: "matches only consumer groups that are excluded"}
+		if len(found) == 0 {
+			problem.Reason = "matches no consumer group on the source that the principal may describe"
+			problem.Hint = strings.Replace(patternHint(pattern, groups), "topic names", "group names", 1)
+		}
+		problems = append(problems, problem)
+	}
+	return problems
+}
