@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -154,6 +155,9 @@ func laneStatus(l mirror.Status) PartitionStatus {
 	}
 	return s
 }
+
+// CommitCheckpoints commits the changed checkpoints now; see mirror.Mirror.CommitCheckpoints.
+func (c *Connector) CommitCheckpoints(ctx context.Context) { c.mirror.CommitCheckpoints(ctx) }
 
 // Load returns how busy the mirror loops are.
 func (c *Connector) Load() mirror.Load { return c.mirror.Load() }

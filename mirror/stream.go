@@ -70,7 +70,7 @@ func New(cfg Config, deps Deps) *Mirror {
 	for range cfg.Streams {
 		s := &Stream{
 			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
-			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{}, largeMaps: largeMaps,
+			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{}, commitNow: make(chan chan<- struct{}), largeMaps: largeMaps,
 		}
 		s.preparer.output = output
 		m.streams = append(m.streams, s)
@@ -195,6 +195,8 @@ type Stream struct {
 	largeMaps *atomic.Int32
 	// postponed is set when a partition has stopped re-encoding batches until memory is free.
 	postponed atomic.Bool
+	// commitNow receives requests for an immediate commit. Each is a buffered channel that gets a value afterwards.
+	commitNow chan chan<- struct{}
 
 	mu      sync.Mutex // guards lanes, active and pending; nothing is called while it is held
 	lanes   map[route.Partition]*Lane
@@ -260,9 +262,12 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 	next, retry := s.now().Add(s.cfg.CommitInterval), s.now().Add(s.cfg.RetryInterval)
 	unavailable := false
 	for {
+		var requester chan<- struct{}
 		select {
 		case <-ctx.Done():
 			return nil
+		case requester = <-s.commitNow:
+			s.urgent.Store(true)
 		case <-tick.C:
 		}
 		now := s.now()
@@ -282,7 +287,11 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 		if !s.urgent.Swap(false) && now.Before(next) {
 			continue
 		}
-		switch err := s.commit(ctx); {
+		err := s.commit(ctx)
+		if requester != nil {
+			requester <- struct{}{}
+		}
+		switch {
 		case err == nil, ctx.Err() != nil:
 			unavailable = false
 		case !errors.Is(err, offsets.ErrUnavailable):

@@ -103,10 +103,11 @@ func (r *round) run(ctx context.Context) {
 	r.loadCheckpoints(ctx, furthest)
 	var sourceTopics, targetTopics []string
 	for name, topic := range r.topics {
-		if sourceTopics = append(sourceTopics, name); topic.Target != "" && !slices.Contains(targetTopics, topic.Target) {
+		if sourceTopics = append(sourceTopics, name); topic.Target != "" {
 			targetTopics = append(targetTopics, topic.Target)
 		}
 	}
+	targetTopics = slices.Compact(slices.Sorted(slices.Values(targetTopics)))
 	both(func() { r.source.describe(ctx, source, sourceTopics) }, func() { r.target.describe(ctx, target, targetTopics) })
 	if ctx.Err() != nil {
 		return

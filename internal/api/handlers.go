@@ -115,6 +115,14 @@ func (s *Server) topic(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) partitions(w http.ResponseWriter, r *http.Request) {
+	commit, err := parseFlag(r.URL.Query(), "commit")
+	if err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+		return
+	}
+	if commit && s.deps.CommitCheckpoints != nil {
+		s.deps.CommitCheckpoints(r.Context())
+	}
 	respondList(w, r, partitionLister(), s.partitionsOf(r.URL.Query().Get("topic")))
 }
 

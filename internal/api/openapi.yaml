@@ -369,6 +369,10 @@ paths:
       x-roles: [standalone, worker, controller]
       parameters:
         - {name: topic, in: query, description: Return only the partitions of this topic., schema: {type: string}}
+        - name: commit
+          in: query
+          description: If true, a worker commits its checkpoints before it responds. Other roles ignore the parameter.
+          schema: {type: boolean, default: false}
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
@@ -465,6 +469,58 @@ paths:
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
 
+  /api/v1/groups:
+    get:
+      operationId: listGroups
+      summary: List the consumer groups that are selected for sync, without their partitions. The list is empty if group sync is off.
+      tags: [read]
+      x-roles: [standalone, controller]
+      parameters:
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/after'}
+        - name: sort
+          in: query
+          description: The field to sort by. Prefix it with - for descending order. States are sorted from best to worst.
+          allowEmptyValue: true
+          schema:
+            type: string
+            enum:
+              [group, -group, state, -state, partition_count, -partition_count, last_sync, -last_sync]
+        - {$ref: '#/components/parameters/filter'}
+      responses:
+        '200': {description: A page of consumer groups., content: {application/json: {schema: {$ref: '#/components/schemas/GroupList'}}}}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/NoLeader'}
+  /api/v1/groups/{group}:
+    parameters: [{$ref: '#/components/parameters/group'}]
+    get:
+      operationId: getGroup
+      summary: Get the source and target offsets of a consumer group, as of the latest round of group sync.
+      tags: [read]
+      x-roles: [standalone, controller]
+      responses:
+        '200': {description: The consumer group., content: {application/json: {schema: {$ref: '#/components/schemas/Group'}}}}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '503': {$ref: '#/components/responses/NoLeader'}
+  /api/v1/groups/{group}/sync:
+    parameters: [{$ref: '#/components/parameters/group'}]
+    post:
+      operationId: syncGroup
+      summary: Run a round of group sync now, and return the result for one consumer group.
+      tags: [write]
+      x-roles: [standalone, controller]
+      security: [{token: []}]
+      parameters:
+        - name: force
+          in: query
+          description: Replace the offsets that a consumer or another route has committed on the target. A group with members is never changed.
+          schema: {type: boolean, default: false}
+      responses:
+        '200': {description: The consumer group after the round., content: {application/json: {schema: {$ref: '#/components/schemas/Group'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/workers:
     get:
       operationId: listWorkers
@@ -555,6 +611,7 @@ components:
   parameters:
     topic: {name: topic, in: path, required: true, description: The source topic., example: orders, schema: {type: string}}
     partition: {name: partition, in: path, required: true, description: The partition number., example: 0, schema: {type: integer, format: int32, minimum: 0, maximum: 2147483647}}
+    group: {name: group, in: path, required: true, description: The consumer group., example: billing, schema: {type: string}}
     worker: {name: id, in: path, required: true, description: The worker ID., example: mirror-1, schema: {type: string}}
     limit: {name: limit, in: query, description: The maximum number of items to return., allowEmptyValue: true, schema: {type: integer, minimum: 1, maximum: 100000, default: 100}}
     after: {name: after, in: query, description: The value of next from the previous page., schema: {type: string}}
@@ -769,7 +826,8 @@ components:
         [topic_discovered, partitions_added, topic_deleted, route_degraded, route_recovered, disk_full, source_truncated, range_skipped,
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, lease_lost, worker_joined, worker_lost,
-         rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, spill_started, spill_drained,
+         rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, group_sync_failed,
+         spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
          pattern_matches_nothing, transaction_stalled, topic_deselected, config_reloaded, config_reload_failed]
     History:
@@ -813,6 +871,60 @@ components:
       properties:
         to: {description: 'earliest, latest, target, an offset as a number or as text, or a time (RFC 3339).', example: earliest}
       additionalProperties: false
+    GroupList:
+      type: object
+      required: [items, next, sync]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Group'}}
+        next: {$ref: '#/components/schemas/Next'}
+        sync:
+          type: object
+          required: [enabled, interval_seconds, age_seconds, states, problems]
+          properties:
+            enabled: {type: boolean}
+            interval_seconds: {type: number}
+            last_round: {type: string, format: date-time, description: Absent until the first round has finished.}
+            age_seconds: {type: number, description: The longest time for which a group has not been handled without a failure.}
+            states: {type: object, description: The number of groups in each state., additionalProperties: {type: integer}}
+            problems: {type: array, description: 'The failure to list the groups, and the patterns that match no group.', items: {type: string}}
+    Group:
+      type: object
+      description: The state, problem and reason are those of the worst partition, or describe the failure to read the group from the source.
+      required: [group, state, problem, reason, topics, partition_count, exact_count]
+      properties:
+        group: {type: string}
+        state: {$ref: '#/components/schemas/GroupState'}
+        problem: {$ref: '#/components/schemas/GroupProblem'}
+        reason: {type: string}
+        topics: {type: array, items: {type: string}}
+        partition_count: {type: integer}
+        exact_count: {type: integer, description: The number of partitions whose state is exact.}
+        last_sync: {type: string, format: date-time, description: The latest last_sync of the partitions.}
+        partitions: {type: array, description: Absent in lists., items: {$ref: '#/components/schemas/GroupPartition'}}
+    GroupPartition:
+      type: object
+      required: [topic, partition, source_offset, target_topic, target_partition, target_offset, state, problem, reason]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        source_offset: {$ref: '#/components/schemas/Offset'}
+        target_topic: {type: string}
+        target_partition: {type: integer, description: -1 if unknown.}
+        target_offset: {$ref: '#/components/schemas/Offset'}
+        state: {$ref: '#/components/schemas/GroupState'}
+        problem: {$ref: '#/components/schemas/GroupProblem'}
+        reason: {type: string, description: Empty if the state is exact.}
+        last_sync: {type: string, format: date-time, description: When the target offset was last known to correspond to the source offset. Absent if unknown.}
+    GroupState:
+      type: string
+      description: With exact, the group continues with its next record. With earlier, it may read records again.
+      enum: [exact, earlier, skipped, failed]
+    GroupProblem:
+      type: string
+      description: Empty if the state is exact or earlier.
+      enum:
+        ['', active_on_target, target_offset_wins, beyond_source_end, topic_not_mirrored, partition_not_mirroring, came_from_target,
+         source_unavailable, target_unavailable, checkpoints_unavailable, unauthorized, log_changed, records_deleted, other_route]
     WorkerList:
       type: object
       required: [items, next]

@@ -148,7 +148,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		l, _ := deps.Leadership.(leader)
 		deps.DeadLetters, _ = l.admin.(DeadLetterStore)
 	}
-	deps.Translator = fakeTranslator{}
+	deps.Translator, deps.Groups = fakeTranslator{}, fakeGroups{}
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	s.history.add(time.Now(), totalsOfTopics(h.mirror.snapshot.Partitions))
@@ -238,6 +238,8 @@ func bodies() map[string]string {
 // queries returns the query string that makes a GET request return the given HTTP status.
 func queries(path string, status int) string {
 	switch {
+	case path == "/api/v1/groups/{group}/sync" && status == http.StatusUnprocessableEntity:
+		return "?force=x"
 	case status == http.StatusUnprocessableEntity:
 		return map[string]string{"/api/v1/events": "?since=x", "/api/v1/history": "?since=x", "/api/v1/wait": "?lag=x", "/api/v1/offsets/translate": "?offset=x"}[path]
 	case path == "/api/v1/history" && status == http.StatusNotFound:
@@ -263,7 +265,7 @@ func requestFor(t *testing.T, o operation, status int) request {
 	}
 	r := request{
 		lead: leader{fakeAdmin{}}, change: unchanged, body: bodies()[o.method+" "+o.path],
-		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1").Replace(o.path) + queries(o.path, status),
+		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1", "{group}", groupFor(status)).Replace(o.path) + queries(o.path, status),
 	}
 	switch status {
 	case http.StatusOK:
@@ -395,6 +397,7 @@ func TestSortKeysMatchOpenAPI(t *testing.T) {
 		"/api/v1/topics": topicLister().sortNames(), "/api/v1/partitions": partitionLister().sortNames(),
 		"/api/v1/excluded-topics": excludedLister().sortNames(), "/api/v1/workers": workerLister().sortNames(),
 		"/api/v1/dead-letters/{topic}": deadLetterLister().sortNames(), "/api/v1/offsets/translate": translationLister().sortNames(),
+		"/api/v1/groups": groupLister().sortNames(),
 	} {
 		at := slices.IndexFunc(operations, func(o operation) bool { return o.path == path && o.method == http.MethodGet })
 		var documented []string

@@ -85,6 +85,10 @@ type Deps struct {
 	Peers      http.RoundTripper // transport to the leader (see NewPeerTransport); required with Leadership
 	// DeadLetters is required if Leadership is set.
 	DeadLetters DeadLetterStore
+	// Groups is nil if consumer group sync is off.
+	Groups GroupSyncer
+	// CommitCheckpoints makes the worker commit its checkpoints now. It is set only on a worker of a cluster.
+	CommitCheckpoints func(context.Context)
 	// Translator translates source offsets to target offsets. If it is nil, the endpoint is not registered.
 	Translator Translator
 	// Session returns the worker's current ZooKeeper session, or "" while the worker is not a cluster member. Every

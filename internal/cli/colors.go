@@ -21,13 +21,13 @@ func (t *table) colorize(cell string) string {
 	color := defaultColor
 	for word := range strings.FieldsFuncSeq(cell, func(r rune) bool { return r == ' ' || r == ',' || r == ':' }) {
 		switch word {
-		case "halted", "gone", "stopped", "error":
+		case "halted", "gone", "stopped", "error", "failed":
 			color = red
-		case "degraded", "unassigned", "suspended", "silent", "warning":
+		case "degraded", "unassigned", "suspended", "silent", "warning", "skipped":
 			if color != red {
 				color = yellow
 			}
-		case "mirroring", "active":
+		case "mirroring", "active", "exact":
 			if color == defaultColor {
 				color = green
 			}

@@ -30,6 +30,8 @@ type routeFlags struct {
 	sourceConfig, targetConfig string
 	sourceName, targetName     string
 	topics, exclude            []string
+	groups                     []string
+	syncInterval               time.Duration
 	start, delivery, isolation string
 	rename                     string
 	createTopics               bool
@@ -67,6 +69,8 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 		"\"target\" resumes every partition that has no checkpoint after the last record of its target partition")
 	set.StringVar(&f.delivery, "delivery", d.Route.Delivery, "delivery `GUARANTEE`; only exactly-once is supported")
 	set.StringVar(&f.isolation, "isolation", d.Route.Isolation, "isolation `LEVEL` for reading the source: read_committed or read_uncommitted")
+	set.StringArrayVar(&f.groups, "groups", nil, "consumer groups whose offsets are synced to the target, as `REGEX,...` (RE2; must match the whole name)")
+	set.DurationVar(&f.syncInterval, "sync-interval", d.Route.Sync.Groups.Interval.Duration(), "how often the offsets of consumer groups are synced")
 	set.StringVar(&f.state, "state", d.Offsets.Dir, "state directory `DIR`, where checkpoints are stored")
 	set.StringVar(&f.listen, "listen", d.Server.Listen, "`HOST:PORT` to serve the API, metrics and web UI on")
 	set.IntVar(&f.streams, "streams", d.Worker.Streams, "number of streams that mirror partitions in parallel")
@@ -175,6 +179,8 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "start", f.start, &s.Route.Start)
 	override(f, "delivery", f.delivery, &s.Route.Delivery)
 	override(f, "isolation", f.isolation, &s.Route.Isolation)
+	override(f, "groups", splitAll(f.groups), &s.Route.Sync.Groups.Include)
+	override(f, "sync-interval", conf.Duration(f.syncInterval), &s.Route.Sync.Groups.Interval)
 	override(f, "state", f.state, &s.Offsets.Dir)
 	override(f, "listen", f.listen, &s.Server.Listen)
 	override(f, "streams", f.streams, &s.Worker.Streams)

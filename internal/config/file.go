@@ -59,7 +59,15 @@ type Route struct {
 
 // Sync defines what the route copies in addition to records.
 type Sync struct {
+	Groups  GroupSync          `yaml:"groups"`
 	Configs topicconfig.Policy `yaml:"configs"` // exceptions to the [topic configs](topic-configs.md) that are copied and compared
+}
+
+// GroupSync selects the consumer groups whose [offsets are synced](consumer-groups.md) to the target.
+type GroupSync struct {
+	Include  []string      `yaml:"include"`  // patterns (RE2) of the groups to sync; a pattern must match the whole name; if empty, group sync is off
+	Exclude  []string      `yaml:"exclude"`  // patterns of groups that are not synced, even if they are included
+	Interval conf.Duration `yaml:"interval"` // how often the offsets are synced; at least 100ms
 }
 
 // DeadLetter defines where rejected records are written if a policy in route.on is dead-letter.
@@ -193,6 +201,7 @@ func Default() File {
 			Start:  "earliest", Isolation: "read_committed", Delivery: deliveryExactlyOnce, On: defaultPolicies(), DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
 
 			TransactionStallTimeout: seconds(30),
+			Sync:                    Sync{Groups: GroupSync{Interval: seconds(5)}},
 		},
 		Worker: Worker{
 			Streams: 4, Fetchers: 4, Memory: 256 << 20, InFlight: "auto", AckWindow: 1,

@@ -48,6 +48,7 @@ func (f *File) ValidateRoute() error {
 		validateReplicationFactor(r.Topics.ReplicationFactor),
 		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
 		f.ValidateModes(),
+		r.Sync.Groups.validate(),
 		Positive("route.transaction_stall_timeout", r.TransactionStallTimeout),
 	}
 	for _, name := range []struct{ key, value string }{

@@ -69,6 +69,7 @@ const (
 	ConfigSynced      Type = "config_synced"
 	ConfigConflict    Type = "config_conflict"
 	ACLSynced         Type = "acl_synced"
+	GroupSyncFailed   Type = "group_sync_failed"
 )
 
 // Types lists every event type, in the order of api/openapi.yaml.
@@ -79,6 +80,7 @@ func Types() []Type {
 		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
 		LoopRejected, LoopsUnseen,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
+		GroupSyncFailed,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
 	}

@@ -38,6 +38,7 @@ type Controller struct {
 	workers     *workerPool
 	view        *view
 	deadLetters *deadLetterStore
+	groups      api.GroupSyncer // nil if group sync is off
 	offsets     translator
 }
 
@@ -78,7 +79,10 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	if s.chaperone != "" {
 		inputs.Workload = &chaperone{address: s.chaperone, tier: s.route.Source, client: &http.Client{Timeout: workerTimeout}, topics: c.topics}
 	}
-	var err error
+	err := c.addGroupSync(p, s, deps.Checkpoints, &inputs)
+	if err != nil {
+		return nil, err
+	}
 	if c.Controller, err = controller.New(cfg, inputs); err != nil {
 		return nil, err
 	}
@@ -103,7 +107,7 @@ func (c *Controller) topics() map[string]int32 {
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Translator: c.offsets, Peers: c.peers}
+	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Groups: c.groups, Translator: c.offsets, Peers: c.peers}
 }
 
 // Run takes part in leader election until ctx ends. Unreachable services are retried, so any error is an internal

@@ -35,6 +35,8 @@ type workerClient interface {
 	// ConfirmTarget checks that the target cluster still has the records that it acknowledged for a topic ("" means all
 	// topics).
 	ConfirmTarget(ctx context.Context, topic string) error
+	// CommitCheckpoints makes the worker commit its checkpoints now. It ignores failures.
+	CommitCheckpoints(ctx context.Context)
 	// Translate returns the target offset that corresponds to a source offset.
 	Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error)
 }
@@ -43,6 +45,7 @@ type workerClient interface {
 type LocalWorker interface {
 	api.Mirror
 	api.Translator
+	CommitCheckpoints(ctx context.Context)
 }
 
 // localClient calls a LocalWorker directly.

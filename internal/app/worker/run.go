@@ -126,5 +126,6 @@ func assemble(p *process.Process, s *settings, store Store, security zkconn.Secu
 	})
 	return w, p.Serve(api.Deps{
 		Mirror: w, Translator: w, Fallback: rateLimiter, Address: p.Address(), Session: func() string { return member.Status().Session },
+		CommitCheckpoints: w.CommitCheckpoints,
 	})
 }

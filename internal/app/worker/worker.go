@@ -189,6 +189,9 @@ func (w *Worker) Snapshot() api.Snapshot {
 // Excluded lists the assigned topics that this worker does not mirror.
 func (w *Worker) Excluded() []api.Excluded { return w.engine.Excluded() }
 
+// CommitCheckpoints commits the changed checkpoints now, and waits until that has been attempted or ctx ends.
+func (w *Worker) CommitCheckpoints(ctx context.Context) { w.engine.CommitCheckpoints(ctx) }
+
 // WaitCaughtUp implements api.Mirror.
 func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
 	return w.engine.WaitCaughtUp(ctx, topic, lag)

@@ -27,6 +27,9 @@ func (c *Client) Metadata(ctx context.Context, topics ...string) (*Metadata, err
 	return c.metadata(ctx, topics)
 }
 
+// Brokers is like Metadata, but requests no topics.
+func (c *Client) Brokers(ctx context.Context) (*Metadata, error) { return c.metadata(ctx, []string{}) }
+
 // ClusterID returns the ID of the cluster. It is empty if the brokers do not report one.
 func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	m, err := c.metadata(ctx, []string{})

@@ -40,6 +40,8 @@ func clientVersions(key int16) (oldest, newest int16) {
 		return minProduce, maxProduce
 	case keyFetch:
 		return minFetch, maxFetch
+	case kmsg.OffsetCommit.Int16(), kmsg.OffsetFetch.Int16():
+		return 0, 9 // version 10 replaces topic names with topic IDs
 	}
 	if req := kmsg.RequestForKey(key); req != nil {
 		return 0, req.MaxVersion()

@@ -1,0 +1,104 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// addGroupSync adds consumer group sync to the leader's jobs, if the configuration selects groups.
+func (c *Controller) addGroupSync(p *process.Process, s *settings, store controller.Checkpoints, deps *controller.Deps) error {
+	if s.file == nil || len(s.file.Route.Sync.Groups.Include) == 0 {
+		return nil
+	}
+	cfg := groupsync.DefaultConfig()
+	cfg.Groups, cfg.Interval = s.file.Route.Sync.Groups.Selection(), s.file.Route.Sync.Groups.Interval.Duration()
+	log := p.Log.Named("groups")
+	var clients [2]*groups.Client
+	for i, at := range []cluster.Config{s.source.cluster.WithRole(cluster.RoleSource), s.target.cluster.WithRole(cluster.RoleTarget)} {
+		client, err := groups.NewClient(at, groups.DefaultTimeout, log)
+		if err != nil {
+			return fmt.Errorf("group sync: %s: %w", at.Label(), err)
+		}
+		clients[i] = client
+		p.OnClose(func() error { client.Close(); return nil })
+	}
+	syncer := groupsync.New(cfg, groupsync.Deps{
+		Log: log, Registerer: p.Registry, Route: s.route, Events: p.Events,
+		Source: clients[0], Target: clients[1], Mirror: mirroredRoute{store, c},
+	})
+	c.groups = syncer
+	// The syncer keeps its own interval, because a slow round must not make the next one start even later.
+	run := func(ctx context.Context) error { syncer.Run(ctx); return nil }
+	deps.Jobs = append(deps.Jobs, controller.Job{
+		Name: "groups", Interval: cfg.Interval, Start: func(context.Context, *controller.Term) func(context.Context) error { return run },
+	})
+	return nil
+}
+
+// mirroredRoute implements groupsync.Mirror.
+type mirroredRoute struct {
+	// Checkpoints must be the store itself. The wrapper of workerPool.withAcked changes a checkpoint's source offset
+	// but not its target offset.
+	controller.Checkpoints
+
+	controller *Controller
+}
+
+// Topics implements groupsync.Mirror.
+func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
+	term, err := m.controller.Term()
+	if err != nil {
+		return nil
+	}
+	discovered, _ := term.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
+	state, reports := term.State(), m.controller.workers.current()
+	topics := make(map[string]groupsync.Topic, len(names))
+	for _, name := range names {
+		// A standalone mirror that starts while the source is down knows no topics. Its checkpoints are still valid.
+		assigned, mirrored := state.Topics[name]
+		if !mirrored && (discovered || state.Excluded[name]) {
+			continue
+		}
+		topic := groupsync.Topic{
+			Target: m.controller.view.mapped(name), Partitions: assigned.Partitions, Targets: map[int32]int32{}, Suspended: map[int32]string{},
+		}
+		for n := range assigned.Partitions {
+			switch status := reports.partition(route.Partition{Topic: name, Partition: n}, assigned.Owner(n)); {
+			case status.State == api.StateHalted || status.State == api.StateStopped:
+				// The cause may be a diverged log, for which the offset map is wrong.
+				topic.Suspended[n] = fmt.Sprintf("the partition is %s: %s", status.State, status.Reason)
+			case status.TargetTopic != "" && status.Acked >= 0:
+				topic.Target, topic.Targets[n] = status.TargetTopic, status.TargetPartition
+			}
+		}
+		topics[name] = topic
+	}
+	return topics
+}
+
+// CommitCheckpoints implements groupsync.Mirror. A worker that fails still commits at its own interval.
+func (m mirroredRoute) CommitCheckpoints(ctx context.Context) {
+	clients, _ := m.controller.workers.clients(ctx)
+	_ = eachWorker(clients, func(_ string, c workerClient) error { c.CommitCheckpoints(ctx); return nil })
+}
+
+// Refine implements groupsync.Mirror.
+func (m mirroredRoute) Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, bool) {
+	t, err := m.controller.offsets.Translate(ctx, p, offset)
+	return route.Offset(t.TargetOffset), err == nil && t.Exact && t.TargetOffset >= 0
+}
+
+// CommitCheckpoints implements workerClient. Workers of older releases ignore the query parameter.
+func (c httpClient) CommitCheckpoints(ctx context.Context) {
+	query := url.Values{"commit": {"true"}, "limit": {"1"}}
+	_ = c.get(ctx, workerTimeout, "/api/v1/partitions?"+query.Encode(), &api.List[api.Partition]{})
+}

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/human"
+)
+
+func newGroups(stdout, stderr io.Writer) *cobra.Command {
+	return group("groups", "Show the consumer groups whose offsets are synced to the target",
+		newGroupsList(stdout, stderr), newGroupsDescribe(stdout), newGroupsSync(stdout))
+}
+
+func newGroupsList(stdout, stderr io.Writer) *cobra.Command {
+	var filter string
+	return query[[]groupsync.Group]{
+		use: "list", short: "List the selected consumer groups with their sync state",
+		flags: func(set *pflag.FlagSet) {
+			set.StringVar(&filter, "filter", "", "show only groups whose name, state, problem or topics contain this text")
+		},
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]groupsync.Group, error) {
+			var first api.GroupList
+			if err := c.Get(ctx, "/api/v1/groups", url.Values{"limit": {"1"}}, &first); err != nil {
+				return nil, c.ExplainRole(ctx, err)
+			}
+			if !first.Sync.Enabled {
+				return nil, errors.New(api.GroupSyncOff)
+			}
+			for _, problem := range first.Sync.Problems {
+				fmt.Fprintln(stderr, "warning:", problem)
+			}
+			return client.All[groupsync.Group](ctx, c, "/api/v1/groups", filterQuery(filter))
+		},
+		table: func(t *table, groups []groupsync.Group) {
+			t.row("GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "LAST-SYNC", "REASON")
+			for i := range groups {
+				g := &groups[i]
+				t.row(g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","), human.Count(g.PartitionCount), human.Count(g.ExactCount),
+					sinceSync(g.LastSync), g.Reason)
+			}
+		},
+	}.command(stdout)
+}
+
+func newGroupsDescribe(stdout io.Writer) *cobra.Command {
+	return query[groupsync.Group]{
+		use: "describe GROUP", short: "Show the source and target offsets of a consumer group in each partition",
+		get: func(ctx context.Context, c *client.Client, args []string) (g groupsync.Group, err error) {
+			err = c.Get(ctx, groupPath(args[0]), nil, &g)
+			return g, c.ExplainRole(ctx, err)
+		},
+		table: func(t *table, g groupsync.Group) {
+			t.row("Group:", g.Group)
+			t.row("State:", groupState(&g))
+			t.row("")
+			t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "LAST-SYNC", "REASON")
+			for i := range g.Partitions {
+				p := &g.Partitions[i]
+				target := "-"
+				if p.TargetPartition >= 0 {
+					target = fmt.Sprintf("%s-%d", p.TargetTopic, p.TargetPartition)
+				}
+				t.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target, human.Count(p.TargetOffset),
+					t.colorize(string(p.State)), sinceSync(p.LastSync), p.Reason)
+			}
+		},
+	}.command(stdout)
+}
+
+func newGroupsSync(stdout io.Writer) *cobra.Command {
+	var force bool
+	return mutation{
+		use: "sync GROUP", short: "Sync a consumer group now (exits with 1 if a partition is skipped or fails)", args: argsFromUsage,
+		flags: func(cmd *cobra.Command) {
+			cmd.Flags().BoolVar(&force, "force", false, "replace offsets that a consumer or another route has committed on the target")
+		},
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			var g groupsync.Group
+			path := fmt.Sprintf("%s/sync?force=%t", groupPath(args[0]), force)
+			if err := c.Waiting(time.Minute).Send(ctx, http.MethodPost, path, nil, &g); err != nil {
+				return "", err
+			}
+			result := fmt.Sprintf("%s: %s", g.Group, groupState(&g))
+			if g.Problem != "" {
+				return "", errors.New(result)
+			}
+			return result, nil
+		},
+	}.command(stdout)
+}
+
+func groupPath(name string) string { return "/api/v1/groups/" + url.PathEscape(name) }
+
+// groupState returns the state of a group, with the reason if there is one.
+func groupState(g *groupsync.Group) string {
+	if g.Reason == "" {
+		return string(g.State)
+	}
+	return fmt.Sprintf("%s (%s)", g.State, g.Reason)
+}
+
+// sinceSync formats the time of a sync as an age.
+func sinceSync(at time.Time) string {
+	if at.IsZero() {
+		return "-"
+	}
+	return seconds(max(0, time.Since(at).Seconds())) + " ago"
+}
