@@ -9,8 +9,10 @@ import (
 // GroupsKey is how messages refer to the setting that selects the consumer groups to sync.
 const GroupsKey = "route.sync.groups.include (--groups)"
 
-// ownGroupPrefix starts the names of the consumer groups in which Causeway stores its own state.
-const ownGroupPrefix = "__causeway."
+// ownGroup reports whether Causeway stores loop markers or the progress of dead-letter replays in a group.
+func ownGroup(name string) bool {
+	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.")
+}
 
 // Groups selects consumer groups by name. The zero value selects none.
 type Groups struct {
@@ -42,7 +44,7 @@ func (g Groups) Enabled() bool { return len(g.include) > 0 }
 // Selects reports whether a group is synced. Causeway's own groups are never synced.
 func (g Groups) Selects(group string) bool {
 	matches := func(re *regexp.Regexp) bool { return re.MatchString(group) }
-	return !strings.HasPrefix(group, ownGroupPrefix) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
+	return !ownGroup(group) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
 }
 
 // Names returns the selected groups that a pattern names literally. Brokers do not list a group that the principal may

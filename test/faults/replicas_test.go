@@ -18,7 +18,9 @@ func TestTargetOfThreeBrokers(t *testing.T) { //nolint:tparallel // the subtests
 	testkit.Integration(t)
 	t.Parallel()
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3, Proxy: true, Heap: "256m"})
-	_ = t.Run("UnreplicatedBatchesLost", func(t *testing.T) { unreplicatedBatchesLost(t, dst) }) &&
+	// The group scenario uses the cluster as a source. It comes first, while the coordinators are on different brokers.
+	_ = t.Run("GroupSyncWithSourceBrokerDown", func(t *testing.T) { groupSyncWithSourceBrokerDown(t, dst) }) &&
+		t.Run("UnreplicatedBatchesLost", func(t *testing.T) { unreplicatedBatchesLost(t, dst) }) &&
 		t.Run("LeaderLostWhileFollowerPaused", func(t *testing.T) { leaderLostWhileFollowerPaused(t, dst) }) &&
 		t.Run("EverythingAtOnce", func(t *testing.T) { everythingAtOnce(t, dst) }) &&
 		t.Run("UncleanElection", func(t *testing.T) { uncleanElection(t, dst) })

@@ -67,6 +67,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	p.checkSpill()
 	if source.reachable && target.reachable {
 		p.checkTopics(ctx, source, target)
+		p.checkGroups(ctx, source, target)
 	}
 	return &p.Report, nil
 }

@@ -6,6 +6,7 @@ import { ActionDialog } from "./dialog";
 import type { List, Status, Worker } from "./api";
 import { Events } from "./events";
 import { duration, plural } from "./format";
+import { Group, Groups } from "./groups";
 import { type PollResult, useEvents, usePoll, useStatus } from "./polling";
 import { Login } from "./login";
 import { Overview } from "./overview";
@@ -21,6 +22,7 @@ import { Workers } from "./workers";
 const views: [string, string][] = [
   ["", "Overview"],
   ["topics", "Topics"],
+  ["groups", "Groups"],
   ["events", "Events"],
   ["workers", "Workers"],
 ];
@@ -118,6 +120,8 @@ function View({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Eleme
   if (view === "") return <Overview status={status} events={events} workers={workers.data ?? []} />;
   if (view === "topics" && name !== undefined) return <Topic key={name} name={name} status={status} workers={workers.data ?? []} loc={loc} />;
   if (view === "topics") return <Topics status={status} loc={loc} />;
+  if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;
+  if (view === "groups") return <Groups status={status} loc={loc} />;
   if (view === "events") return <Events events={events} loc={loc} />;
   if (view === "workers") return <Workers status={status} workers={workers} events={events} />;
   return <p>This page does not exist.</p>;

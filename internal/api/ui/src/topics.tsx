@@ -30,7 +30,7 @@ export function Topics({ status, loc }: { status: Status; loc: ViewLocation }): 
   const { data, error } = usePoll<List<Topic>>("topics?" + query.toString());
   return (
     <Panel title="Topics" id="topics" aside={capabilities(status).topics && <ActionButton label="Add a topic" action={addTopic} />}>
-      <Filter loc={loc} value={filter} />
+      <Filter loc={loc} value={filter} states={states} />
       {error && data && <Placeholder error={error} />}
       {data && data.items.length > 0 ? (
         <Table loc={loc} sort={sort} topics={data.items} />
@@ -47,7 +47,8 @@ export function Topics({ status, loc }: { status: Status; loc: ViewLocation }): 
   );
 }
 
-function Filter({ loc, value }: { loc: ViewLocation; value: string }): JSX.Element {
+/** A text filter with a shortcut for each of the given states. */
+export function Filter({ loc, value, states }: { loc: ViewLocation; value: string; states: string[] }): JSX.Element {
   const [text, setText] = useState(value);
   useEffect(() => setText(value), [value]);
   useEffect(() => {
@@ -55,7 +56,7 @@ function Filter({ loc, value }: { loc: ViewLocation; value: string }): JSX.Eleme
     const typed = setTimeout(() => setQuery(loc, { filter: text, after: "" }, true), 200);
     return () => clearTimeout(typed);
   }, [text]);
-  const state = (states as string[]).includes(text) ? text : "";
+  const state = states.includes(text) ? text : "";
   return (
     <div class="filter">
       <label>

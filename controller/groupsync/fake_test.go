@@ -1,0 +1,208 @@
+package groupsync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+var errDown = errors.New("connection refused")
+
+// fakeCluster is a cluster whose topics have logs from offset 0 to 1000, unless a test changes them.
+type fakeCluster struct {
+	id      string
+	offsets map[string]groups.Offsets
+	listed  map[string]groups.Listed
+	topics  map[string]groups.Topic
+
+	err       error            // fails all requests
+	groupErrs map[string]error // fails the requests of a group, which is then not listed
+	commitErr error
+	retention time.Duration
+	commits   int // the number of committed offsets
+}
+
+func newFakeCluster(id string, partitions int) *fakeCluster {
+	c := &fakeCluster{
+		id: id, offsets: map[string]groups.Offsets{}, listed: map[string]groups.Listed{}, topics: map[string]groups.Topic{},
+		groupErrs: map[string]error{},
+	}
+	topic := groups.Topic{ID: route.TopicID{id[0]}, Logs: make([]groups.Log, partitions)}
+	for i := range topic.Logs {
+		topic.Logs[i].End = 1000
+	}
+	c.topics["orders"] = topic
+	return c
+}
+
+func orders(n int32) route.Partition { return route.Partition{Topic: "orders", Partition: n} }
+
+// commit commits an offset as a consumer does.
+func (c *fakeCluster) commit(group string, p route.Partition, offset route.Offset) {
+	if c.offsets[group] == nil {
+		c.offsets[group] = groups.Offsets{}
+	}
+	c.offsets[group][p] = groups.Committed{Offset: offset}
+}
+
+// offset returns the offset of a group in orders-0, or -1.
+func (c *fakeCluster) offset(group string) route.Offset {
+	if committed, found := c.offsets[group][orders(0)]; found {
+		return committed.Offset
+	}
+	return route.NoOffset
+}
+
+func (c *fakeCluster) List(context.Context) (groups.Listing, error) {
+	if c.err != nil {
+		return groups.Listing{}, c.err
+	}
+	listing := groups.Listing{ClusterID: c.id, Groups: map[string]groups.Listed{}}
+	for name := range c.offsets {
+		if c.groupErrs[name] == nil {
+			listing.Groups[name] = c.listed[name]
+		}
+	}
+	return listing, nil
+}
+
+func (c *fakeCluster) Fetch(_ context.Context, names []string) map[string]groups.Fetched {
+	out := map[string]groups.Fetched{}
+	for _, name := range names {
+		if out[name] = (groups.Fetched{Err: c.groupErrs[name]}); c.groupErrs[name] == nil {
+			out[name] = groups.Fetched{Offsets: maps.Clone(c.offsets[name])}
+		}
+	}
+	return out
+}
+
+func (c *fakeCluster) Commit(_ context.Context, commits map[string]groups.Offsets) map[string]groups.Failures {
+	failures := map[string]groups.Failures{}
+	for name, all := range commits {
+		failures[name] = groups.Failures{}
+		for p, committed := range all {
+			if c.commitErr != nil {
+				failures[name][p] = c.commitErr
+				continue
+			}
+			c.commit(name, p, 0)
+			c.offsets[name][p] = committed
+			c.commits++
+		}
+	}
+	return failures
+}
+
+func (c *fakeCluster) Topics(context.Context, []string) (map[string]groups.Topic, error) {
+	return c.topics, nil
+}
+
+func (c *fakeCluster) Retention(context.Context) (time.Duration, error) { return c.retention, nil }
+
+// rig is a route that mirrors the topic orders. It implements Mirror.
+type rig struct {
+	*Syncer
+
+	t              *testing.T
+	source, target *fakeCluster
+	topic          Topic
+	checkpoints    map[route.Partition]offsets.Checkpoint
+	uncommitted    map[route.Partition]offsets.Checkpoint // stored by CommitCheckpoints
+	refinements    sync.Map                               // target offset by source offset
+	events         *events.Log
+}
+
+// newRig returns a route with one partition, which has copied the source offsets 100 to 199 to the target offsets 0 to
+// 99. The group billing is at offset 150 on the source.
+func newRig(t *testing.T) *rig {
+	t.Helper()
+	r := rigBetween(t, newFakeCluster("a", 1), newFakeCluster("b", 1))
+	r.mirrored(0, 100, 0, 100)
+	r.source.commit("billing", orders(0), 150)
+	return r
+}
+
+func rigBetween(t *testing.T, source, target *fakeCluster) *rig {
+	t.Helper()
+	r := &rig{
+		t: t, source: source, target: target, checkpoints: map[route.Partition]offsets.Checkpoint{},
+		topic: Topic{Target: "orders", Partitions: int32(len(source.topics["orders"].Logs))},
+	}
+	r.restart()
+	return r
+}
+
+// restart replaces the syncer with one that has no memory, as after a leader change.
+func (r *rig) restart(include ...string) {
+	cfg := DefaultConfig()
+	if include == nil {
+		include = []string{".*"}
+	}
+	cfg.Groups = selection.NewGroups(include, []string{"excluded"})
+	reg, id := prometheus.NewRegistry(), route.Route{Source: r.source.id, Target: r.target.id, ID: "1"}
+	r.events = events.NewLog(id, "c1", 100, hclog.NewNullLogger(), reg)
+	r.Syncer = New(cfg, Deps{Log: hclog.NewNullLogger(), Registerer: reg, Route: id, Events: r.events, Source: r.source, Target: r.target, Mirror: r})
+	r.begin(r.t.Context())
+}
+
+// mirrored sets the checkpoint of a partition after n consecutive records have been copied.
+func (r *rig) mirrored(partition int32, source, target route.Offset, n int64) {
+	var b offsets.MapBuilder
+	b.Add(source, target, n)
+	r.checkpoints[orders(partition)] = offsets.Checkpoint{
+		Partition: orders(partition), SourceOffset: source + route.Offset(n), TargetOffset: target + route.Offset(n),
+		SourceTopicID: r.source.topics["orders"].ID, TargetTopicID: r.target.topics["orders"].ID,
+	}.WithMap(&b)
+}
+
+func (r *rig) Topics([]string) map[string]Topic { return map[string]Topic{"orders": r.topic} }
+
+func (r *rig) Load(context.Context, []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	return maps.Clone(r.checkpoints), nil
+}
+
+func (r *rig) CommitCheckpoints(context.Context) { maps.Copy(r.checkpoints, r.uncommitted) }
+
+func (r *rig) Refine(_ context.Context, _ route.Partition, offset route.Offset) (route.Offset, bool) {
+	value, _ := r.refinements.Load(offset)
+	refined, found := value.(route.Offset)
+	return refined, found
+}
+
+func (r *rig) round() *Status {
+	r.t.Helper()
+	status, err := r.SyncNow(r.t.Context(), Request{})
+	require.NoError(r.t, err)
+	return status
+}
+
+// expect runs a round, and checks the target offset of the group billing and its problem or state.
+func (r *rig) expect(offset route.Offset, outcome any) {
+	r.t.Helper()
+	g, _ := r.round().Group("billing")
+	require.EqualValues(r.t, outcome, cmp.Or(string(g.Problem), string(g.State)), g.Reason)
+	require.Equal(r.t, offset, r.target.offset("billing"))
+}
+
+func (r *rig) count(kind events.Type) (n int) {
+	for _, e := range r.events.Since(0) {
+		if e.Type == kind {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,324 @@
+package groupsync
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+func TestUnchangedOffsetIsCommittedOnlyBeforeItExpires(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.target.retention = 3 * time.Minute
+		r.expect(50, Exact)
+		time.Sleep(59 * time.Second)
+		r.restart()
+		r.expect(50, Exact)
+		require.Equal(t, 1, r.target.commits)
+		time.Sleep(time.Second)
+		r.source.err = errDown
+		r.expect(50, SourceUnavailable)
+		require.Equal(t, 2, r.target.commits)
+		delete(r.target.offsets, "billing") // the offset has expired anyway
+		r.expect(50, SourceUnavailable)
+	})
+}
+
+func TestRewindIsFollowedOnlyWhileTargetHasSyncedOffset(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.expect(50, Exact)
+	r.restart()
+	r.source.commit("billing", orders(0), 120)
+	r.expect(20, Exact)
+
+	r.target.commit("billing", orders(0), 20) // a consumer has run on the target, and has read nothing
+	r.source.commit("billing", orders(0), 110)
+	r.expect(20, TargetOffsetWins)
+	r.restart()
+	r.expect(20, TargetOffsetWins)
+	r.source.commit("billing", orders(0), 130)
+	r.expect(30, Exact)
+}
+
+func TestResetOnTargetIsKeptUntilGroupMovesOnSource(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.target.commit("billing", orders(0), 1) // from an earlier tool
+	r.expect(50, Exact)
+	kept := r.target.offsets["billing"][orders(0)]
+	kept.Offset = 5 // this tool keeps the metadata string
+	r.target.offsets["billing"][orders(0)] = kept
+	r.expect(5, TargetOffsetWins)
+	r.expect(5, TargetOffsetWins)
+	r.source.commit("billing", orders(0), 151)
+	r.expect(51, Exact)
+}
+
+func TestGroupWithMembersOnTargetIsNotChanged(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.target.commit("billing", orders(0), 7)
+	r.target.listed["billing"] = groups.Listed{ProtocolType: "consumer", State: "Stable"}
+	r.expect(7, ActiveOnTarget)
+	r.target.listed["billing"], r.target.commitErr = groups.Listed{}, groups.ErrActive // a member joins during the round
+	r.expect(7, ActiveOnTarget)
+	g, _ := r.round().Group("billing")
+	require.Equal(t, route.Offset(7), g.Partitions[0].TargetOffset)
+	require.Zero(t, g.LastSync)
+	require.Equal(t, 1, r.count(events.GroupSyncFailed))
+}
+
+func TestClampedGroupIsCorrectedAfterRestartWithoutSource(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.source.commit("billing", orders(0), 250)
+	r.expect(100, Earlier)
+	r.source.commit("billing", orders(0), 270) // the target offset stays the same, but the marker must change
+	r.expect(100, Earlier)
+	r.source.err, r.topic.Partitions = errDown, 0
+	r.restart()
+	r.expect(100, SourceUnavailable)
+	r.mirrored(0, 100, 0, 200)
+	r.expect(170, SourceUnavailable)
+	g, _ := r.round().Group("billing")
+	require.Equal(t, Exact, g.Partitions[0].State)
+}
+
+func TestStaleCheckpointDoesNotDelayExactOffset(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.uncommitted = maps.Clone(r.checkpoints)
+	r.mirrored(0, 100, 0, 10)
+	r.expect(50, Exact)
+}
+
+func TestObstaclesLeaveTargetOffsetUnchanged(t *testing.T) {
+	t.Parallel()
+	recreate := func(c *fakeCluster) {
+		c.topics["orders"] = groups.Topic{ID: route.TopicID{9}, Logs: c.topics["orders"].Logs}
+	}
+	for name, row := range map[string]struct {
+		change func(*rig)
+		want   Problem
+	}{
+		"offset beyond the source": {func(r *rig) { r.source.commit("billing", orders(0), 1001) }, BeyondSourceEnd},
+		"source recreated":         {func(r *rig) { recreate(r.source) }, LogChanged},
+		"source truncated":         {func(r *rig) { r.source.topics["orders"].Logs[0].End = 180 }, LogChanged},
+		"target recreated":         {func(r *rig) { recreate(r.target) }, LogChanged},
+		"target truncated":         {func(r *rig) { r.target.topics["orders"].Logs[0].End = 99 }, LogChanged},
+		"target without leader":    {func(r *rig) { r.target.topics["orders"].Logs[0].Err = kerr.LeaderNotAvailable }, TargetUnavailable},
+		"target down":              {func(r *rig) { r.target.err = errDown }, TargetUnavailable},
+		"no Read on the target":    {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, Unauthorized},
+		"halted":                   {func(r *rig) { r.topic.Suspended = map[int32]string{0: "halted"} }, NotMirroring},
+		"not started":              {func(r *rig) { clear(r.checkpoints) }, NotMirroring},
+		"padding":                  {func(r *rig) { r.checkpoints[orders(0)] = offsets.Checkpoint{SourceOffset: -1, TargetOffset: -1} }, NotMirroring},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			r.expect(50, Exact)
+			r.source.commit("billing", orders(0), 160)
+			row.change(r)
+			r.expect(50, row.want)
+			r.source.err = errDown // the last known state of the source still applies
+			if name != "source truncated" {
+				r.expect(50, SourceUnavailable)
+			}
+		})
+	}
+}
+
+func TestRememberedOffsetIsNotAppliedToRecreatedTopic(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.expect(50, Exact)
+	r.source.topics["orders"], r.source.err = groups.Topic{ID: route.TopicID{9}}, errDown
+	r.mirrored(0, 0, 100, 200)
+	r.restart()
+	r.expect(50, SourceUnavailable)
+}
+
+func TestOffsetIsRaisedToLogStartAndReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.target.topics["orders"].Logs[0].Start = 80
+	r.expect(80, RecordsDeleted)
+	r.source.topics["orders"].Logs[0].Start = 180
+	r.expect(80, Exact)
+}
+
+func TestSharedTargetPartitionGetsLowestOffset(t *testing.T) {
+	t.Parallel()
+	r := rigBetween(t, newFakeCluster("a", 2), newFakeCluster("b", 1))
+	r.mirrored(0, 0, 100, 100)
+	r.mirrored(1, 0, 0, 100)
+	r.source.commit("billing", orders(0), 50)
+	r.expect(0, Earlier) // the group has not read partition 1
+	r.source.err, r.topic.Partitions = errDown, 0
+	r.restart()
+	r.expect(0, SourceUnavailable)
+	r.source.err, r.topic.Partitions = nil, 2
+	r.source.commit("billing", orders(1), 70)
+	r.expect(70, Earlier)
+}
+
+func TestOppositeRoutesDoNotFight(t *testing.T) {
+	t.Parallel()
+	there := newRig(t)
+	back := rigBetween(t, there.target, there.source)
+	back.mirrored(0, 0, 0, 100) // translates every offset to one that is too low
+	for range 2 {
+		there.expect(50, Exact)
+		back.expect(150, CameFromTarget)
+	}
+	back.mirrored(0, 0, 105, 100) // would move the group forward
+	back.expect(150, CameFromTarget)
+	require.Zero(t, back.count(events.GroupSyncFailed))
+
+	there.target.commit("billing", orders(0), 60) // the group has moved to the other cluster
+	back.expect(165, Exact)
+	there.expect(60, CameFromTarget)
+	require.Equal(t, [2]int{1, 1}, [2]int{there.source.commits, there.target.commits})
+}
+
+func TestOffsetPassesAlongChainButNotAroundRing(t *testing.T) {
+	t.Parallel()
+	first := newRig(t)
+	second := rigBetween(t, first.target, newFakeCluster("c", 1))
+	third := rigBetween(t, second.target, first.source)
+	second.mirrored(0, 0, 500, 100)
+	third.mirrored(0, 500, 800, 100)
+	first.expect(50, Exact)
+	second.expect(550, Exact)
+	third.expect(150, CameFromTarget)
+}
+
+func TestSecondRouteToSamePartitionIsReportedAndCanBeForced(t *testing.T) {
+	t.Parallel()
+	first := newRig(t)
+	second := rigBetween(t, newFakeCluster("c", 1), first.target)
+	second.mirrored(0, 0, 100, 100)
+	second.source.commit("billing", orders(0), 30)
+	first.expect(50, Exact)
+	second.expect(50, OtherRoute)
+	_, err := second.SyncNow(t.Context(), Request{Force: "billing"})
+	require.NoError(t, err)
+	second.expect(130, Exact)
+}
+
+func TestRefinedOffsetIsKept(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.checkpoints[orders(0)] = offsets.Checkpoint{SourceOffset: 200, TargetOffset: 90} // without a map
+		r.refinements.Store(route.Offset(150), route.Offset(45))
+		go r.term.refiner.run(t.Context())
+		r.expect(0, Earlier)
+		synctest.Wait()
+		r.expect(45, Exact)
+		r.restart() // without a refiner
+		r.expect(45, Exact)
+		r.source.commit("billing", orders(0), 160)
+		r.expect(45, Earlier)
+		r.source.commit("billing", orders(0), 140)
+		r.expect(0, Earlier)
+	})
+}
+
+func TestUnreachableCoordinatorAffectsOnlyItsGroups(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		for i := range 10 {
+			r.source.commit(fmt.Sprint("other", i), orders(0), 110)
+		}
+		healthy := r.round().Current
+		for i := range 10 {
+			r.source.groupErrs[fmt.Sprint("other", i)] = kerr.CoordinatorNotAvailable
+		}
+		for i := range route.Offset(3) {
+			time.Sleep(r.cfg.Grace)
+			r.source.commit("billing", orders(0), 160+i)
+			r.expect(60+i, Exact)
+			require.Equal(t, min(int(i), 1), r.count(events.GroupSyncFailed))
+		}
+		require.Equal(t, healthy, r.round().Current)
+		clear(r.source.groupErrs)
+		require.Equal(t, time.Now(), r.round().Current)
+	})
+}
+
+func TestSelection(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for _, name := range []string{"excluded", "connect", "__causeway.x", "progress", "partial"} {
+		r.source.commit(name, orders(0), 150)
+	}
+	r.source.listed["connect"] = groups.Listed{ProtocolType: "connect"}
+	r.source.offsets["progress"][orders(0)] = groups.Committed{Offset: 150, Metadata: progressPrefix + "a@b"}
+	r.source.commit("partial", route.Partition{Topic: "audit"}, 3)
+	r.target.commit("only-on-target", orders(0), 1)
+	r.source.groupErrs["hidden"] = kerr.GroupAuthorizationFailed
+	r.restart(".*", "typo.*", "hidden", "connect")
+	r.round()
+	status := r.round()
+	problems := map[string]Problem{}
+	for _, g := range status.Groups {
+		problems[g.Group] = g.Problem
+	}
+	require.Equal(t, map[string]Problem{"billing": "", "partial": TopicNotMirrored, "hidden": Unauthorized}, problems)
+	require.Equal(t, 2, r.target.commits)
+	require.Len(t, status.Unmatched, 2)
+	require.Equal(t, 2, r.count(events.PatternMatchesNothing))
+
+	delete(r.source.offsets, "billing")
+	r.expect(50, "")
+}
+
+func TestRunSyncsAtEveryIntervalWhileLeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		ctx, resign := context.WithCancel(t.Context())
+		go r.Run(ctx)
+		time.Sleep(2 * r.cfg.Interval)
+		synctest.Wait()
+		status, err := r.Status()
+		require.NoError(t, err)
+		require.Equal(t, time.Now(), status.Round)
+		resign()
+		synctest.Wait()
+		_, err = r.SyncNow(t.Context(), Request{})
+		require.ErrorIs(t, err, control.ErrNotLeader)
+	})
+}
+
+// The text of version 1 is stored on target clusters, so it must stay readable.
+func TestMarkerFormat(t *testing.T) {
+	t.Parallel()
+	encode := func(text string) string { return "Causeway" + base64.StdEncoding.EncodeToString([]byte(text)) }
+	m := &marker{offset: 50, exact: true, at: time.Unix(1700000000, 0), cluster: "c", origin: "o", sources: []sourceOffset{{orders(2), 150, "id"}}}
+	text := encode("1,50,true,1700000000,c,o,orders,id,2,150")
+	require.Equal(t, text, m.String())
+	require.Equal(t, m, markerOf(groups.Committed{Offset: 50, Metadata: text}))
+	for _, other := range []string{"", "Causeway!", encode("1,50"), encode("2,50,true,1,c,o"), encode("1,50,true,1,c,o,orders,id,-1,150")} {
+		require.Nil(t, markerOf(groups.Committed{Offset: 50, Metadata: other}), other)
+	}
+	m.sources = make([]sourceOffset, 1000)
+	require.Less(t, len(m.String()), 4096)
+}

@@ -1,0 +1,219 @@
+// The consumer groups view: the sync state of each group, and the offsets of one group.
+import type { JSX } from "preact";
+import { type List, now, type Status } from "./api";
+import { Badge, Pager, Panel, Placeholder, Stat } from "./components";
+import { ActionButton, type Action } from "./dialog";
+import { duration, exact } from "./format";
+import { usePoll } from "./polling";
+import { type ViewLocation, setQuery } from "./router";
+import { Filter, Header } from "./topics";
+
+/** Sync states, most severe first. */
+const states = ["failed", "skipped", "earlier", "exact"];
+
+interface Result {
+  state: string;
+  reason: string;
+  last_sync?: string;
+}
+
+interface GroupPartition extends Result {
+  topic: string;
+  partition: number;
+  source_offset: number;
+  target_topic: string;
+  target_partition: number; // -1 if unknown
+  target_offset: number; // -1 if unknown
+}
+
+interface GroupStatus extends Result {
+  group: string;
+  topics: string[];
+  partition_count: number;
+  exact_count: number;
+  partitions?: GroupPartition[];
+}
+
+interface GroupList extends List<GroupStatus> {
+  sync: { enabled: boolean; interval_seconds: number; age_seconds: number; states: Record<string, number>; problems: string[] };
+}
+
+const size = 50;
+const shownTopics = 3;
+
+const columns: [string, string?][] = [["Group", "group"], ["State", "-state"], ["Topics"], ["Exact partitions", "-partition_count"], ["Last sync", "last_sync"]];
+
+const groupPath = (group: string): string => "groups/" + encodeURIComponent(group);
+const since = (time: string | undefined): string => (time === undefined ? "–" : duration((now() - Date.parse(time)) / 1000) + " ago");
+
+function StateCell({ of }: { of: Result }): JSX.Element {
+  return (
+    <td data-label="State" class="whole">
+      <Badge state={of.state} />
+      {of.reason && <small class="reason">{of.reason}</small>}
+    </td>
+  );
+}
+
+export function Groups({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
+  const filter = loc.query.get("filter") ?? "";
+  const sort = loc.query.get("sort") ?? "-state";
+  const pages = (loc.query.get("after") ?? "").split("\n").filter(Boolean); // cursors of the pages visited so far
+  const query = new URLSearchParams({ limit: String(size), filter, sort, after: pages.at(-1) ?? "" });
+  const { data, error } = usePoll<GroupList>(status.role === "worker" ? null : "groups?" + query.toString());
+  if (status.role === "worker" || data?.sync.enabled === false) {
+    return (
+      <Panel title="Consumer groups" id="groups">
+        <p class="quiet">
+          {status.role === "worker"
+            ? "This is one worker of a cluster. Open a controller's web UI to see the consumer groups."
+            : "Consumer group sync is off. Set --groups or route.sync.groups.include, so that consumers can continue on the target."}
+        </p>
+      </Panel>
+    );
+  }
+  return (
+    <>
+      <Panel title="Group sync" id="group-sync">
+        {data ? <Summary of={data.sync} /> : <Placeholder error={error} />}
+      </Panel>
+      <Panel title="Consumer groups" id="groups">
+        <Filter loc={loc} value={filter} states={states} />
+        {error && data && <Placeholder error={error} />}
+        {data && data.items.length > 0 ? (
+          <GroupTable groups={data.items} sort={sort} loc={loc} />
+        ) : (
+          <Placeholder error={error} empty={data && (filter ? "No groups match the filter." : "No selected group has committed offsets on the source.")} />
+        )}
+        <Pager
+          back={pages.length > 0}
+          next={Boolean(data?.next)}
+          onBack={() => setQuery(loc, { after: pages.slice(0, -1).join("\n") })}
+          onNext={() => setQuery(loc, { after: [...pages, data!.next].join("\n") })}
+        />
+      </Panel>
+    </>
+  );
+}
+
+function Summary({ of: sync }: { of: GroupList["sync"] }): JSX.Element {
+  return (
+    <>
+      <span class="badges">{states.map((s) => (sync.states[s] ? <Badge key={s} state={s} n={sync.states[s]} /> : null))}</span>
+      <dl class="stats">
+        <Stat name="Sync age" value={duration(sync.age_seconds)} note="of the group that has waited longest" />
+        <Stat name="Interval" value={duration(sync.interval_seconds)} />
+      </dl>
+      {sync.problems.length > 0 && (
+        <ul class="problems">
+          {sync.problems.map((problem) => (
+            <li key={problem}>
+              <Badge state="warning" /> <span class="reason">{problem}</span>
+            </li>
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}
+
+function GroupTable({ groups, sort, loc }: { groups: GroupStatus[]; sort: string; loc: ViewLocation }): JSX.Element {
+  return (
+    <div class="scroll">
+      <table class="wide">
+        <thead>
+          <tr>
+            {columns.map(([name, key]) => (
+              <Header key={name} name={name} sorts={key} sort={sort} onSort={(to) => setQuery(loc, { sort: to, after: "" })} />
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {groups.map((g) => (
+            <tr key={g.group}>
+              <th scope="row" class="name">
+                <a href={"#/" + groupPath(g.group)}>{g.group}</a>
+              </th>
+              <StateCell of={g} />
+              <td data-label="Topics">
+                {g.topics.slice(0, shownTopics).join(", ")}
+                {g.topics.length > shownTopics && ` and ${g.topics.length - shownTopics} more`}
+              </td>
+              <td data-label="Exact partitions" class="number">
+                {exact(g.exact_count)} of {exact(g.partition_count)}
+              </td>
+              <td data-label="Last sync" class="number">
+                {since(g.last_sync)}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+const forceSync = (group: string): Action => ({
+  title: `Replace the target offsets of ${group}`,
+  description:
+    "The offsets that a consumer or another route has committed on the target are replaced with the translated source offsets. " +
+    "The group may read records again. Nothing changes while the group has members on the target.",
+  verb: "Replace",
+  destructive: true,
+  method: "POST",
+  path: groupPath(group) + "/sync?force=true",
+  done: "The sync has run. The table shows the result.",
+});
+
+export function Group({ name }: { name: string }): JSX.Element {
+  const { data: group, error } = usePoll<GroupStatus>(groupPath(name));
+  if (!group) return <Placeholder error={error} />;
+  return (
+    <Panel title="Offsets" id="offsets" aside={<ActionButton label="Force sync" action={() => forceSync(name)} />}>
+      {error && <Placeholder error={error} />}
+      <p>
+        <Badge state={group.state} /> <span class="reason">{group.reason}</span>
+      </p>
+      <div class="scroll">
+        <table class="wide">
+          <thead>
+            <tr>
+              {["Partition", "Source offset", "Target offset", "State", "Last sync"].map((title) => (
+                <th key={title} scope="col">
+                  {title}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {group.partitions?.map((p) => (
+              <PartitionRow key={`${p.topic}-${p.partition}`} of={p} />
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </Panel>
+  );
+}
+
+function PartitionRow({ of: p }: { of: GroupPartition }): JSX.Element {
+  const [source, target] = [`${p.topic}-${p.partition}`, `${p.target_topic}-${p.target_partition}`];
+  return (
+    <tr>
+      <th scope="row" class="name">
+        {source}
+        {p.target_partition >= 0 && target !== source && <small>→ {target}</small>}
+      </th>
+      <td data-label="Source offset" class="number">
+        {exact(p.source_offset)}
+      </td>
+      <td data-label="Target offset" class="number">
+        {p.target_offset < 0 ? "–" : exact(p.target_offset)}
+      </td>
+      <StateCell of={p} />
+      <td data-label="Last sync" class="number">
+        {since(p.last_sync)}
+      </td>
+    </tr>
+  );
+}

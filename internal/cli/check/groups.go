@@ -1,0 +1,101 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// checkGroups checks the patterns and the ACLs of consumer group sync.
+func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) {
+	patterns := p.file.Route.Sync.Groups.Selection()
+	if !patterns.Enabled() {
+		return
+	}
+	client, err := groups.NewClient(source.cfg, requestTimeout, hclog.NewNullLogger())
+	var listing groups.Listing
+	if err == nil {
+		defer client.Close()
+		listing, err = client.List(ctx)
+	}
+	if err != nil || listing.Err != nil {
+		p.add(source.failure(result{Key: selection.GroupsKey, Value: strings.Join(p.file.Route.Sync.Groups.Include, ",")}, cmp.Or(err, listing.Err)))
+		return
+	}
+	maps.DeleteFunc(listing.Groups, func(_ string, g groups.Listed) bool { return !g.Consumes() })
+	names := slices.Sorted(maps.Keys(listing.Groups))
+	for _, problem := range patterns.Check(names) {
+		p.add(result{Warning, problem.Key, problem.Text, problem.Reason, cmp.Or(problem.Hint, "correct the pattern, or grant Describe on the groups")})
+	}
+	selected := slices.DeleteFunc(append(names, patterns.Names()...), func(name string) bool { return !patterns.Selects(name) })
+	slices.Sort(selected)
+	selected = slices.Compact(selected)
+
+	fetched := client.Fetch(ctx, selected)
+	p.addDeniedGroups(source, "Describe", slices.DeleteFunc(slices.Clone(selected), func(name string) bool {
+		return cluster.Classify(fetched[name].Err) != cluster.Authorization
+	}))
+	p.addDeniedGroups(target, "Read", target.unreadableGroups(ctx, selected))
+	if p.file.Route.Loops == config.LoopsDrop {
+		p.add(result{
+			Warning, selection.GroupsKey, "route.loops: drop",
+			"a synced offset accounts only for the records that this route has copied, so a group can skip records that were produced on the target",
+			"let producers write to one cluster at a time, or give the copies their own names with route.topics.rename",
+		})
+	}
+	p.add(result{OK, "route.sync.groups", strconv.Itoa(len(selected)), "consumer groups checked", ""})
+}
+
+// addDeniedGroups reports the groups on which the principal lacks an ACL.
+func (p *checker) addDeniedGroups(c *clusterInfo, operation string, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	key, reason := sourceACLKey, p.denial(c.role, cluster.GroupACL(operation, names[0]))
+	if c.role == cluster.RoleTarget {
+		key = targetACLKey
+	}
+	if len(names) > 1 {
+		reason += ", and on " + human.Plural(len(names)-1, "other group")
+	}
+	p.add(result{Error, key, "no " + operation + " on groups", reason + ": the offsets cannot be synced", "grant " + operation + " on the groups"})
+}
+
+// unreadableGroups returns the groups on which the principal lacks Read, which committing offsets requires. It sends a
+// heartbeat of a member that does not exist. That changes nothing and needs the same ACL, and any broker checks it.
+func (s *clusterInfo) unreadableGroups(ctx context.Context, names []string) (unreadable []string) {
+	denied := make([]bool, len(names))
+	var requests errgroup.Group
+	requests.SetLimit(maxConcurrentDials)
+	for i, name := range names {
+		requests.Go(func() error {
+			req := kmsg.NewPtrHeartbeatRequest()
+			req.Group, req.MemberID = name, "causeway-check"
+			r, _ := s.client.Request(ctx, -1, req) // other checks report an unreachable cluster
+			resp, ok := r.(*kmsg.HeartbeatResponse)
+			denied[i] = ok && resp.ErrorCode == kerr.GroupAuthorizationFailed.Code
+			return nil
+		})
+	}
+	_ = requests.Wait() // the requests return no errors
+	for i, name := range names {
+		if denied[i] {
+			unreadable = append(unreadable, name)
+		}
+	}
+	return unreadable
+}
