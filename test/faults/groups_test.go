@@ -233,11 +233,10 @@ func groupContinuesOnTarget(t *testing.T, src, dst *kafkatest.Cluster) {
 // They also need one OffsetFetch request per group.
 func TestActiveGroupIsProtectedByItsCoordinator(t *testing.T) {
 	t.Parallel()
-	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	dst := kafkatest.Shared(t, kafkatest.Kafka4)
 	const offsetCommit, offsetFetch, findCoordinator, listGroups = 8, 9, 10, 16
 	dst.Broker(0).Proxy().LimitVersions(map[int16]int16{offsetCommit: 3, offsetFetch: 3, findCoordinator: 1, listGroups: 1})
-	r := newGroupRoute(t, k, dst)
+	r := newGroupRoute(t, kafkatest.Shared(t, kafkatest.Kafka3), dst)
 	r.args = append(r.args, "--target", strings.Join(dst.ProxyBootstrap(), ","))
 	group := r.prefix + "billing"
 	r.source.commit(t, group, 1000)
