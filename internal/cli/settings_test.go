@@ -168,7 +168,7 @@ func TestUnknownKeysHideNoWrongValues(t *testing.T) {
 	_, err := load(t, "--config", writeFile(t, `
 route:
   sorce: {bootstrap: [a:1]}
-  target: {bootstrap: ["b"], sasl: {mechanism: GSSAPI}}
+  target: {bootstrap: ["b"], sasl: {mechanism: NTLM}}
   topics: {include: ["(", orders], discover_interval: 0s, partition_mismatch: maybe}
   start: soon
   on: {diverged: resend}
@@ -178,7 +178,7 @@ log: {level: loud}
 `))
 	for _, want := range []string{
 		"route.sorce: unknown key", "worker.stream: unknown key", "worker.commit_interval: expected a duration", // parse errors
-		`route.target (--target): bootstrap "b"`, "GSSAPI", "route.topics.include[0]", "route.topics.discover_interval", "partition_mismatch", "route.start", "route.on.diverged",
+		`route.target (--target): bootstrap "b"`, "NTLM", "route.topics.include[0]", "route.topics.discover_interval", "partition_mismatch", "route.start", "route.on.diverged",
 		"worker.fetchers", "worker.memory", "server.listen", "log.level",
 	} {
 		require.ErrorContains(t, err, want)
@@ -210,7 +210,7 @@ func TestEmptyRenameKeepsTopicNames(t *testing.T) {
 func TestInvalidPropertiesCauseNoFollowUpError(t *testing.T) {
 	t.Parallel()
 	properties := filepath.Join(t.TempDir(), "client.properties")
-	require.NoError(t, os.WriteFile(properties, []byte("bootstrap.servers=a:1\nsecurity.protocol=SASL_SLS\nsasl.mechanism=GSSAPI\nssl.protcol=TLS\n"), 0o600))
+	require.NoError(t, os.WriteFile(properties, []byte("bootstrap.servers=a:1\nsecurity.protocol=SASL_SLS\nsasl.mechanism=NTLM\nssl.protcol=TLS\n"), 0o600))
 	for _, file := range []string{properties, properties + ".absent"} {
 		_, err := load(t, "--source-config", file, "--topics", "t")
 		require.ErrorContains(t, err, "--source-config")
@@ -218,7 +218,7 @@ func TestInvalidPropertiesCauseNoFollowUpError(t *testing.T) {
 		require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is configured")
 	}
 	_, err := load(t, "--source-config", properties, "--topics", "t")
-	for _, want := range []string{"security.protocol", `sasl.mechanism "GSSAPI"`, "ssl.protcol"} {
+	for _, want := range []string{"security.protocol", `sasl.mechanism "NTLM"`, "ssl.protcol"} {
 		require.ErrorContains(t, err, want)
 	}
 }

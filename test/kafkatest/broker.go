@@ -117,6 +117,7 @@ func (b *Broker) configure() error {
 	if err != nil {
 		return err
 	}
+	in.Flags = append(in.Flags, b.cluster.opts.JavaOptions...)
 	b.Args, err = in.Broker(b.Dir, b.cluster.opts.Heap, b.properties())
 	return err
 }

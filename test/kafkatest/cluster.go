@@ -33,6 +33,8 @@ type Options struct {
 	Secure bool
 	// Heap is each broker's maximum heap size, in the format of Java's -Xmx. Default: 512m.
 	Heap string
+	// JavaOptions are added to the command line of each broker's JVM.
+	JavaOptions []string
 }
 
 // Cluster is a running Kafka cluster.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -150,6 +151,10 @@ func (s *clusterInfo) checkOwnCertificate(r *Report) {
 // failure converts a connection error or a request error into a report entry with severity Error.
 func (s *clusterInfo) failure(at result, err error) result {
 	at.Severity, at.Reason, at.Fix = Error, cause(err), "check the broker's log"
+	if login, ok := errors.AsType[*auth.Error](err); ok { // the broker was not involved
+		at.Reason, at.Fix = login.Reason, login.Fix
+		return at
+	}
 	switch cluster.Classify(err) {
 	case cluster.Unreachable:
 		at.Fix = "check that the broker is running, and check the address and the network"

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,11 @@ const (
 	RoleTarget = "target"
 )
 
-// WithRole returns a copy of the configuration whose errors name the cluster as the route's source or target.
+// WithRole returns a copy of the configuration whose errors name the cluster as the route's source or target. All
+// clients that are created from that copy share their tokens and tickets, so do not change its SASL settings.
 func (c Config) WithRole(role string) Config {
 	c.role = role
-	return c
+	return c.withSharedLogin()
 }
 
 // Label names the cluster in error messages, such as "target cluster dca1".
@@ -65,6 +67,12 @@ func (c Config) Identity() Identity {
 	switch {
 	case c.SASL.DelegationToken:
 		id.Principal = "<owner of the delegation token>"
+	case strings.EqualFold(c.SASL.Mechanism, mechanismMSK):
+		id.Principal = "<IAM identity " + cmp.Or(c.SASL.RoleARN, "of the AWS credentials") + ", which needs an IAM policy instead of an ACL>"
+	case strings.EqualFold(c.SASL.Mechanism, mechanismKerberos):
+		// Kafka's default rule removes the host and the realm.
+		name, _, _ := strings.Cut(strings.ReplaceAll(c.SASL.Principal, "/", "@"), "@")
+		id.Principal = "User:" + name
 	case strings.EqualFold(c.SASL.Mechanism, mechanismOAuth):
 		id.Principal = "<subject of the OAUTHBEARER token>"
 	case c.SASL.Mechanism != "":

@@ -55,7 +55,7 @@ type Admin struct {
 
 // NewAdmin returns an Admin without connecting. An invalid configuration is reported by the first call.
 func NewAdmin(cfg Config, log hclog.Logger) *Admin {
-	return &Admin{cfg: cfg, log: log, semaphore: make(chan struct{}, 1), metadataDelay: 5 * time.Second}
+	return &Admin{cfg: cfg.withSharedLogin(), log: log, semaphore: make(chan struct{}, 1), metadataDelay: 5 * time.Second}
 }
 
 // Topics lists all topics that the principal may describe.
@@ -291,7 +291,7 @@ func (a *Admin) session(ctx context.Context) (s *session, fresh bool, err error)
 
 // open creates a session. Calling Close or canceling ctx aborts the connection attempt.
 func (a *Admin) open(ctx context.Context) (*session, error) {
-	s := &session{dialer: newSessionDialer(ctx, a.cfg)}
+	s := &session{dialer: newSessionDialer(hclog.WithContext(ctx, a.log, "cluster", a.cfg.Name), a.cfg)}
 	a.mu.Lock()
 	if a.closed {
 		a.mu.Unlock()
@@ -303,6 +303,7 @@ func (a *Admin) open(ctx context.Context) (*session, error) {
 	stop := context.AfterFunc(ctx, s.dialer.abort)
 	defer stop()
 	if err := s.connect(a.cfg); err != nil {
+		ReportLoginFailure(s.dialer.mechanism, err)
 		a.drop(s)
 		return nil, err
 	}

@@ -433,7 +433,7 @@ func TestAdminCloseEndsCalls(t *testing.T) {
 func TestAdminWrongConfig(t *testing.T) {
 	t.Parallel()
 	for name, cfg := range map[string]Config{
-		"mechanism":  {Bootstrap: []string{"127.0.0.1:1"}, SASL: SASL{Mechanism: "GSSAPI"}},
+		"mechanism":  {Bootstrap: []string{"127.0.0.1:1"}, SASL: SASL{Mechanism: "NTLM"}},
 		"no brokers": {},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 )
 
 // Class is a category of errors. The class of an error determines whether a retry can help.
@@ -25,7 +27,7 @@ const (
 	// coordinator. The error is retriable.
 	Unreachable
 	// Authentication means that TLS or SASL authentication failed. A retry helps only after the certificates or
-	// passwords have changed.
+	// passwords have changed, or after the issuer of the tokens has recovered.
 	Authentication
 	// Authorization means that the principal lacks an ACL, which an operator must grant.
 	Authorization
@@ -59,7 +61,8 @@ func Classify(err error) Class {
 		return classOfCode(code)
 	}
 	var authentication *AuthenticationError
-	if isTLS(err) || errors.As(err, &authentication) {
+	var credential *auth.Error
+	if isTLS(err) || errors.As(err, &authentication) || errors.As(err, &credential) {
 		return Authentication
 	}
 	var configuration sarama.ConfigurationError

@@ -1,5 +1,7 @@
 package cluster
 
+import "time"
+
 // Config describes how to connect to one Kafka cluster. With only Bootstrap set, it describes a plaintext cluster
 // without authentication. A Config is safe to print, log and marshal, because its secrets are masked.
 type Config struct {
@@ -22,6 +24,8 @@ type Config struct {
 	java bool
 	// role is RoleSource or RoleTarget, or empty if the cluster is not part of a route. See WithRole.
 	role string
+	// login is nil unless the copies of this Config share one SASL mechanism. See WithRole.
+	login *sharedLogin
 }
 
 // DefaultClientID is the client ID that is used when Config.ClientID is empty.
@@ -76,7 +80,8 @@ type Store struct {
 
 // SASL configures SASL authentication.
 type SASL struct {
-	// Mechanism is PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Empty disables SASL.
+	// Mechanism is PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI (Kerberos) or AWS_MSK_IAM. Empty
+	// disables SASL.
 	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism,omitempty"`
 	// Username is the user name for PLAIN and SCRAM.
 	Username string `json:"username,omitempty" yaml:"username,omitempty"`
@@ -92,18 +97,76 @@ type SASL struct {
 	TokenFile string `json:"token_file,omitempty" yaml:"token_file,omitempty"`
 	// TokenEndpoint is the URL that issues tokens for the OAuth client credentials grant (RFC 6749 §4.4).
 	TokenEndpoint string `json:"token_endpoint,omitempty" yaml:"token_endpoint,omitempty"`
-	// ClientID is the OAuth client ID for the token endpoint.
+	// ClientID is the OAuth client ID for the token endpoint, or the client ID of an Azure identity.
 	ClientID string `json:"client_id,omitempty" yaml:"client_id,omitempty"`
 	// ClientSecret is the OAuth client secret for the token endpoint.
 	ClientSecret Secret `json:"client_secret,omitempty" yaml:"client_secret,omitempty"`
 	// ClientSecretFile is a file that contains ClientSecret.
 	ClientSecretFile string `json:"client_secret_file,omitempty" yaml:"client_secret_file,omitempty"`
-	// Scope is the OAuth scope to request from the token endpoint.
+	// Assertion authenticates the client to the token endpoint with a JWT instead of a secret.
+	Assertion Assertion `json:"assertion,omitzero" yaml:"assertion,omitempty"`
+	// Scope is the OAuth scope to request. The default for Azure is that of the Event Hubs namespace in bootstrap.
 	Scope string `json:"scope,omitempty" yaml:"scope,omitempty"`
 	// Extensions are sent with an OAUTHBEARER token (KIP-342).
 	Extensions map[string]string `json:"extensions,omitempty" yaml:"extensions,omitempty"`
+	// Provider is google or azure. OAUTHBEARER then uses the identity that this cloud gives to the pod or host.
+	Provider string `json:"provider,omitempty" yaml:"provider,omitempty"`
+	// TenantID is the tenant of an Azure workload identity. The default is AZURE_TENANT_ID.
+	TenantID string `json:"tenant_id,omitempty" yaml:"tenant_id,omitempty"`
+	// Principal is the Kerberos principal, such as mirror@EXAMPLE.COM. For Google, it replaces the email address of
+	// the service account.
+	Principal string `json:"principal,omitempty" yaml:"principal,omitempty"`
+	// KeytabFile is the keytab with the keys of the Kerberos principal.
+	KeytabFile string `json:"keytab_file,omitempty" yaml:"keytab_file,omitempty"`
+	// ServiceName is the first part of the Kerberos principals of the brokers. The default is "kafka".
+	ServiceName string `json:"service_name,omitempty" yaml:"service_name,omitempty"`
+	// Krb5ConfigFile is the Kerberos configuration. The default is KRB5_CONFIG, or else /etc/krb5.conf.
+	Krb5ConfigFile string `json:"krb5_config_file,omitempty" yaml:"krb5_config_file,omitempty"`
+	// Region is the AWS region of an MSK cluster. The default comes from the bootstrap addresses, or else from the
+	// environment.
+	Region string `json:"region,omitempty" yaml:"region,omitempty"`
+	// Profile is the AWS profile to use instead of the default credentials.
+	Profile string `json:"profile,omitempty" yaml:"profile,omitempty"`
+	// RoleARN is an IAM role to assume for AWS_MSK_IAM.
+	RoleARN string `json:"role_arn,omitempty" yaml:"role_arn,omitempty"`
+	// RoleSessionName names the sessions of an IAM role. The default is "causeway".
+	RoleSessionName string `json:"role_session_name,omitempty" yaml:"role_session_name,omitempty"`
+	// ExternalID is the external ID that the trust policy of the IAM role requires.
+	ExternalID Secret `json:"external_id,omitempty" yaml:"external_id,omitempty"`
+	// STSRegion is the AWS region in which the IAM role is assumed. The default is the region of the cluster.
+	STSRegion string `json:"sts_region,omitempty" yaml:"sts_region,omitempty"`
 	// Unsecured generates unsigned tokens, which only test brokers accept.
 	Unsecured *Unsecured `json:"-" yaml:"-"`
+}
+
+// Assertion configures a client assertion (RFC 7523, KIP-1258): a file with a signed JWT, or a key to sign one with.
+type Assertion struct {
+	// File contains a signed JWT, such as a Kubernetes service account token.
+	File string `json:"file,omitempty" yaml:"file,omitempty"`
+	// KeyFile contains the RSA or EC private key, in PEM format, that signs each assertion.
+	KeyFile string `json:"key_file,omitempty" yaml:"key_file,omitempty"`
+	// KeyPassword decrypts an encrypted private key.
+	KeyPassword Secret `json:"key_password,omitempty" yaml:"key_password,omitempty"`
+	// KeyPasswordFile is a file that contains KeyPassword.
+	KeyPasswordFile string `json:"key_password_file,omitempty" yaml:"key_password_file,omitempty"`
+	// KeyID is the kid header, by which the token endpoint finds the public key.
+	KeyID string `json:"key_id,omitempty" yaml:"key_id,omitempty"`
+	// Algorithm is the signature algorithm, such as PS256. The default is RS256 for an RSA key and ES256 for a P-256 key.
+	Algorithm string `json:"algorithm,omitempty" yaml:"algorithm,omitempty"`
+	// Issuer is the iss claim. The default is the client ID.
+	Issuer string `json:"issuer,omitempty" yaml:"issuer,omitempty"`
+	// Subject is the sub claim. The default is the client ID.
+	Subject string `json:"subject,omitempty" yaml:"subject,omitempty"`
+	// Audience is the aud claim. The default is the URL of the token endpoint.
+	Audience string `json:"audience,omitempty" yaml:"audience,omitempty"`
+	// TemplateFile is a JSON file with further JWT fields in the objects "header" and "payload".
+	TemplateFile string `json:"template_file,omitempty" yaml:"template_file,omitempty"`
+	// BearerGrant sends the assertion as a jwt-bearer grant (KIP-1139) instead of as client credentials.
+	BearerGrant bool `json:"bearer_grant,omitempty" yaml:"bearer_grant,omitempty"`
+	// Lifetime is how long an assertion is valid, and Backdate is how long before its creation it becomes valid. 0 selects
+	// the default. They can only be set in a properties file.
+	Lifetime time.Duration `json:"-" yaml:"-"`
+	Backdate time.Duration `json:"-" yaml:"-"`
 }
 
 func (c Config) clientID() string {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 )
 
 // DialError reports that the TCP connection or the TLS handshake to an address failed.
@@ -68,6 +70,9 @@ func DescribeSASLFailure(mechanism, user string, cause error, brokerMessage stri
 	if user != "" {
 		text += " for user " + user
 	}
+	if explained, ok := errors.AsType[*auth.Error](cause); ok {
+		return text + ": " + explained.Error()
+	}
 	code, ok := errors.AsType[*kerr.Error](cause)
 	if !ok {
 		return fmt.Sprintf("%s: %v (check the sasl settings)", text, cause)
@@ -80,7 +85,12 @@ func DescribeSASLFailure(mechanism, user string, cause error, brokerMessage stri
 	case errors.Is(code, kerr.UnsupportedSaslMechanism):
 		advice = "check sasl.mechanism"
 	case strings.EqualFold(mechanism, mechanismOAuth):
-		advice = "check the token settings"
+		advice = "check the token settings and the clock of this host"
+	case strings.EqualFold(mechanism, mechanismMSK):
+		advice = "check that sasl.region is the cluster's region, that the IAM policy allows kafka-cluster:Connect, and " +
+			"the clock of this host"
+	case strings.EqualFold(mechanism, mechanismKerberos):
+		advice = "check sasl.service_name, the clocks of this host and of the broker, and the broker's keytab"
 	}
 	if brokerMessage != "" {
 		text += ": " + strings.TrimPrefix(brokerMessage, "Authentication failed: ")
@@ -91,11 +101,18 @@ func DescribeSASLFailure(mechanism, user string, cause error, brokerMessage stri
 // explainConnect shortens an error from sarama.NewClient to a single cause. The original error lists one failure for
 // each bootstrap address. errors.Is and errors.As still find all the failures.
 func (c Config) explainConnect(err error) error {
+	prefix := "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": "
+	if failure, ok := errors.AsType[*AuthenticationError](err); ok {
+		return &rewordedError{message: prefix + failure.Error(), err: err}
+	}
+	if explained, ok := errors.AsType[*auth.Error](err); ok {
+		return &rewordedError{message: prefix + DescribeSASLFailure(c.SASL.Mechanism, "", explained, ""), err: err}
+	}
 	if code, ok := protocolCode(err); ok && classOfCode(code) == Authentication {
 		_, rest, _ := strings.Cut(err.Error(), sarama.KError(code).Error()+": ")
 		brokerMessage, _, _ := strings.Cut(rest, "\n")
 		failure := DescribeSASLFailure(c.SASL.Mechanism, c.SASL.Username, kerr.ErrorForCode(code), brokerMessage)
-		return &rewordedError{message: "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": " + failure, err: err}
+		return &rewordedError{message: prefix + failure, err: err}
 	}
 	var cause error
 	if broker, ok := errors.AsType[*BrokerError](err); ok {

@@ -118,7 +118,7 @@ func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
 
 // apply copies the login module's options into s. The module must match the SASL mechanism.
 func (l *loginModule) apply(s *SASL) error {
-	class := l.module[strings.LastIndexByte(l.module, '.')+1:]
+	class := simpleName(l.module)
 	var matches bool
 	var read func(*SASL, option) bool
 	switch class {
@@ -128,8 +128,15 @@ func (l *loginModule) apply(s *SASL) error {
 		matches, read = s.Mechanism == mechanismScram256 || s.Mechanism == mechanismScram512, readScram
 	case "OAuthBearerLoginModule":
 		matches, read = s.Mechanism == mechanismOAuth, readOAuth
+		if s.Mechanism == mechanismMSK { // selected by the callback handler class
+			matches, read = true, readAWS
+		}
+	case "Krb5LoginModule":
+		matches, read = s.Mechanism == mechanismKerberos, readKerberos
+	case "IAMLoginModule":
+		matches, read = s.Mechanism == mechanismMSK, readAWS
 	default:
-		return fmt.Errorf("the login module %s is not supported; use PlainLoginModule, ScramLoginModule or OAuthBearerLoginModule", class)
+		return fmt.Errorf("the login module %s is not supported", class)
 	}
 	if !matches {
 		return fmt.Errorf("the login module %s does not match the mechanism %s", class, s.Mechanism)
@@ -185,8 +192,10 @@ func readOAuth(s *SASL, o option) bool {
 		s.ClientSecret = Secret(o.value)
 	case "scope":
 		s.Scope = o.value
+	case "tenantId":
+		s.TenantID = o.value
 	default:
-		return readUnsecured(s, o)
+		return readStrimzi(s, o) || readUnsecured(s, o)
 	}
 	return true
 }

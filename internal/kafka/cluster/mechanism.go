@@ -2,12 +2,17 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"strings"
+	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 )
 
 // The supported SASL mechanisms.
@@ -16,11 +21,39 @@ const (
 	mechanismScram256 = "SCRAM-SHA-256"
 	mechanismScram512 = "SCRAM-SHA-512"
 	mechanismOAuth    = "OAUTHBEARER"
+	mechanismKerberos = "GSSAPI"
+	// mechanismMSK is sent as OAUTHBEARER. The IAM listener of Amazon MSK accepts both, and sarama has only the latter.
+	mechanismMSK = "AWS_MSK_IAM"
+
+	mechanismHint = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM"
 )
 
+// sharedLogin holds the mechanism of a Config and of its copies, so that their clients share tokens and tickets.
+type sharedLogin struct {
+	once      sync.Once
+	mechanism sasl.Mechanism
+	err       error
+}
+
+// withSharedLogin returns a Config whose copies all use one mechanism. Do not change its SASL settings afterwards.
+func (c Config) withSharedLogin() Config {
+	if c.login == nil && c.SASL.Mechanism != "" {
+		c.login = &sharedLogin{}
+	}
+	return c
+}
+
 // Mechanism returns the SASL mechanism, or nil if SASL is disabled. The mechanism reads password and token files for
-// each connection. Reuse it for all connections of a client, because it caches the token from the token endpoint.
+// each connection. Reuse it for all connections of a client, because it caches tokens and tickets.
 func (c Config) Mechanism() (sasl.Mechanism, error) {
+	if c.login == nil {
+		return c.newMechanism()
+	}
+	c.login.once.Do(func() { c.login.mechanism, c.login.err = c.newMechanism() })
+	return c.login.mechanism, c.login.err
+}
+
+func (c Config) newMechanism() (sasl.Mechanism, error) {
 	s := c.SASL
 	switch strings.ToUpper(s.Mechanism) {
 	case "":
@@ -34,14 +67,21 @@ func (c Config) Mechanism() (sasl.Mechanism, error) {
 		return scram.Sha256(s.scram), nil
 	case mechanismScram512:
 		return scram.Sha512(s.scram), nil
-	case mechanismOAuth:
-		token := c.tokenSource()
-		return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
-			text, err := token(ctx)
-			return oauth.Auth{Token: text, Extensions: s.Extensions}, err
-		}), nil
+	case mechanismOAuth, mechanismMSK:
+		return bearer{TokenSource: c.tokenSource(), extensions: s.Extensions}, nil
+	case mechanismKerberos:
+		return s.kerberos().Mechanism(), nil
 	default:
 		return nil, c.withUserKey(unknownMechanism(s.Mechanism))
+	}
+}
+
+// ReportLoginFailure makes a mechanism renew its token or ticket early if err shows that a broker rejected it. Without
+// this, a revoked token would be used for most of its lifetime.
+func ReportLoginFailure(m sasl.Mechanism, err error) {
+	renewable, ok := m.(interface{ Rejected() })
+	if code, _ := protocolCode(err); ok && code == kerr.SaslAuthenticationFailed.Code {
+		renewable.Rejected()
 	}
 }
 
@@ -51,14 +91,45 @@ func (s SASL) scram(context.Context) (scram.Auth, error) {
 	return scram.Auth{User: s.Username, Pass: password, IsToken: s.DelegationToken}, err
 }
 
+func (s SASL) kerberos() auth.Kerberos {
+	return auth.Kerberos{Principal: s.Principal, Keytab: s.KeytabFile, ServiceName: s.ServiceName, ConfigFile: s.Krb5ConfigFile}
+}
+
+// bearer is the OAUTHBEARER mechanism (RFC 7628).
+type bearer struct {
+	auth.TokenSource
+	extensions map[string]string
+}
+
+// Name implements sasl.Mechanism.
+func (bearer) Name() string { return mechanismOAuth }
+
+// Authenticate implements sasl.Mechanism.
+func (b bearer) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
+	token, err := b.Token(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	_, first, err := oauth.Auth{Token: token, Extensions: b.extensions}.AsMechanism().Authenticate(ctx, address)
+	return &bearerSession{}, first, err
+}
+
+// bearerSession is one OAUTHBEARER exchange after the token was sent.
+type bearerSession struct{ rejected bool }
+
+// Challenge acknowledges a rejection (RFC 7628 §3.2.3). Only then does the broker send its error code and the reason.
+func (s *bearerSession) Challenge(challenge []byte) (done bool, response []byte, err error) {
+	switch {
+	case s.rejected:
+		return false, nil, errors.New("the broker rejected the token without an error code")
+	case len(challenge) == 0:
+		return true, nil, nil
+	}
+	s.rejected = true
+	return false, []byte{1}, nil
+}
+
 // unknownMechanism returns the error for an unsupported SASL mechanism.
 func unknownMechanism(name string) *ConfigError {
-	reason := "this mechanism is not supported"
-	if strings.EqualFold(name, "GSSAPI") {
-		reason = "Kerberos is not supported"
-	}
-	return &ConfigError{
-		Key: "sasl.mechanism", Value: name, Reason: reason,
-		Hint: "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or a listener with TLS client certificates",
-	}
+	return &ConfigError{Key: "sasl.mechanism", Value: name, Reason: "this mechanism is not supported", Hint: mechanismHint}
 }

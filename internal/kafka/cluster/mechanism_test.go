@@ -109,12 +109,12 @@ func newEndpoint(t *testing.T, start func(http.Handler) *httptest.Server) *endpo
 	return e
 }
 
-// A token is fetched once and cached for 80% of its lifetime.
+// A token is fetched once and cached for 75% of its lifetime.
 func TestTokenEndpoint(t *testing.T) {
 	t.Parallel()
 	e := newEndpoint(t, httptest.NewServer)
 	s := SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecretFile: write(t, "s", "s3cret\n"), Scope: "a b"}
-	token := Config{SASL: s}.tokenSource()
+	token := Config{SASL: s}.tokenSource().Token
 	for range 3 {
 		got, err := token(t.Context())
 		require.NoError(t, err)
@@ -123,7 +123,7 @@ func TestTokenEndpoint(t *testing.T) {
 	require.EqualValues(t, 1, e.requested.Load())
 
 	e.body = map[string]any{"access_token": "brief"} // a token without expires_in is not cached
-	token = Config{SASL: s}.tokenSource()
+	token = Config{SASL: s}.tokenSource().Token
 	for range 2 {
 		got, err := token(t.Context())
 		require.NoError(t, err)
@@ -143,7 +143,7 @@ func TestWaitingForTokenHonoursContext(t *testing.T) {
 		_, _ = io.WriteString(w, `{"access_token":"t","expires_in":60}`)
 	}))
 	defer e.Close()
-	source := Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecret: "s3cret"}}.tokenSource()
+	source := Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecret: "s3cret"}}.tokenSource().Token
 	first := make(chan error, 1)
 	go func() { // the test waits for this goroutine by receiving its result
 		_, err := source(t.Context())
@@ -167,9 +167,9 @@ func TestTokenEndpointOverTLS(t *testing.T) {
 	t.Parallel()
 	e := newEndpoint(t, httptest.NewTLSServer)
 	s := SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecret: "s3cret", Scope: "a b"}
-	_, err := Config{SASL: s}.tokenSource()(t.Context())
+	_, err := Config{SASL: s}.tokenSource().Token(t.Context())
 	require.Equal(t, Authentication, Classify(err))
-	got, err := Config{SASL: s, TLS: TLS{CAFile: write(t, "ca", pemOf(e.Certificate()))}}.tokenSource()(t.Context())
+	got, err := Config{SASL: s, TLS: TLS{CAFile: write(t, "ca", pemOf(e.Certificate()))}}.tokenSource().Token(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "t0ken", got)
 }
@@ -193,7 +193,7 @@ func TestTokenEndpointFailures(t *testing.T) {
 			e := newEndpoint(t, httptest.NewServer)
 			e.status, e.body = row.status, row.body
 			where := strings.Replace(e.URL, "http://", "http://user:hunter2@", 1)
-			_, err := Config{SASL: SASL{TokenEndpoint: where, ClientID: "id", ClientSecret: row.secret, Scope: "a b"}}.tokenSource()(t.Context())
+			_, err := Config{SASL: SASL{TokenEndpoint: where, ClientID: "id", ClientSecret: row.secret, Scope: "a b"}}.tokenSource().Token(t.Context())
 			require.ErrorContains(t, err, row.want)
 			require.NotContains(t, err.Error(), "s3cret")
 			require.NotContains(t, err.Error(), "hunter2")
@@ -201,7 +201,7 @@ func TestTokenEndpointFailures(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := Config{SASL: SASL{TokenEndpoint: "http://user:hunter2@127.0.0.1:1/t", ClientID: "id"}}.tokenSource()(ctx)
+	_, err := Config{SASL: SASL{TokenEndpoint: "http://user:hunter2@127.0.0.1:1/t", ClientID: "id"}}.tokenSource().Token(ctx)
 	require.ErrorIs(t, err, context.Canceled)
 	require.NotContains(t, err.Error(), "hunter2")
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -62,7 +63,8 @@ type javaReader struct {
 	encrypted, authenticated bool // from security.protocol
 	unknownProtocol          bool // security.protocol has an unknown value
 	login                    *loginModule
-	handler                  string // sasl.login.callback.handler.class
+	handler                  string // the login that a callback handler class selects
+	serviceName              string // sasl.kerberos.service.name
 }
 
 func (r *javaReader) addError(key, value, reason, hint string) {
@@ -73,20 +75,18 @@ func (r *javaReader) addError(key, value, reason, hint string) {
 func (r *javaReader) rejectKey(key string) {
 	reason, hint := "this security setting is not supported", "remove it; docs/security.md lists the supported settings"
 	for prefix, why := range map[string]string{
-		"sasl.kerberos.":                     "Kerberos is not supported",
-		"sasl.client.callback.handler.class": "Java classes cannot be loaded",
-		"sasl.login.class":                   "Java classes cannot be loaded",
-		"sasl.login.refresh.":                "tokens are always renewed after 80% of their lifetime",
-		"sasl.server.":                       "this is a broker setting",
-		"sasl.oauthbearer.jwks.":             "this is a broker setting",
-		"ssl.cipher.suites":                  "cipher suites are not configurable; Go's secure defaults are used",
-		"ssl.client.auth":                    "this is a broker setting",
-		"ssl.engine.factory.class":           "Java classes cannot be loaded",
-		"ssl.keymanager.algorithm":           "this setting applies only to Java's TLS implementation",
-		"ssl.trustmanager.algorithm":         "this setting applies only to Java's TLS implementation",
-		"ssl.provider":                       "this setting applies only to Java's TLS implementation",
-		"ssl.secure.random.implementation":   "this setting applies only to Java's TLS implementation",
-		"security.providers":                 "Java classes cannot be loaded",
+		"sasl.login.class":                 "Java classes cannot be loaded",
+		"sasl.login.refresh.":              "tokens are always renewed after 75% of their lifetime",
+		"sasl.server.":                     "this is a broker setting",
+		"sasl.oauthbearer.jwks.":           "this is a broker setting",
+		"ssl.cipher.suites":                "cipher suites are not configurable; Go's secure defaults are used",
+		"ssl.client.auth":                  "this is a broker setting",
+		"ssl.engine.factory.class":         "Java classes cannot be loaded",
+		"ssl.keymanager.algorithm":         "this setting applies only to Java's TLS implementation",
+		"ssl.trustmanager.algorithm":       "this setting applies only to Java's TLS implementation",
+		"ssl.provider":                     "this setting applies only to Java's TLS implementation",
+		"ssl.secure.random.implementation": "this setting applies only to Java's TLS implementation",
+		"security.providers":               "Java classes cannot be loaded",
 	} {
 		if strings.HasPrefix(key, prefix) {
 			reason = why
@@ -97,7 +97,7 @@ func (r *javaReader) rejectKey(key string) {
 
 // javaKeys maps each supported key to the function that applies it.
 func javaKeys() map[string]func(r *javaReader, key, value string) {
-	return map[string]func(r *javaReader, key, value string){
+	keys := map[string]func(r *javaReader, key, value string){
 		"bootstrap.servers": func(r *javaReader, _, v string) { r.cfg.Bootstrap = splitList(v) },
 		"client.id":         func(r *javaReader, _, v string) { r.cfg.ClientID = v },
 		"client.rack":       func(r *javaReader, _, v string) { r.cfg.ClientRack = v },
@@ -119,12 +119,13 @@ func javaKeys() map[string]func(r *javaReader, key, value string) {
 
 		"sasl.mechanism":                                    func(r *javaReader, _, v string) { r.cfg.SASL.Mechanism = strings.ToUpper(v) },
 		"sasl.jaas.config":                                  (*javaReader).jaas,
-		"sasl.login.callback.handler.class":                 func(r *javaReader, _, v string) { r.handler = v },
 		"sasl.oauthbearer.token.endpoint.url":               (*javaReader).endpoint,
 		"sasl.oauthbearer.scope":                            func(r *javaReader, _, v string) { r.cfg.SASL.Scope = v },
 		"sasl.oauthbearer.client.credentials.client.id":     func(r *javaReader, _, v string) { r.cfg.SASL.ClientID = v },
 		"sasl.oauthbearer.client.credentials.client.secret": func(r *javaReader, k, _ string) { r.cfg.SASL.ClientSecret = r.secret(k) },
 	}
+	maps.Copy(keys, loginKeys())
+	return keys
 }
 
 // secret returns the untrimmed value, because a password may end with a space.
@@ -239,8 +240,10 @@ func (r *javaReader) finish() {
 		r.cfg.TLS = TLS{}
 		r.ignore("ssl.")
 	}
-	mechanism := r.cfg.SASL.Mechanism
-	unknown := mechanism != "" && !slices.Contains([]string{mechanismPlain, mechanismScram256, mechanismScram512, mechanismOAuth}, mechanism)
+	mechanism := cmp.Or(r.cfg.SASL.Mechanism, mechanismKerberos) // Java's default
+	r.cfg.SASL.Mechanism = mechanism
+	known := []string{mechanismPlain, mechanismScram256, mechanismScram512, mechanismOAuth, mechanismKerberos, mechanismMSK}
+	unknown := !slices.Contains(known, mechanism)
 	if unknown && (r.authenticated || r.unknownProtocol) {
 		is := unknownMechanism(mechanism)
 		r.addError("sasl.mechanism", mechanism, is.Reason, is.Hint)
@@ -250,26 +253,24 @@ func (r *javaReader) finish() {
 		r.ignore("sasl.")
 		return
 	}
-	if mechanism == "" {
-		r.addError("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) is not supported", "set PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
-	}
-	usable := mechanism != "" && !unknown
-	if usable {
-		r.loginHandler()
-	}
-	if usable || r.login != nil { // also report login module errors if the mechanism is invalid
+	r.selectLogin()
+	if !unknown || r.login != nil { // also report login module errors if the mechanism is invalid
 		r.applyLogin()
 	}
-	if !usable {
+	if unknown {
 		r.cfg.SASL = SASL{} // so that validation does not report the same error again
 	}
+	r.finishLogin()
 }
 
 // applyLogin takes credentials from the login module.
 func (r *javaReader) applyLogin() {
 	if r.login == nil {
-		if r.cfg.SASL.Mechanism == mechanismOAuth {
+		if r.cfg.SASL.Mechanism == mechanismOAuth || r.cfg.SASL.Mechanism == mechanismMSK {
 			return
+		}
+		if r.given["sasl.mechanism"] == "" {
+			r.addError("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) needs a login module", mechanismHint)
 		}
 		if _, given := r.given["sasl.jaas.config"]; !given {
 			r.addError("sasl.jaas.config", "", "is missing; JAAS files are not read", "copy the login module from the JAAS file into this property")
@@ -283,22 +284,6 @@ func (r *javaReader) applyLogin() {
 	}
 }
 
-// loginHandler validates the login callback handler class, and accepts only OAuthBearerLoginCallbackHandler. Java
-// clients must name that class to use an OAuth token endpoint. This package implements the behavior of that class.
-func (r *javaReader) loginHandler() {
-	const key = "sasl.login.callback.handler.class"
-	if r.handler == "" {
-		return
-	}
-	if !strings.HasSuffix(r.handler, ".OAuthBearerLoginCallbackHandler") {
-		r.addError(key, r.handler, "Java classes cannot be loaded", "remove it, or use a token endpoint with OAuthBearerLoginCallbackHandler")
-		return
-	}
-	if r.cfg.SASL.TokenEndpoint == "" && r.cfg.SASL.TokenFile == "" {
-		r.addError("sasl.oauthbearer.token.endpoint.url", "", "is missing, but "+key+" requires it", "set the URL")
-	}
-}
-
 // ignore adds the supported keys with the given prefix to Config.Ignored. Unsupported keys were already rejected.
 func (r *javaReader) ignore(prefix string) {
 	known := javaKeys()
@@ -308,4 +293,5 @@ func (r *javaReader) ignore(prefix string) {
 		}
 	}
 	slices.Sort(r.cfg.Ignored)
+	r.cfg.Ignored = slices.Compact(r.cfg.Ignored)
 }

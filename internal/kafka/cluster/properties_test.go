@@ -143,8 +143,8 @@ func TestFromPropertiesErrors(t *testing.T) {
 		{"key store without key", sslWith("ssl.keystore.location", trustJKS, "ssl.keystore.password", storePassword), []string{"ssl.keystore.location", "contains no private key"}},
 
 		{"no mechanism", map[string]string{"security.protocol": "SASL_SSL"}, []string{"sasl.mechanism: is missing, and Java's default GSSAPI"}},
-		{"kerberos without jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "GSSAPI"}, []string{"sasl.mechanism", "Kerberos is not supported"}},
-		{"kerberos", saslWith("GSSAPI", `com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true;`), []string{"Krb5LoginModule is not supported"}},
+		{"kerberos without jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "GSSAPI"}, []string{"sasl.jaas.config: is missing"}},
+		{"kerberos", saslWith("GSSAPI", `com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true;`), []string{"sasl.jaas.config: principal: is missing", "sasl.jaas.config: keyTab: is missing"}},
 		{"unknown mechanism", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER2", "sasl.jaas.config": plainModule + ";"}, []string{"PlainLoginModule does not match the mechanism OAUTHBEARER2"}},
 		{"no jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN"}, []string{"sasl.jaas.config: is missing; JAAS files are not read"}},
 		{"module of another mechanism", saslWith("PLAIN", scramModule+`username="u" password="`+hidden+`";`), []string{"sasl.jaas.config: the login module ScramLoginModule does not match the mechanism PLAIN"}},
@@ -168,12 +168,12 @@ func TestFromPropertiesErrors(t *testing.T) {
 		{"endpoint without credentials", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "https://h/t"), []string{"clientId: is missing", "clientSecret: is missing"}},
 		{"no token file", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "file:///nowhere/t"), []string{`sasl.oauthbearer.token.endpoint.url "/nowhere/t": cannot be read`}},
 		{"own login handler", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`";`, "sasl.login.callback.handler.class", "com.example.Handler"), []string{`sasl.login.callback.handler.class "com.example.Handler"`}},
-		{"handler without endpoint", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`";`, "sasl.login.callback.handler.class", "x.OAuthBearerLoginCallbackHandler"), []string{"sasl.oauthbearer.token.endpoint.url: is missing"}},
+		{"handler without endpoint", saslWith("OAUTHBEARER", oauthModule+`clientSecret="`+hidden+`";`, "sasl.login.callback.handler.class", "x.OAuthBearerLoginCallbackHandler"), []string{"sasl.oauthbearer.token.endpoint.url: is missing"}},
 		{"all at once", map[string]string{"security.protocol": "SASL_SSL", "ssl.provider": hidden, "ssl.protocol": "SSLv3", "sasl.mechanism": "PLAIN", "bootstrap.servers": "x"}, []string{"ssl.provider", "ssl.protocol", "sasl.jaas.config", "bootstrap.servers"}},
 	}
 	for _, key := range []string{
 		"ssl.cipher.suites", "ssl.client.auth", "ssl.engine.factory.class", "ssl.keymanager.algorithm", "ssl.trustmanager.algorithm", "ssl.provider",
-		"ssl.secure.random.implementation", "ssl.made.up", "sasl.kerberos.service.name", "sasl.kerberos.kinit.cmd", "sasl.client.callback.handler.class",
+		"ssl.secure.random.implementation", "ssl.made.up", "sasl.kerberos.principal.to.local.rules", "sasl.oauthbearer.jwt.retriever.class", "sasl.client.callback.handler.class",
 		"sasl.login.class", "sasl.login.refresh.window.factor", "sasl.login.retry.backoff.ms", "sasl.login.connect.timeout.ms", "sasl.server.max.receive.size",
 		"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.sub.claim.name", "sasl.made.up", "security.providers", "security.made.up",
 	} {
@@ -226,19 +226,19 @@ func FuzzParseJAAS(f *testing.F) {
 	})
 }
 
-// Unsupported Kerberos is reported together with the other errors, so that the operator can fix the file in one pass.
-func TestKerberosIsReportedWithOtherErrors(t *testing.T) {
+// An unsupported mechanism is reported together with the other errors, so that the operator can fix the file in one pass.
+func TestUnknownMechanismIsReportedWithOtherErrors(t *testing.T) {
 	t.Parallel()
 	const krb5 = "com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true;"
 	for _, p := range []map[string]string{
-		{"security.protocol": "SASL_SLS", "sasl.mechanism": "GSSAPI", "ssl.protcol": "TLS"},
-		{"security.protocol": "SASL_SSL", "sasl.mechanism": "GSSAPI", "ssl.protcol": "TLS", "sasl.jaas.config": krb5},
-		{"security.protocol": "SASL_SSL", "sasl.mechanism": "GSSAPI", "ssl.protcol": "TLS", "sasl.jaas.config": "nonsense"},
+		{"security.protocol": "SASL_SLS", "sasl.mechanism": "NTLM", "ssl.protcol": "TLS"},
+		{"security.protocol": "SASL_SSL", "sasl.mechanism": "NTLM", "ssl.protcol": "TLS", "sasl.jaas.config": krb5},
+		{"security.protocol": "SASL_SSL", "sasl.mechanism": "NTLM", "ssl.protcol": "TLS", "sasl.jaas.config": "nonsense"},
 	} {
 		_, err := FromProperties("source", p)
-		require.ErrorContains(t, err, `sasl.mechanism "GSSAPI": Kerberos is not supported`, p)
+		require.ErrorContains(t, err, `sasl.mechanism "NTLM": this mechanism is not supported`, p)
 		require.ErrorContains(t, err, "ssl.protcol: this security setting is not supported; remove it; docs/security.md lists the supported settings", p)
 	}
-	_, err := FromProperties("source", map[string]string{"security.protocol": "PLAINTEXT", "sasl.mechanism": "GSSAPI"})
+	_, err := FromProperties("source", map[string]string{"security.protocol": "PLAINTEXT", "sasl.mechanism": "NTLM"})
 	require.NoError(t, err, "as in Java, security.protocol alone determines whether SASL is used")
 }

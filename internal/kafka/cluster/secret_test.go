@@ -85,7 +85,7 @@ func TestValidate(t *testing.T) {
 		{"encrypted key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey, KeyPassword: "pw"} }), nil},
 		{"password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "plain", Username: "u", PasswordFile: secretFile} }), nil},
 		{"no brokers", Config{SASL: SASL{Mechanism: "X"}}, []string{"bootstrap: no broker is configured", `sasl.mechanism "X"`}},
-		{"kerberos", with(func(c *Config) { c.SASL.Mechanism = "GSSAPI" }), []string{`sasl.mechanism "GSSAPI": Kerberos is not supported`}},
+		{"kerberos", with(func(c *Config) { c.SASL.Mechanism = "GSSAPI" }), []string{"sasl.principal: is missing", "sasl.keytab_file: is missing"}},
 		{"key without certificate", with(func(c *Config) { c.TLS.KeyFile = keyFile }), []string{"tls.cert_file: is missing"}},
 		{"certificate without key", with(func(c *Config) { c.TLS.CertFile = certFile }), []string{"tls.key_file: is missing"}},
 		{"no ca", with(func(c *Config) { c.TLS.CAFile = "/nowhere" }), []string{`tls.ca_file "/nowhere": cannot be read`}},

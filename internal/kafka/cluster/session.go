@@ -138,18 +138,22 @@ func saramaConfig(cfg Config, dialer *sessionDialer) (*sarama.Config, error) {
 	if err != nil || mechanism == nil {
 		return out, err
 	}
+	dialer.mechanism = mechanism
+	if dialer.logsIn() {
+		return out, nil
+	}
 	auth := &out.Net.SASL
 	auth.Enable = true
 	auth.Version = sarama.SASLHandshakeV1
 	auth.Mechanism = sarama.SASLMechanism(mechanism.Name())
 	auth.User = cfg.SASL.Username
-	switch mechanism.Name() {
-	case mechanismPlain:
+	switch tokens, isBearer := mechanism.(bearer); {
+	case isBearer:
+		auth.TokenProvider = &tokenProvider{bearer: tokens, dialer: dialer}
+	case mechanism.Name() == mechanismPlain:
 		if auth.Password, err = cfg.SASL.Password.orFile(cfg.SASL.PasswordFile); err != nil {
 			return nil, err
 		}
-	case mechanismOAuth:
-		auth.TokenProvider = &tokenProvider{source: cfg.tokenSource(), extensions: cfg.SASL.Extensions, dialer: dialer}
 	default:
 		auth.Password = mask // sarama requires a password; the mechanism supplies the real one
 		auth.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &scramClient{mechanism: mechanism, dialer: dialer} }
@@ -161,10 +165,13 @@ func saramaConfig(cfg Config, dialer *sessionDialer) (*sarama.Config, error) {
 type sessionDialer struct {
 	cfg         Config
 	withContext func(func(context.Context) error) error // runs a function with a context that abort cancels
+	mechanism   sasl.Mechanism                          // nil without SASL; set before the first Dial
 
 	mu      sync.Mutex // guards the fields below
 	open    map[*sessionConn]struct{}
 	aborted bool
+	// expires is when the first SASL session that Dial opened is about to end. sarama cannot renew those sessions.
+	expires time.Time
 
 	cancel context.CancelFunc
 }
@@ -189,6 +196,10 @@ func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
 		return nil, err
 	}
 	tracked := &sessionConn{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l}
+	if err := l.logIn(tracked, address); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.aborted {
@@ -197,6 +208,28 @@ func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
 	}
 	l.open[tracked] = struct{}{}
 	return tracked, nil
+}
+
+// logsIn reports whether the dialer authenticates the connections instead of sarama. See dialerLogin.
+func (l *sessionDialer) logsIn() bool {
+	return l.mechanism != nil && l.mechanism.Name() == mechanismKerberos
+}
+
+// logIn authenticates a new connection, unless sarama does that.
+func (l *sessionDialer) logIn(conn net.Conn, address string) error {
+	if !l.logsIn() {
+		return nil
+	}
+	return l.withContext(func(ctx context.Context) error {
+		started := time.Now()
+		lifetime, err := dialerLogin{conn: conn, cfg: l.cfg, mechanism: l.mechanism}.run(ctx, address)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (l.expires.IsZero() || due.Before(l.expires)) {
+			l.expires = due
+		}
+		return err
+	})
 }
 
 // abort closes all connections and makes later dials fail. It is idempotent.
@@ -211,11 +244,11 @@ func (l *sessionDialer) abort() {
 	clear(l.open)
 }
 
-// broken reports whether abort was called.
+// broken reports whether the connections must be replaced, because abort was called or a SASL session is about to end.
 func (l *sessionDialer) broken() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.aborted
+	return l.aborted || (!l.expires.IsZero() && time.Now().After(l.expires))
 }
 
 // sessionConn is a connection that a sessionDialer tracks.
@@ -234,22 +267,21 @@ func (c *sessionConn) Close() error {
 
 // tokenProvider supplies OAUTHBEARER tokens to sarama.
 type tokenProvider struct {
-	source     func(context.Context) (string, error)
-	extensions map[string]string
-	dialer     *sessionDialer
+	bearer bearer
+	dialer *sessionDialer
 }
 
 // Token returns the token for one connection.
 func (t *tokenProvider) Token() (*sarama.AccessToken, error) {
 	var text string
 	err := t.dialer.withContext(func(ctx context.Context) (err error) {
-		text, err = t.source(ctx)
+		text, err = t.bearer.Token(ctx)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &sarama.AccessToken{Token: text, Extensions: t.extensions}, nil
+	return &sarama.AccessToken{Token: text, Extensions: t.bearer.extensions}, nil
 }
 
 // scramClient adapts the data path's SCRAM mechanism to sarama's interface.
@@ -290,12 +322,13 @@ func (c *scramClient) Done() bool { return c.done }
 // AuthenticationError reports a failed SASL exchange.
 type AuthenticationError struct {
 	Mechanism string
+	Message   string // the broker's explanation; may be empty
 	Err       error
 }
 
 // Error names the mechanism.
 func (e *AuthenticationError) Error() string {
-	return DescribeSASLFailure(e.Mechanism, "", e.Err, "")
+	return DescribeSASLFailure(e.Mechanism, "", e.Err, e.Message)
 }
 
 // Unwrap returns the cause.

@@ -1,29 +1,27 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
-	"net/url"
-	"regexp"
+	"net"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 )
 
+// defaultUnsecuredLifetime is the default lifetime of an unsigned token.
+const defaultUnsecuredLifetime = time.Hour
+
+// The values of SASL.Provider.
 const (
-	// tokenTimeout limits one request to a token endpoint.
-	tokenTimeout = 10 * time.Second
-	// maxTokenBytes limits the size of the endpoint's response.
-	maxTokenBytes = 1 << 20
-	// defaultUnsecuredLifetime is the default lifetime of an unsigned token.
-	defaultUnsecuredLifetime = time.Hour
+	providerGoogle = "google"
+	providerAzure  = "azure"
 )
 
 // Unsecured describes an unsigned token (RFC 7519 §6), like those that Java's unsecured login creates for test
@@ -35,17 +33,61 @@ type Unsecured struct {
 	Lifetime time.Duration
 }
 
-// tokenSource returns a function that returns the token for one connection.
-func (c Config) tokenSource() func(context.Context) (string, error) {
+// tokenSource returns a new source of OAUTHBEARER tokens.
+func (c Config) tokenSource() auth.TokenSource {
 	s := c.SASL
 	switch {
+	case strings.EqualFold(s.Mechanism, mechanismMSK):
+		return auth.AWS{
+			Region: cmp.Or(s.Region, mskRegion(c.Bootstrap)), Profile: s.Profile, STSRegion: s.STSRegion,
+			RoleARN: s.RoleARN, SessionName: s.RoleSessionName, ExternalID: s.ExternalID.Reveal(),
+		}.Source()
+	case s.Provider == providerGoogle:
+		return auth.Google{Principal: s.Principal}.Source()
+	case s.Provider == providerAzure:
+		scope := cmp.Or(s.Scope, eventHubsScope(c.Bootstrap))
+		return auth.Azure{ClientID: s.ClientID, TenantID: s.TenantID, Scope: scope, Roots: c.issuerRoots}.Source()
 	case s.Unsecured != nil:
-		return func(context.Context) (string, error) { return s.Unsecured.token(time.Now()) }
-	case s.TokenEndpoint != "":
-		return newTokenEndpoint(c).token
-	default:
-		return func(context.Context) (string, error) { return s.Token.orFile(s.TokenFile) }
+		return localToken(func() (string, error) { return s.Unsecured.token(time.Now()) })
+	case s.TokenEndpoint == "":
+		return localToken(func() (string, error) { return s.Token.orFile(s.TokenFile) })
 	}
+	endpoint := auth.Endpoint{
+		URL: s.TokenEndpoint, ClientID: s.ClientID, Scope: s.Scope, Roots: c.issuerRoots,
+		Secret: func() (string, error) { return s.ClientSecret.orFile(s.ClientSecretFile) },
+	}
+	if s.Assertion != (Assertion{}) {
+		endpoint.Assertion, endpoint.BearerGrant = s.assertion, s.Assertion.BearerGrant
+	}
+	return endpoint.Source()
+}
+
+// localToken is a token source that needs no request, and therefore no cache.
+type localToken func() (string, error)
+
+// Token implements auth.TokenSource.
+func (t localToken) Token(context.Context) (string, error) { return t() }
+
+// Rejected implements auth.TokenSource.
+func (localToken) Rejected() {}
+
+// mskRegion returns the region in the first address that belongs to Amazon MSK, or "".
+func mskRegion(bootstrap []string) string {
+	for _, address := range bootstrap {
+		if region := auth.MSKRegion(address); region != "" {
+			return region
+		}
+	}
+	return ""
+}
+
+// eventHubsScope returns the OAuth scope of the Event Hubs namespace, whose host name is the bootstrap address.
+func eventHubsScope(bootstrap []string) string {
+	if len(bootstrap) == 0 {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(bootstrap[0]) // Validate has checked the address
+	return "https://" + host + "/.default"
 }
 
 // token creates an unsigned token with the given issue time.
@@ -66,140 +108,23 @@ func (u Unsecured) token(now time.Time) (string, error) {
 	return encode([]byte(`{"alg":"none"}`)) + "." + encode(body) + ".", nil
 }
 
-// tokenEndpoint fetches tokens with the client credentials grant (RFC 6749 §4.4). It caches each token for 80% of its
-// lifetime.
-type tokenEndpoint struct {
-	cfg       Config
-	semaphore chan struct{} // held during a fetch; guards the fields below
-
-	cached  string
-	renewAt time.Time
-}
-
-func newTokenEndpoint(cfg Config) *tokenEndpoint {
-	return &tokenEndpoint{cfg: cfg, semaphore: make(chan struct{}, 1)}
-}
-
-// token returns the cached token or fetches a new one. Concurrent callers wait for the fetch, or until their own
-// context is canceled.
-func (e *tokenEndpoint) token(ctx context.Context) (string, error) {
-	select {
-	case e.semaphore <- struct{}{}:
-		defer func() { <-e.semaphore }()
-	case <-ctx.Done():
-		return "", fmt.Errorf("wait for a token from %s: %w", displayURL(e.cfg.SASL.TokenEndpoint), ctx.Err())
-	}
-	if e.cached != "" && time.Now().Before(e.renewAt) {
-		return e.cached, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
-	defer cancel()
-	token, lifetime, err := e.fetch(ctx)
-	if err != nil {
-		return "", fmt.Errorf("fetch token from %s: %w", displayURL(e.cfg.SASL.TokenEndpoint), err)
-	}
-	e.cached, e.renewAt = token, time.Now().Add(lifetime*4/5)
-	return token, nil
-}
-
-// fetch sends one token request. The secret is sent only in a header, so it cannot appear in an error.
-func (e *tokenEndpoint) fetch(ctx context.Context) (string, time.Duration, error) {
-	s := e.cfg.SASL
-	secret, err := s.ClientSecret.orFile(s.ClientSecretFile)
-	if err != nil {
-		return "", 0, err
-	}
-	form := url.Values{"grant_type": {"client_credentials"}}
-	if s.Scope != "" {
-		form.Set("scope", s.Scope)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.TokenEndpoint, strings.NewReader(form.Encode()))
-	if err != nil {
-		return "", 0, fmt.Errorf("make request: %w", err)
-	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	request.Header.Set("Accept", "application/json")
-	request.SetBasicAuth(s.ClientID, secret)
-	client, err := e.client()
-	if err != nil {
-		return "", 0, err
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return "", 0, withoutURL(err)
-	}
-	defer func() { _ = response.Body.Close() }()
-	return parseToken(response, secret)
-}
-
-// client returns an HTTP client that trusts both the system's CA certificates and the brokers' CA certificates, because
-// a company often uses one CA for both. Keep-alive is disabled, because a token is fetched only about once an hour. The
-// client does not follow redirects, because net/http would send the client secret to any port or subdomain of the
-// endpoint's host, even over plain HTTP.
-func (e *tokenEndpoint) client() (*http.Client, error) {
-	store, key := e.cfg.TLS.trustStore()
+// issuerRoots returns the CA certificates that verify a token endpoint. They are those of the system and those of the
+// brokers, because a company often uses one CA for the brokers and for the endpoint.
+func (c Config) issuerRoots() (*x509.CertPool, error) {
+	store, key := c.TLS.trustStore()
 	pool, err := x509.SystemCertPool()
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	if store != (Store{}) {
-		certificates, err := readTrust(store, key)
-		if err != nil {
-			return nil, e.cfg.withUserKey(err)
-		}
-		for _, certificate := range certificates {
-			pool.AddCert(certificate)
-		}
+	if store == (Store{}) {
+		return pool, nil
 	}
-	return &http.Client{Transport: &http.Transport{
-		Proxy:             http.ProxyFromEnvironment,
-		DisableKeepAlives: true,
-		TLSClientConfig:   &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12},
-	}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
-}
-
-// oauthErrorCode matches the error codes of RFC 6749 §5.2. Other text from the token endpoint is not shown, because it
-// could echo the credentials of the request.
-var oauthErrorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)
-
-// parseToken parses the endpoint's response (RFC 6749 §5).
-func parseToken(response *http.Response, secret string) (string, time.Duration, error) {
-	var body struct {
-		AccessToken string  `json:"access_token"`
-		ExpiresIn   float64 `json:"expires_in"` // seconds
-		Error       string  `json:"error"`
-	}
-	err := json.NewDecoder(io.LimitReader(response.Body, maxTokenBytes)).Decode(&body)
-	if !oauthErrorCode.MatchString(body.Error) || body.Error == secret {
-		body.Error = ""
-	}
-	switch {
-	case response.StatusCode/100 == 3:
-		return "", 0, fmt.Errorf("status %d: redirects are not followed; configure the final URL as the token endpoint", response.StatusCode)
-	case response.StatusCode != http.StatusOK:
-		return "", 0, fmt.Errorf("status %d %s", response.StatusCode, body.Error)
-	case err != nil:
-		return "", 0, errors.New("the response is not JSON")
-	case body.AccessToken == "":
-		return "", 0, errors.New("the response has no access_token")
-	}
-	return body.AccessToken, time.Duration(body.ExpiresIn * float64(time.Second)), nil
-}
-
-// withoutURL removes the URL that net/http adds to its errors, because the URL may contain a password.
-func withoutURL(err error) error {
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
-		return wrapped.Err
-	}
-	return err
-}
-
-// displayURL returns a URL without user, password and query.
-func displayURL(text string) string {
-	parsed, err := url.Parse(text)
+	certificates, err := readTrust(store, key)
 	if err != nil {
-		return "the token endpoint"
+		return nil, c.withUserKey(err)
 	}
-	return (&url.URL{Scheme: parsed.Scheme, Host: parsed.Host, Path: parsed.Path}).String()
+	for _, certificate := range certificates {
+		pool.AddCert(certificate)
+	}
+	return pool, nil
 }

@@ -17,7 +17,7 @@ func TestClientSecretDoesNotFollowARedirect(t *testing.T) {
 	endpoint := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer endpoint.Close()
 	cfg := Config{SASL: SASL{TokenEndpoint: endpoint.URL, ClientID: "me", ClientSecret: "s3cret"}}
-	_, err := cfg.tokenSource()(t.Context())
+	_, err := cfg.tokenSource().Token(t.Context())
 	require.False(t, reached.Load())
 	require.ErrorContains(t, err, "307")
 }

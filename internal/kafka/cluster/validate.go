@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -27,7 +28,7 @@ func (c Config) check() error {
 	var v validator
 	v.bootstrap(c.Bootstrap)
 	v.errs = append(v.errs, c.tlsErrors()...)
-	v.sasl(c.SASL)
+	v.sasl(c.SASL, c.Bootstrap)
 	errs := make([]error, len(v.errs))
 	for i, err := range v.errs {
 		errs[i] = c.withUserKey(err)
@@ -59,6 +60,18 @@ func javaNames() map[string]string {
 		"sasl.client_id":              "sasl.jaas.config: clientId",
 		"sasl.client_secret":          "sasl.jaas.config: clientSecret",
 		"sasl.extensions":             "sasl.jaas.config: extension",
+
+		"sasl.principal":               "sasl.jaas.config: principal",
+		"sasl.keytab_file":             "sasl.jaas.config: keyTab",
+		"sasl.role_arn":                "sasl.jaas.config: awsRoleArn",
+		"sasl.sts_region":              "sasl.jaas.config: awsStsRegion",
+		"sasl.tenant_id":               "sasl.jaas.config: tenantId",
+		"sasl.assertion.file":          "sasl.oauthbearer.assertion.file",
+		"sasl.assertion.key_file":      "sasl.oauthbearer.assertion.private.key.file",
+		"sasl.assertion.key_password":  "sasl.oauthbearer.assertion.private.key.passphrase",
+		"sasl.assertion.algorithm":     "sasl.oauthbearer.assertion.algorithm",
+		"sasl.assertion.issuer":        "sasl.oauthbearer.assertion.claim.iss",
+		"sasl.assertion.template_file": "sasl.oauthbearer.assertion.template.file",
 	}
 }
 
@@ -156,9 +169,9 @@ func (v *validator) store(s Store, key string) {
 }
 
 // sasl checks that all settings required by the SASL mechanism are present, and that no unused SASL setting is present.
-func (v *validator) sasl(s SASL) {
+func (v *validator) sasl(s SASL, bootstrap []string) {
 	tokenSources := 0
-	for _, set := range []bool{s.Token != "", s.TokenFile != "", s.TokenEndpoint != "", s.Unsecured != nil} {
+	for _, set := range []bool{s.Token != "", s.TokenFile != "", s.TokenEndpoint != "", s.Unsecured != nil, s.Provider != ""} {
 		if set {
 			tokenSources++
 		}
@@ -166,18 +179,26 @@ func (v *validator) sasl(s SASL) {
 	switch strings.ToUpper(s.Mechanism) {
 	case "":
 		v.reject(s.Username != "" || s.Password != "" || s.PasswordFile != "" || tokenSources > 0,
-			"sasl.mechanism", "", "is missing, but credentials are set", "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+			"sasl.mechanism", "", "is missing, but credentials are set", mechanismHint)
 	case mechanismPlain, mechanismScram256, mechanismScram512:
 		v.reject(s.Username == "", "sasl.username", "", "is missing", s.Mechanism+" needs a user name")
 		v.secret("sasl.password", s.Password, s.PasswordFile, s.Mechanism+" needs a password or a password file")
-		v.reject(tokenSources > 0, "sasl.token", "", "requires OAUTHBEARER, but the mechanism is "+s.Mechanism, "remove one of them")
+	case mechanismKerberos:
+		v.kerberos(s)
+	case mechanismMSK:
+		v.msk(s, bootstrap)
 	case mechanismOAuth:
 		v.reject(tokenSources != 1, "sasl.token", "", strconv.Itoa(tokenSources)+" token sources are configured, but exactly one is required",
-			"set either a token, a token file or a token endpoint")
+			"set either a token, a token file, a token endpoint or a provider")
+		v.provider(s)
 		v.oauth(s)
 	default:
 		v.errs = append(v.errs, unknownMechanism(s.Mechanism))
+		return
 	}
+	v.reject(tokenSources > 0 && s.Mechanism != "" && !strings.EqualFold(s.Mechanism, mechanismOAuth), "sasl.token", "",
+		"requires OAUTHBEARER, but the mechanism is "+s.Mechanism, "remove the token, token endpoint or provider, or change the mechanism")
+	v.unusedLoginKeys(s)
 }
 
 // letters holds the characters allowed in the name of a SASL extension.
@@ -196,11 +217,15 @@ func (v *validator) oauth(s SASL) {
 	const key = "sasl.token_endpoint"
 	parsed, err := url.Parse(s.TokenEndpoint)
 	v.reject(err != nil || parsed.Host == "" || (parsed.Scheme != "https" && parsed.Scheme != "http"),
-		key, displayURL(s.TokenEndpoint), "is not an http or https URL", "example: https://login.example.com/oauth2/token")
+		key, auth.DisplayURL(s.TokenEndpoint), "is not an http or https URL", "example: https://login.example.com/oauth2/token")
 	v.reject(err == nil && parsed.User != nil,
-		key, displayURL(s.TokenEndpoint), "must not contain a user name or password", "set the client ID and client secret instead")
+		key, auth.DisplayURL(s.TokenEndpoint), "must not contain a user name or password", "set the client ID and client secret instead")
+	if s.Assertion != (Assertion{}) {
+		v.assertion(s)
+		return
+	}
 	v.reject(s.ClientID == "", "sasl.client_id", "", "is missing", "the token endpoint needs a client ID")
-	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or a client secret file")
+	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or an assertion")
 }
 
 // secret checks a required secret. The secret is either set inline or stored in a file. The key for the file is the

@@ -7,9 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 var errExchange = errors.New("the broker ended the SASL exchange before it was complete")
@@ -42,7 +45,8 @@ func (c *Client) authenticate(ctx context.Context, conn *Conn) error {
 // loginLocked runs one SASL exchange and schedules the next re-authentication.
 func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
 	authError := func(err error, message *string) error {
-		e := &AuthError{Mechanism: m.Name(), User: c.client.cluster.SASL.Username, Err: err}
+		cluster.ReportLoginFailure(m, err)
+		e := &AuthError{Mechanism: strings.ToUpper(c.client.cluster.SASL.Mechanism), User: c.client.cluster.SASL.Username, Err: err}
 		if message != nil {
 			e.Message = *message
 		}
@@ -51,7 +55,7 @@ func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
 	if err := c.handshakeLocked(ctx, m.Name()); err != nil {
 		return err
 	}
-	session, out, err := m.Authenticate(ctx, c.addr)
+	session, out, err := m.Authenticate(hclog.WithContext(ctx, c.client.log, "cluster", c.client.cluster.Name), c.addr)
 	if err != nil {
 		return authError(err, nil)
 	}

@@ -1,0 +1,184 @@
+package cluster
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// loginKeys maps the properties of Kerberos and of OAuth assertions (KIP-1139, KIP-1258) to the functions that apply them.
+func loginKeys() map[string]func(r *javaReader, key, value string) {
+	const assertion = "sasl.oauthbearer.assertion."
+	return map[string]func(r *javaReader, key, value string){
+		"sasl.login.callback.handler.class":    (*javaReader).callbackHandler,
+		"sasl.client.callback.handler.class":   (*javaReader).callbackHandler,
+		"sasl.oauthbearer.jwt.retriever.class": (*javaReader).retriever,
+
+		assertion + "file":                   func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.File = v },
+		assertion + "private.key.file":       func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.KeyFile = v },
+		assertion + "private.key.passphrase": func(r *javaReader, k, _ string) { r.cfg.SASL.Assertion.KeyPassword = r.secret(k) },
+		assertion + "algorithm":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Algorithm = v },
+		assertion + "template.file":          func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.TemplateFile = v },
+		assertion + "claim.iss":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Issuer = v },
+		assertion + "claim.sub":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Subject = v },
+		assertion + "claim.aud":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Audience = v },
+		assertion + "claim.exp.seconds":      func(r *javaReader, k, v string) { r.cfg.SASL.Assertion.Lifetime = r.seconds(k, v) },
+		assertion + "claim.nbf.seconds":      func(r *javaReader, k, v string) { r.cfg.SASL.Assertion.Backdate = r.seconds(k, v) },
+		assertion + "claim.jti.include":      (*javaReader).noEffect, // every assertion has an ID
+
+		"sasl.kerberos.service.name":               func(r *javaReader, _, v string) { r.serviceName = v },
+		"sasl.kerberos.kinit.cmd":                  (*javaReader).noEffect, // tickets always come from the keytab
+		"sasl.kerberos.min.time.before.relogin":    (*javaReader).noEffect,
+		"sasl.kerberos.ticket.renew.jitter":        (*javaReader).noEffect,
+		"sasl.kerberos.ticket.renew.window.factor": (*javaReader).noEffect,
+	}
+}
+
+// noEffect accepts a key that only tunes Java's implementation.
+func (r *javaReader) noEffect(key, _ string) { r.cfg.Ignored = append(r.cfg.Ignored, key) }
+
+func (r *javaReader) seconds(key, value string) time.Duration {
+	seconds, err := strconv.ParseUint(value, 10, 31)
+	if err != nil {
+		r.addError(key, value, "is not a number of seconds", "example: 300")
+	}
+	return time.Duration(seconds) * time.Second //nolint:gosec // the value has at most 31 bits
+}
+
+// simpleName returns the name of a Java class without its package. Packages differ between releases and shaded jars.
+func simpleName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
+
+// retriever reads sasl.oauthbearer.jwt.retriever.class.
+func (r *javaReader) retriever(key, class string) {
+	switch simpleName(class) {
+	case "DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever": // the other keys select the same behavior
+	case "JwtBearerJwtRetriever":
+		r.cfg.SASL.Assertion.BearerGrant = true
+	default:
+		r.addError(key, printableClass(class), "Java classes cannot be loaded", "use one of Kafka's own retrievers")
+	}
+}
+
+// printableClass returns the name of a class for an error message, or "" if the value has no package and may be a secret.
+func printableClass(class string) string {
+	if simpleName(class) == class {
+		return ""
+	}
+	return class
+}
+
+// The logins that a callback handler class selects, in addition to the providers.
+const (
+	handlerEndpoint = "endpoint"
+	handlerAWS      = "aws"
+)
+
+// callbackHandler reads a callback handler class. This package implements the behavior of the well-known classes.
+func (r *javaReader) callbackHandler(key, class string) {
+	switch simpleName(class) {
+	case "":
+	case "OAuthBearerLoginCallbackHandler", "JaasClientOauthLoginCallbackHandler": // Kafka and Strimzi
+		r.handler = handlerEndpoint
+	case "IAMClientCallbackHandler", "IAMOAuthBearerLoginCallbackHandler":
+		r.handler = handlerAWS
+	case "GcpLoginCallbackHandler":
+		r.handler = providerGoogle
+	case "KafkaOAuth2AuthenticateCallbackHandler", "AzureManagedIdentityCallbackHandler", "AzureEntraLoginCallbackHandler":
+		r.handler = providerAzure // Spring Cloud Azure, Conduktor and Kafbat
+	default:
+		r.addError(key, printableClass(class), "Java classes cannot be loaded", "docs/security.md lists the classes that have an equivalent")
+	}
+}
+
+// selectLogin applies the callback handler, which decides the options that the login module accepts.
+func (r *javaReader) selectLogin() {
+	s := &r.cfg.SASL
+	switch {
+	case r.handler == handlerAWS && s.Mechanism == mechanismOAuth:
+		s.Mechanism = mechanismMSK
+	case r.handler == providerGoogle, r.handler == providerAzure:
+		s.Provider = r.handler
+	}
+}
+
+// finishLogin applies the rules of the Java client that involve both the properties and the login module.
+func (r *javaReader) finishLogin() {
+	s := &r.cfg.SASL
+	if s.Mechanism == mechanismKerberos { // templates often set the service name for every mechanism
+		s.ServiceName = cmp.Or(s.ServiceName, r.serviceName)
+	}
+	if r.handler == handlerEndpoint && s.Mechanism != "" && s.TokenEndpoint == "" && s.TokenFile == "" && s.Token == "" {
+		r.addError("sasl.oauthbearer.token.endpoint.url", "", "is missing, but the callback handler class requires it", "set the URL")
+	}
+	// An assertion file takes precedence over a private key, and both over a client secret (KIP-1258).
+	switch a := s.Assertion; {
+	case a.File != "":
+		s.Assertion, s.ClientSecret = Assertion{File: a.File, BearerGrant: a.BearerGrant}, ""
+	case a.KeyFile != "":
+		s.ClientSecret = ""
+	case s.ClientSecret != "" && !a.BearerGrant:
+		s.Assertion = Assertion{}
+	}
+}
+
+// readKerberos applies an option of Krb5LoginModule. It returns false if the option is not supported.
+func readKerberos(s *SASL, o option) bool {
+	switch o.name {
+	case "principal":
+		s.Principal = o.value
+	case "keyTab":
+		s.KeytabFile = strings.TrimPrefix(strings.TrimPrefix(o.value, "file:"), "//")
+	case "serviceName":
+		s.ServiceName = o.value
+	case "useKeyTab", "storeKey", "useTicketCache", "ticketCache", "renewTGT", "renewTicket", "doNotPrompt", "refreshKrb5Config",
+		"isInitiator", "client", "debug":
+		// These options have no effect, because the keytab is required and is always used.
+	default:
+		return false
+	}
+	return true
+}
+
+// readAWS applies an option of the aws-msk-iam-auth library. It returns false if the option is not supported.
+func readAWS(s *SASL, o option) bool {
+	switch o.name {
+	case "awsProfileName":
+		s.Profile = o.value
+	case "awsRoleArn":
+		s.RoleARN = o.value
+	case "awsRoleSessionName":
+		s.RoleSessionName = o.value
+	case "awsRoleExternalId":
+		s.ExternalID = Secret(o.value)
+	case "awsStsRegion":
+		s.STSRegion = o.value
+	case "awsDebugCreds", "awsMaxRetries", "awsMaxBackOffTimeMs": // these options only tune the Java library
+	default:
+		return false
+	}
+	return true
+}
+
+// readStrimzi applies an option of Strimzi's OAuth client. It returns false if the option is not supported.
+func readStrimzi(s *SASL, o option) bool {
+	switch o.name {
+	case "oauth.token.endpoint.uri":
+		s.TokenEndpoint = o.value
+	case "oauth.client.id":
+		s.ClientID = o.value
+	case "oauth.client.secret":
+		s.ClientSecret = Secret(o.value)
+	case "oauth.client.assertion.location":
+		s.Assertion.File = o.value
+	case "oauth.scope":
+		s.Scope = o.value
+	case "oauth.access.token":
+		s.Token = Secret(o.value)
+	case "oauth.access.token.location":
+		s.TokenFile = o.value
+	default:
+		return false
+	}
+	return true
+}
