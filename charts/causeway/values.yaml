@@ -109,7 +109,9 @@ serviceMonitor:
 prometheusRule: {enabled: false, labels: {}}
 dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
 
-serviceAccount: {create: true, name: "", annotations: {}}
+# Annotations and podLabels give the mirror a cloud identity (docs/security.md). With tokenAudience, a service account
+# token for that audience is mounted at /var/run/secrets/causeway/token, for sasl.assertion.file.
+serviceAccount: {create: true, name: "", annotations: {}, tokenAudience: ""}
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {}

@@ -39,7 +39,7 @@ networkPolicy:
 serviceMonitor: {enabled: true, labels: {release: prometheus}, tlsConfig: {ca: {secret: {name: causeway-tls, key: ca.crt}}, serverName: sjc1-dca1}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
 dashboard: {enabled: true}
-serviceAccount: {annotations: {example.com/role: mirror}}
+serviceAccount: {annotations: {example.com/role: mirror}, tokenAudience: "https://login.example.com"}
 podAnnotations: {example.com/team: data}
 podLabels: {team: data}
 nodeSelector: {kubernetes.io/arch: amd64}

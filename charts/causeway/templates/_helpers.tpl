@@ -27,6 +27,17 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
+{{- /* The gateway faces external clients, so it must not get the cloud identity of the mirror's service account. */ -}}
+{{- define "causeway.gateway.serviceAccount" -}}
+{{- if eq .Values.mode "gateway" -}}
+{{- include "causeway.serviceAccount" . -}}
+{{- else if .Values.serviceAccount.create -}}
+{{- include "causeway.serviceAccount" . }}-gateway
+{{- else -}}
+default
+{{- end -}}
+{{- end -}}
+
 {{- /* The configuration file: the user's values, overridden by the settings that the chart controls. */ -}}
 {{- define "causeway.config" -}}
 {{- $config := deepCopy .Values.config -}}
@@ -73,7 +84,6 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{- /* Settings that all pods share. */ -}}
 {{- define "causeway.podSettings" -}}
-serviceAccountName: {{ include "causeway.serviceAccount" . }}
 automountServiceAccountToken: false
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
@@ -114,6 +124,10 @@ volumes:
   - name: secret-{{ $i }}
     secret: {secretName: {{ $mount.secret }}, defaultMode: 0440}
   {{- end }}
+  {{- with .Values.serviceAccount.tokenAudience }}
+  - name: identity
+    projected: {sources: [{serviceAccountToken: {audience: {{ quote . }}, path: token}}]}
+  {{- end }}
 {{- end -}}
 
 {{- define "causeway.containerSettings" -}}
@@ -145,6 +159,9 @@ env:
 {{- end }}
 {{- range $i, $mount := .Values.secretMounts }}
 - {name: secret-{{ $i }}, mountPath: {{ $mount.mountPath }}, readOnly: true}
+{{- end }}
+{{- if .Values.serviceAccount.tokenAudience }}
+- {name: identity, mountPath: /var/run/secrets/causeway, readOnly: true}
 {{- end }}
 {{- end -}}
 
@@ -211,6 +228,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      serviceAccountName: {{ include "causeway.serviceAccount" $root }}
       {{- include "causeway.podSettings" $root | nindent 6 }}
       {{- include "causeway.volumes" $root | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $root.Values.shutdownTimeoutSeconds 15 }}

@@ -8,4 +8,13 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 automountServiceAccountToken: false
+{{- if and (include "causeway.gateway.on" .) (ne .Values.mode "gateway") }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "causeway.gateway.serviceAccount" . }}
+  labels: {{- include "causeway.gateway.labels" . | nindent 4 }}
+automountServiceAccountToken: false
+{{- end }}
 {{- end }}

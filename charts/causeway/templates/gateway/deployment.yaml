@@ -35,6 +35,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      serviceAccountName: {{ include "causeway.gateway.serviceAccount" . }}
       {{- include "causeway.podSettings" . | nindent 6 }}
       volumes:
         - name: config

@@ -7,11 +7,15 @@ metadata:
   labels:
     {{- include "causeway.labels" . | nindent 4 }}
     app.kubernetes.io/component: check
+    {{- with .Values.podLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
+  serviceAccountName: {{ include "causeway.serviceAccount" . }}
   {{- include "causeway.podSettings" . | nindent 2 }}
   {{- include "causeway.volumes" . | nindent 2 }}
   containers:

@@ -206,7 +206,7 @@ spec:
         checksum/config: d0f1cf3295a2033da135e8f828d7bf94b4c10cea55301d150929cf9150b7fa90
         example.com/team: data
     spec:
-      serviceAccountName: sjc1-dca1
+      serviceAccountName: sjc1-dca1-gateway
       automountServiceAccountToken: false
       imagePullSecrets:
         - name: registry
@@ -797,6 +797,8 @@ spec:
           secret: {secretName: kafka-source, defaultMode: 0440}
         - name: secret-1
           secret: {secretName: kafka-target, defaultMode: 0440}
+        - name: identity
+          projected: {sources: [{serviceAccountToken: {audience: "https://login.example.com", path: token}}]}
       terminationGracePeriodSeconds: 135
       # Controllers and workers reach each other by pod name.
       dnsConfig:
@@ -852,6 +854,7 @@ spec:
             - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
             - {name: secret-0, mountPath: /etc/causeway/source, readOnly: true}
             - {name: secret-1, mountPath: /etc/causeway/target, readOnly: true}
+            - {name: identity, mountPath: /var/run/secrets/causeway, readOnly: true}
 ---
 # Source: causeway/templates/programs.yaml
 apiVersion: apps/v1
@@ -925,6 +928,8 @@ spec:
           secret: {secretName: kafka-source, defaultMode: 0440}
         - name: secret-1
           secret: {secretName: kafka-target, defaultMode: 0440}
+        - name: identity
+          projected: {sources: [{serviceAccountToken: {audience: "https://login.example.com", path: token}}]}
       terminationGracePeriodSeconds: 135
       # Controllers and workers reach each other by pod name.
       dnsConfig:
@@ -980,6 +985,7 @@ spec:
             - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
             - {name: secret-0, mountPath: /etc/causeway/source, readOnly: true}
             - {name: secret-1, mountPath: /etc/causeway/target, readOnly: true}
+            - {name: identity, mountPath: /var/run/secrets/causeway, readOnly: true}
 ---
 # Source: causeway/templates/serviceaccount.yaml
 apiVersion: v1
@@ -994,6 +1000,20 @@ metadata:
     helm.sh/chart: causeway-0.1.0
   annotations:
     example.com/role: mirror
+automountServiceAccountToken: false
+---
+# Source: causeway/templates/serviceaccount.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sjc1-dca1-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
 automountServiceAccountToken: false
 ---
 # Source: causeway/templates/services.yaml
@@ -1056,6 +1076,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: check
+    team: data
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -1099,6 +1120,8 @@ spec:
       secret: {secretName: kafka-source, defaultMode: 0440}
     - name: secret-1
       secret: {secretName: kafka-target, defaultMode: 0440}
+    - name: identity
+      projected: {sources: [{serviceAccountToken: {audience: "https://login.example.com", path: token}}]}
   containers:
     - name: check
       image: "registry.example.com/causeway:1.2.3"
@@ -1122,3 +1145,4 @@ spec:
         - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
         - {name: secret-0, mountPath: /etc/causeway/source, readOnly: true}
         - {name: secret-1, mountPath: /etc/causeway/target, readOnly: true}
+        - {name: identity, mountPath: /var/run/secrets/causeway, readOnly: true}
