@@ -56,8 +56,10 @@ type Config struct {
 	// DeadLetter is the name of the dead-letter topic, which stores the records that the target rejects. The
 	// placeholder {topic} is replaced with the name of the source topic.
 	DeadLetter string
-	// Merge allows merging the small batches of a lagging partition.
+	// Merge enables merging consecutive small batches into larger ones.
 	Merge bool
+	// Linger is how long a partition that has caught up may wait, so that its records share requests. 0 means no delay.
+	Linger time.Duration
 	// Share is set if the route's partitions are distributed across several workers.
 	Share bool
 	// Ownership reports whether another worker may intentionally run a topic's partitions at the same time, for example
@@ -97,7 +99,7 @@ func DefaultConfig() Config {
 		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second,
 		ShutdownTimeout: 30 * time.Second, Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true,
 		On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
-		Merge: true, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
+		Merge: true, Linger: 20 * time.Millisecond, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
 		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
 		TransactionStallTimeout: 30 * time.Second, Timers: DefaultTimers(),
 	}
@@ -109,6 +111,8 @@ const (
 	idleShare    = 8 // 1/idleShare of the buffer memory is kept for reuse
 	mergeBytes   = 512 << 10
 	maxAckWindow = 10_000
+	maxLinger    = 500 * time.Millisecond // a fetcher treats a partition as idle after one second without data
+	gatherShare  = 10                     // the producer waits 1/gatherShare of Linger for the responses of all fetchers
 
 	minLaneBytes    = 2 << 20 // a partition's buffer must fit the data of one whole fetch
 	requestOverhead = 1 << 10 // bytes reserved for the headers of a Produce request with one batch
@@ -137,6 +141,9 @@ func (c Config) Validate() error {
 	}
 	if c.CommitInterval < 10*time.Millisecond {
 		bad("commit_interval", c.CommitInterval, "must be at least 10ms")
+	}
+	if c.Linger < 0 || c.Linger > maxLinger {
+		bad("linger", c.Linger, "must be between 0 and 500ms")
 	}
 	if c.LoopInterval <= 0 {
 		bad("loop_interval", c.LoopInterval, "must be positive")
@@ -202,6 +209,7 @@ func (c Config) mirror() mirror.Config {
 	m.Streams, m.AckWindow, m.CommitInterval = c.Streams, c.AckWindow, c.CommitInterval
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
 	m.DataLossGracePeriod, m.RetryInterval = c.DataLossGracePeriod, c.Timers.HaltRetryInterval
+	m.Linger = c.Linger
 	m.ReadUncommitted = !c.readCommitted()
 	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
 	if l := c.Spill.Limits; c.spills() { // the spill's memory limits apply to the lane's buffer
@@ -219,6 +227,7 @@ func (c Config) fetcher(rack string) fetcher.Config {
 	f := fetcher.DefaultConfig()
 	f.Fetchers, f.ReadCommitted, f.Rack = c.Fetchers, c.readCommitted(), rack
 	f.RetryMax, f.GoneAfter, f.RecreatedAfter = c.Timers.RetryBackoffMax, c.Timers.MissingTopicAfter, c.Timers.RecreatedTopicAfter
+	f.Linger = c.Linger
 	f.MaxBytes = int32(min(int64(f.MaxBytes), c.bufferBytes()/4))
 	return f
 }
@@ -242,6 +251,7 @@ func (c Config) recovery(worker, sourceCluster string) recovery.Config {
 func (c Config) producer() producer.Config {
 	p := producer.DefaultConfig()
 	p.InFlightBytes, p.UnresponsiveAfter = c.InFlightBytes, c.Timers.UnresponsiveAfter
+	p.Gather = c.Linger / gatherShare
 	if c.MaxRequestBytes > 0 {
 		p.MaxRequestBytes = c.MaxRequestBytes
 	}

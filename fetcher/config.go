@@ -14,7 +14,9 @@ type Config struct {
 	HotWait time.Duration
 	// HotIdleWait is the max wait of a Fetch request that includes all active partitions. A partition that becomes
 	// active waits at most this long to be included in the next request.
-	HotIdleWait    time.Duration
+	HotIdleWait time.Duration
+	// Linger is the interval between the Fetch requests of active partitions that have caught up. 0 means no delay.
+	Linger         time.Duration
 	ColdWait       time.Duration // max wait of a Fetch request for idle partitions
 	ColdAfter      time.Duration // a partition counts as idle after this time without data
 	RequestTimeout time.Duration // response timeout, in addition to the max wait

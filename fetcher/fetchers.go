@@ -3,6 +3,7 @@ package fetcher
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,6 +29,7 @@ type Fetchers struct {
 	metrics *metrics
 	router  *router
 	health  health
+	created time.Time      // the Linger intervals of all fetchers are counted from this time
 	wg      sync.WaitGroup // all goroutines that Run starts
 
 	mu      sync.RWMutex
@@ -37,7 +39,7 @@ type Fetchers struct {
 // New returns Fetchers that are idle until Run is called. It does not validate cfg.
 func New(cfg Config, d Deps) *Fetchers {
 	f := &Fetchers{
-		cfg: cfg, deps: d,
+		cfg: cfg, deps: d, created: time.Now(),
 		metrics: newMetrics(d.Registerer, d.Route),
 		members: make(map[route.Partition]*member),
 	}

@@ -40,6 +40,7 @@ type loop struct {
 	hotLimit int64 // size limit of the next fetch of active partitions, in bytes
 
 	lastData time.Time // time of the last response with data for any partition
+	progress progress  // of the last response
 
 	aborted     wire.Aborted
 	batches     []batch.Batch  // reused for each partition of a response
@@ -78,6 +79,7 @@ func (l *loop) run(ctx context.Context) {
 			continue
 		}
 		l.fetch(ctx)
+		l.linger(ctx)
 	}
 }
 

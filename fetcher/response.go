@@ -96,6 +96,7 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 	changed := x != s.extent
 	s.extent, s.limit = x, l.limit(x)
 	if len(rp.RecordBatches) == 0 {
+		l.progress.add(false, s.sent.at.Offset < s.limit)
 		if changed {
 			s.m.extent(l, x)
 		}
@@ -103,6 +104,7 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 	}
 	from := max(s.sent.at.Offset, s.probe.position)
 	end, err := l.filter(from, rp)
+	l.progress.add(end.Offset > from, end.Offset < s.limit)
 	if end.Offset > from {
 		if !s.m.append(l, delivery{s.generation, sl, l.batches, end, x, l.marks}) {
 			l.drop(s) // another fetch loop owns the partition now and fetches these records again

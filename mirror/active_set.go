@@ -29,7 +29,7 @@ func (l *Lane) deactivateLocked() {
 func (l *Lane) idleLocked() bool {
 	in, o := &l.in, &l.out
 	switch {
-	case l.closing, l.pos.dirty, l.pos.reload, l.backlog:
+	case l.closing, l.pos.dirty, l.pos.reload, l.merging.backlog:
 		return false
 	case in.err != nil, in.retried, len(in.entries) > 0, in.gap > 0, in.awaitCommit > 0, in.withheld && !l.heldLocked():
 		return false

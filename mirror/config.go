@@ -22,6 +22,9 @@ type Config struct {
 	AckWindow int
 	// CommitInterval is the time between two commits of changed checkpoints.
 	CommitInterval time.Duration
+	// Linger is the longest time that the fetchers delay a Fetch request. A standby allows for the same delay in the
+	// active worker.
+	Linger time.Duration
 	// HoldFor is how long a partition's batches stay in memory while its target is unavailable. After that they are
 	// freed, so that other partitions can use the memory.
 	HoldFor time.Duration

@@ -21,7 +21,7 @@ func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
-	r := newRig(t, from, 1, Plan{Merge: 1 << 10})
+	r := newRig(t, from, 1, Plan{})
 	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "the checkpoint's epoch at the start")
 	r.respond(fresh)
 	r.epoch = 5

@@ -80,11 +80,7 @@ func (l *Lane) capacityLocked(now time.Time) int64 {
 	if !due {
 		return 0
 	}
-	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
-	if l.meter.merging {
-		limit = max(limit, mergeAhead*int64(l.plan.Merge))
-	}
-	limit = min(limit, most)
+	limit := min(l.meter.limit(now, l.stream.cfg.LaneBytes), most)
 	if l.takeover.State() == takeover.Confirming && l.takeover.Stuck(now) {
 		limit = minFetch // one batch is enough to retry the Produce request
 	}
@@ -120,7 +116,8 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 		l.sourceRespondedLocked(now)
 		return
 	}
-	bytes, records := int64(0), int64(0)
+	bytes, records, before := int64(0), int64(0), len(in.entries)
+	in.entries = slices.Grow(in.entries, len(batches))
 	for _, b := range batches {
 		if b.NextOffset() <= in.position {
 			continue // already queued; a fetch response can start before the position
@@ -155,7 +152,9 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 		l.meter.fetched(now.Sub(in.requestedAt))
 		in.requestedAt = time.Time{}
 	}
-	l.scheduleLocked()
+	if l.scheduleLocked(); l.merging.waiting && l.waitsLocked() {
+		detach(in.entries[before:])
+	}
 }
 
 // isLoopedLocked reports whether another route copied the batch from this lane's target. Copying it back would create a
@@ -210,7 +209,8 @@ func (l *Lane) loopFilterReady() {
 
 // scheduleLocked adds the lane to its stream's work queue if fetched batches are waiting to be prepared for sending.
 func (l *Lane) scheduleLocked() {
-	if !l.queued && len(l.in.entries) > 0 {
+	due := !l.queued && len(l.in.entries) > 0
+	if l.merging.waiting = due && l.awaitsMergeLocked(); due && !l.merging.waiting {
 		l.queued = true
 		l.stream.notify(l)
 	}

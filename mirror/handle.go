@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -29,6 +30,10 @@ type preparer struct {
 	queued   int64 // bytes used by the partition's prepared batches, including the output so far
 }
 
+// keptEntries is the largest capacity that an empty fetch queue keeps. One fetch can bring thousands of tiny batches,
+// and their entries are not charged to the memory budget.
+const keptEntries = 512
+
 // handle prepares the lane's fetched batches and appends them to its send queue. It does the expensive work without the
 // lane's lock. The order is preserved because only one goroutine handles a lane, and it takes all fetched batches at
 // once.
@@ -37,8 +42,10 @@ func (l *Lane) handle(h *preparer) {
 	l.queued = false
 	h.in = append(h.in[:0], l.in.entries...)
 	clear(l.in.entries)
-	l.in.entries = l.in.entries[:0]
-	generation, merge := l.in.generation, l.mergeSizeLocked()
+	if l.in.entries = l.in.entries[:0]; cap(l.in.entries) > keptEntries {
+		l.in.entries = nil
+	}
+	generation, merge := l.in.generation, l.mergeRuleLocked()
 	c := &l.pos.checkpoint
 	h.plan, h.stats, h.from, h.rejected = &l.plan, &l.rewrites, l.in.handled, l.in.rejected
 	h.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.in.splitBytes)
@@ -128,16 +135,21 @@ func (l *Lane) rereadLocked() {
 // run prepares the batches in h.in for sending: it sets their producer ID, epoch and sequence, and appends them to
 // h.out. It stops at the first batch that cannot be decoded. It returns the entries that must wait until memory is
 // free.
-func (h *preparer) run(merge int) ([]entry, *route.PartitionError) {
+func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 	h.out = h.out[:0]
 	for i := 0; i < len(h.in); {
-		n := h.group(i, merge)
+		n := merge.group(h.in[i:], &h.rejected)
+		h.rewriter.MaxDecoded = merge.maxDecoded(n)
 		err := h.step(h.in[i : i+n])
 		if errors.Is(err, errPostponed) {
 			for len(h.in[i].batch) == 0 { // skip the batches that a partly finished merge has already consumed
 				i++
 			}
 			return h.in[i:], nil
+		}
+		if err != nil && n > 1 { // prepare these batches one by one, which may need no decoding
+			merge.from = h.in[i+n-1].next
+			continue
 		}
 		if err != nil {
 			at := h.in[i].first
@@ -150,20 +162,6 @@ func (h *preparer) run(merge int) ([]entry, *route.PartitionError) {
 		i += n
 	}
 	return nil, nil
-}
-
-// group returns how many entries from index i on are prepared together. It is 1 unless small batches are merged.
-func (h *preparer) group(i, merge int) int {
-	size := len(h.in[i].batch)
-	n := 1
-	for ; i+n < len(h.in) && size > 0 && !h.rejected.affects(&h.in[i]); n++ {
-		next := h.in[i+n].batch
-		if len(next) == 0 || h.rejected.affects(&h.in[i+n]) || size+len(next) > merge || next.AppendTime() != h.in[i].batch.AppendTime() {
-			break
-		}
-		size += len(next)
-	}
-	return n
 }
 
 // step forwards one batch unchanged or re-encodes it. Several batches are always re-encoded into one merged batch. In
@@ -199,8 +197,8 @@ func (h *preparer) step(es []entry) error {
 		h.raw(e)
 		return nil
 	}
-	o.AppendTime = b.AppendTime() && h.plan.KeepAppendTime
-	if b.Codec() == batch.Zstd && h.plan.NoZstd {
+	o.AppendTime = h.plan.KeepAppendTime
+	if h.plan.NoZstd && slices.ContainsFunc(es, func(e entry) bool { return e.batch.Codec() == batch.Zstd }) {
 		lz4 := batch.Lz4
 		o.Codec = &lz4
 	}
@@ -287,6 +285,7 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 		if i == len(pieces)-1 && done == last.next {
 			e.next, e.epoch = last.next, last.epoch
 		}
+		e.merged = len(es) > 1
 		h.output.rewritten.Force(e.charged)
 		h.queued += e.charged
 		h.ready(e)

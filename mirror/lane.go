@@ -42,8 +42,7 @@ type Plan struct {
 	// Skipped is set if the partition was restarted in a new producer epoch in order to skip records (RecordSkipped or
 	// RecordsDeleted). It describes that epoch bump, for the status reason and the metrics.
 	Skipped EpochBump
-	// Merge is the maximum size in bytes of a merged batch. Small batches are merged only while the partition is
-	// lagging. 0 disables merging.
+	// Merge is the maximum size in bytes of a merged batch. 0 disables merging.
 	Merge int
 	// Ownership specifies whether a second worker is expected to copy the partition at the same time.
 	Ownership takeover.Ownership
@@ -87,14 +86,13 @@ type Lane struct {
 	// takeover decides when the lane may send.
 	takeover takeover.Machine
 	meter    meter
+	merging  merging
 	counts   *counts
 	limiters []*limiter // the rate limits that apply to the lane
 	queued   bool       // the lane is waiting in its stream's work queue
 	// active is true while the lane is in its stream's set of lanes that need periodic work, such as commits.
 	active bool
-	// backlog is true while the lane is counted in Stream.backlogs.
-	backlog bool
-	paused  bool
+	paused bool
 	// suspended is true while it is unknown whether this worker still owns the partition.
 	suspended bool
 	// closing is set when the lane must stop sending. drained is closed when no batch is in flight any more.
@@ -132,7 +130,7 @@ type progress struct {
 // stored before the first batch is sent. Otherwise, after a crash, the next worker would not know the producer ID and
 // could not find the records that were already copied.
 func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
-	l := &Lane{plan: plan, stream: s, wake: wake, active: true}
+	l := &Lane{plan: plan, stream: s, wake: wake, active: true, merging: merging{maxBytes: plan.Merge}}
 	l.pos.checkpoint, l.pos.committed = at, at.SourceOffset
 	l.pos.offsets.adopt(&l.pos.checkpoint)
 	l.in.epochs = leaderEpochs{{at.LeaderEpoch, route.NoOffset}}

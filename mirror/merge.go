@@ -4,69 +4,145 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/mirror/takeover"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Many partitions can fill a Produce request together, but one or two partitions with small batches cannot, and they
-// fall behind. The batches of such a partition are re-encoded into larger batches. As soon as the partition has caught
-// up, its batches are forwarded unchanged again.
+// Consecutive small batches that wait in a partition's fetch queue are merged into one batch. Large batches stay raw.
+// A Produce request holds one batch per partition, and the target broker spends about as much CPU time on a batch of
+// one record as on a batch of many kilobytes (ADR 25).
+//
+// Merging is only an optimization, so it must never halt a partition. If the batches cannot be decoded cheaply, or if
+// the target rejects the merged batch, the same batches are sent unmerged.
 const (
-	mergeLanes     = 4    // if more partitions than this have a backlog, they fill the requests without merging
-	mergeBacklog   = 64   // a partition has a backlog from this many queued or in-flight batches on
-	mergeAhead     = 4    // number of merged batches that may be buffered for one partition
-	mergeBatchRate = 2500 // small batches are merged below this many batches/s; latency, not bandwidth, is then the limit
-	mergeBatchSize = 128 << 10
-	// mergeTinyRate applies to unreplicated topics. Batches smaller than mergeTinySize are merged if fewer than this
-	// many batches are sent per second.
-	mergeTinyRate = 10000
-	mergeTinySize = 16 << 10
-	// mergeMinLatency is the acknowledgement latency above which batches are merged even for an unreplicated topic.
-	// Below this latency the batches are forwarded unchanged, because merging needs three times as much CPU time.
-	mergeMinLatency = 20 * time.Millisecond
+	// smallBatchBytes is the size below which a batch is small. Larger batches cost more to recompress than to send.
+	smallBatchBytes = 2 << 10
+	// smallRequestBytes is the size below which slow Produce requests limit the throughput. See smallBytes.
+	smallRequestBytes = 32 << 10
+	// distantLatency is the acknowledgement latency from which requests are slow even without replication.
+	distantLatency = 20 * time.Millisecond
+	// maxMergeRatio limits the decoding work: a batch that decompresses to more than this many times the size limit of
+	// a small batch is not merged.
+	maxMergeRatio = 32
+	// maxWaitingBatches is the number of small batches that are enough for one merged batch. See awaitsMergeLocked.
+	maxWaitingBatches = 64
 )
 
-// requestBound reports whether a lagging partition's throughput is limited by the number of batches per second rather
-// than by bandwidth. first is one of the queued batches.
-func (m *meter) requestBound(replicated bool, first batch.Batch) bool {
-	if m.batchRate == 0 {
-		return false
+// smallBytes returns the size in bytes below which a batch is merged. slowBacklogs is the number of partitions that
+// have a backlog and slow Produce requests, or 0 if this partition is not among them. A request is slow if it waits for
+// replicas or crosses a long distance. Those partitions share the requests, so each must fill its share of a request.
+func smallBytes(slowBacklogs int) int {
+	if slowBacklogs == 0 {
+		return smallBatchBytes
 	}
-	size := m.rate / m.batchRate
-	if replicated && m.batchRate < mergeBatchRate && size < mergeBatchSize {
-		return true
-	}
-	slow := len(first) > 0 && first.Codec() == batch.Gzip // recompressing gzip takes longer than sending the batch
-	return m.minAck >= mergeMinLatency && m.batchRate < mergeTinyRate && size < mergeTinySize && !slow
+	return max(smallBatchBytes, smallRequestBytes/slowBacklogs)
 }
 
-// mergeSizeLocked returns the size in bytes up to which batches are merged now; 0 = no merging.
-func (l *Lane) mergeSizeLocked() int {
-	if l.plan.Merge == 0 {
-		return 0
-	}
-	waiting := l.out.queue.len() + len(l.in.entries)
-	l.setBacklogLocked(l.takeover.State() == takeover.Replicating && (waiting >= mergeBacklog || l.meter.merging && l.in.held >= int64(l.plan.Merge)))
-	var first batch.Batch
-	if len(l.in.entries) > 0 {
-		first = l.in.entries[0].batch
-	}
-	l.meter.merging = l.backlog && l.stream.backlogs.Load() <= mergeLanes &&
-		(l.meter.merging || l.meter.requestBound(l.plan.Replicated, first))
-	if !l.meter.merging {
-		return 0
-	}
-	return l.plan.Merge
+// mergeRule selects the batches that are merged. The zero value merges nothing.
+type mergeRule struct {
+	small    int          // batches below this size in bytes are merged
+	maxBytes int          // maximum total size of the batches that are merged into one
+	from     route.Offset // batches that start before this source offset are not merged
 }
 
-// setBacklogLocked adds the lane to, or removes it from, the count of lanes with a backlog.
+// accepts reports whether an entry may be merged with its neighbors. An uncompressed message in format 0 or 1 is
+// accepted at any size, because it must be re-encoded anyway.
+func (r mergeRule) accepts(e *entry) bool {
+	b := e.batch
+	return len(b) > 0 && len(b) < r.maxBytes && e.first >= r.from && (len(b) < r.small || b.Magic() < 2 && b.Codec() == batch.None)
+}
+
+// group returns how many entries at the start of es are prepared together. The result is at least 1.
+func (r mergeRule) group(es []entry, rejected *rejectedRange) int {
+	n, size := 0, 0
+	for n < len(es) && r.accepts(&es[n]) && !rejected.affects(&es[n]) {
+		if size += len(es[n].batch); size > r.maxBytes {
+			break
+		}
+		n++
+	}
+	return max(n, 1)
+}
+
+// merging is the state that a lane keeps for merging.
+type merging struct {
+	maxBytes int          // starts at Plan.Merge, and is lowered if the target rejects a merged batch as too large
+	from     route.Offset // source offset after the last merged batch that the target rejected
+	// rejection is the error with which the target rejected that batch.
+	rejection *route.PartitionError
+	waiting   bool // the fetch queue was not scheduled, because awaitsMergeLocked returned true
+	backlog   bool // the lane is counted in Stream.backlogs
+}
+
+// mergeRuleLocked returns the rule for the batches that are prepared now.
+func (l *Lane) mergeRuleLocked() mergeRule {
+	m := &l.merging
+	slow := l.plan.Replicated || l.meter.minAck >= distantLatency
+	l.setBacklogLocked(slow && m.maxBytes > 0 && l.in.held >= int64(m.maxBytes))
+	backlogs := 0
+	if m.backlog {
+		backlogs = int(l.stream.backlogs.Load())
+	}
+	return mergeRule{small: smallBytes(backlogs), maxBytes: m.maxBytes, from: m.from}
+}
+
+// setBacklogLocked adds the lane to, or removes it from, the count of lanes that have a backlog and slow requests.
 func (l *Lane) setBacklogLocked(now bool) {
-	if now == l.backlog {
+	if now == l.merging.backlog {
 		return
 	}
-	l.backlog = now
+	l.merging.backlog = now
 	if now {
 		l.stream.backlogs.Add(1)
 	} else {
 		l.stream.backlogs.Add(-1)
 	}
+}
+
+// awaitsMergeLocked reports whether the fetched batches stay in the fetch queue, to be merged with the batches of later
+// fetches. They stay while the producer has not taken an earlier batch, so they could not be sent yet anyway. A batch
+// must also be in flight. Its response then guarantees another check, whatever state the lane is in by then.
+func (l *Lane) awaitsMergeLocked() bool {
+	o, es := &l.out, l.in.entries
+	if o.inFlight.len() == 0 || o.sent >= o.queue.tail || o.queue.at(o.sent).records == 0 || len(es) >= maxWaitingBatches {
+		return false
+	}
+	rule := l.mergeRuleLocked()
+	for i := range es {
+		if len(es[i].batch) > 0 && !rule.accepts(&es[i]) {
+			return false
+		}
+	}
+	return rule.maxBytes > 0
+}
+
+// resumeMergeLocked schedules the batches that wait to be merged, unless they can still wait.
+func (l *Lane) resumeMergeLocked() {
+	if l.merging.waiting {
+		l.scheduleLocked()
+	}
+}
+
+// unmergeLocked handles the failure of entry i if it is a merged batch that the target rejected for its size or its
+// contents. It reports whether that is the case. The lane then fetches the source batches again and sends them
+// unmerged, so that an error policy applies only to a batch that the target also rejects on its own.
+func (l *Lane) unmergeLocked(i uint64, f *route.PartitionError) bool {
+	q, m := &l.out.queue, &l.merging
+	if _, kind := l.plan.On.forRejection(f.Code); kind == "" || f.Class != route.Rejected || i < q.head || i >= q.tail || !q.at(i).merged {
+		return false
+	}
+	e := q.at(i)
+	m.from, m.rejection = max(m.from, e.next), f
+	if f.Code == codeTooLarge || f.Code == codeBeyondSegment {
+		// The target's limit is unknown or was lowered, or the broker recompresses batches.
+		m.maxBytes = min(m.maxBytes, len(e.batch)) / 2
+	}
+	return true
+}
+
+// maxDecoded returns the Rewriter.MaxDecoded for a group of n batches.
+func (r mergeRule) maxDecoded(n int) int {
+	if n == 1 {
+		return 0
+	}
+	return maxMergeRatio * r.small
 }

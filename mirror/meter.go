@@ -26,16 +26,13 @@ type meter struct {
 	records, bytes int64 // total acknowledged
 	windowStart    time.Time
 	windowBytes    int64
-	windowBatches  int64
 	rate           float64 // bytes/s: a recent peak, because the buffer must hold bursts
 	mean           float64 // bytes/s at lastAck, weighted exponentially
-	batchRate      float64 // batches/s
 	fetch          time.Duration
 	minAck         time.Duration
 	minAckAt       time.Time
 	lastAck        time.Time
 	lastRaw        bool
-	merging        bool
 }
 
 func (m *meter) fetched(took time.Duration) {
@@ -52,7 +49,6 @@ func (m *meter) acked(now time.Time, e *entry) {
 	m.records += int64(e.records)
 	m.bytes += int64(len(e.batch))
 	m.windowBytes += int64(len(e.batch))
-	m.windowBatches++
 	m.mean = m.meanAt(now) + float64(len(e.batch))/meanOver.Seconds()
 	m.lastAck, m.lastRaw = now, e.raw
 	if m.minAck == 0 || took < m.minAck || now.Sub(m.minAckAt) > minAckAge {
@@ -84,7 +80,6 @@ func (m *meter) roll(now time.Time) {
 	}
 	if d := now.Sub(m.windowStart); d >= meterWindow {
 		m.rate = max(float64(m.windowBytes)/d.Seconds(), m.rate*math.Pow(0.8, max(1, d.Seconds())))
-		m.batchRate = float64(m.windowBatches) / d.Seconds()
-		m.windowStart, m.windowBytes, m.windowBatches = now, 0, 0
+		m.windowStart, m.windowBytes = now, 0
 	}
 }

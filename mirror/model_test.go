@@ -147,6 +147,9 @@ func (w *world) start(at offsets.Checkpoint) {
 	} else if w.rng.IntN(2) == 0 {
 		plan.Merge, plan.Replicated = 4<<10, true
 	}
+	if w.variant.merges { // from no merging to about ten batches in one
+		plan.Merge = []int{0, 200, 300, 500, 4 << 10}[w.rng.IntN(5)]
+	}
 	o := newOwner(w, cfg, plan, at)
 	o.broker = w.claimedLeader()
 	w.owners = append(w.owners, o)

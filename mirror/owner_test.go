@@ -35,6 +35,7 @@ type variant struct {
 	truncates        bool // scenario: the source deletes old records, even unread ones
 	sameEpoch        bool // bug: there is no epoch bump after skipped or deleted records
 	standbys         bool // scenario: several workers copy the partition as standbys for each other
+	merges           bool // scenario: most workers merge batches, each at different boundaries
 	restores         bool // scenario: the checkpoint is restored from old backups (see restoreModel)
 	from             uint64
 }

@@ -25,6 +25,7 @@ type entry struct {
 	sourceRecords int32
 	runs          []batch.Run
 	raw           bool
+	merged        bool      // the batch was built from several source batches
 	single        bool      // the batch has one record, and first is its exact source offset
 	fetched       time.Time // when the fetch response arrived
 	sent          time.Time // when the producer last took the batch

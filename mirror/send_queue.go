@@ -91,6 +91,7 @@ func (l *Lane) Take() (b batch.Batch, all bool) {
 	if all = closesWindow || !replicating || full || l.takeover.MayExpire(e.sent, e.batch.MaxTimestamp()); all {
 		o.window = ackWindow{}
 	}
+	l.resumeMergeLocked()
 	return e.batch, all
 }
 
@@ -203,6 +204,8 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionE
 	}
 	switch {
 	case m.State() == takeover.Failing: // ignore responses after the first failure; the next query shows what the target has stored
+	case err != nil && l.unmergeLocked(i, err):
+		l.failedLocked(err)
 	case err != nil:
 		err = l.explainRejectionLocked(i, l.splitLocked(i, err))
 		l.noteRejectedLocked(i, err)
@@ -219,7 +222,7 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionE
 	}
 	if m.State() == takeover.Failing && o.inFlight.len() == 0 {
 		l.rewindLocked(false)
-		l.applyLocked(m.Drained(now, l.viewLocked(), l.in.rejected.err == m.Err()))
+		l.applyLocked(m.Drained(now, l.viewLocked(), l.in.rejected.err == m.Err() || l.merging.rejection == m.Err()))
 		l.wake.Sink()
 	}
 	l.checkDrainedLocked()
@@ -228,6 +231,7 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionE
 		return
 	}
 	l.freeIfPausedLocked()
+	l.resumeMergeLocked()
 	if m.State() == takeover.Confirming || o.window.batches > 0 && o.inFlight.len() == 0 {
 		l.wake.Sink()
 	}

@@ -187,7 +187,7 @@ type Stream struct {
 	metrics  *metrics
 	preparer preparer // used only by the goroutine that prepares batches
 	wake     chan struct{}
-	// backlogs counts the lanes of the whole route that fetch faster than they can send.
+	// backlogs counts the lanes of the whole route that have a backlog and slow Produce requests (see smallBytes).
 	backlogs *atomic.Int32
 	limits   *limits     // shared by all streams
 	urgent   atomic.Bool // a lane is blocked until its checkpoint is committed

@@ -17,6 +17,7 @@ func newTakeover(s *Stream, plan *Plan, at *offsets.Checkpoint) takeover.Machine
 		Target: plan.Target, Ownership: plan.Ownership, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration,
 		RecheckAfter: plan.RecheckAfter, HoldFor: s.cfg.HoldFor, RetryInterval: s.cfg.RetryInterval,
 		DataLossGracePeriod: s.cfg.DataLossGracePeriod, LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter,
+		Linger: s.cfg.Linger,
 	}, s.now(), at)
 }
 

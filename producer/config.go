@@ -14,6 +14,9 @@ type Config struct {
 	RequestTimeout time.Duration
 	// Linger is how long a busy connection waits for batches from more partitions before it sends a Produce request.
 	Linger time.Duration
+	// Gather is how long a connection that has sent all its batches waits for more partitions, before it sends the next
+	// request. It applies only while the batches are small. 0 means no delay.
+	Gather time.Duration
 	// Late is the minimum time after which a Produce response counts as slow. If a slow response blocks other
 	// partitions, the partitions in its request move to dedicated connections.
 	Late time.Duration

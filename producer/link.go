@@ -153,8 +153,11 @@ func (s *Slot) toControl() {
 func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 	linger := time.NewTimer(time.Hour)
 	defer linger.Stop()
+	var gather gatherer
 	for l.waitToSend(ctx, conn, linger) {
+		gather.wait(ctx, l.p.cfg.Gather)
 		r := l.build(conn)
+		gather.built(len(r.items), r.size)
 		if len(r.items) == 0 {
 			l.p.recycle(r)
 			continue

@@ -42,6 +42,8 @@ type workerFlags struct {
 	state, listen       string
 	streams, fetchers   int
 	memory, spillMax    string
+	mergeBatches        bool
+	linger              time.Duration
 	commitInterval      time.Duration
 	logLevel, logFormat string
 }
@@ -77,6 +79,8 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	set.IntVar(&f.fetchers, "fetchers", d.Worker.Fetchers, "number of fetchers per source broker")
 	set.StringVar(&f.memory, "memory", d.Worker.Memory.String(), "memory limit for the process, as a `SIZE` such as 512MiB")
 	set.StringVar(&f.spillMax, "spill-max", "", "maximum `SIZE` of the data buffered on disk while the target is unavailable; 0 disables spilling")
+	set.BoolVar(&f.mergeBatches, "merge-batches", d.Worker.MergeBatches, "merge consecutive small batches; false keeps the batch boundaries of the source")
+	set.DurationVar(&f.linger, "linger", d.Worker.Linger.Duration(), "how long records may wait to share a request; 0 gives the lowest latency")
 	set.DurationVar(&f.commitInterval, "commit-interval", d.Worker.CommitInterval.Duration(), "how often checkpoints are committed")
 	set.BoolVar(&f.createTopics, "create-topics", d.Route.Topics.Create, "create missing topics on the target")
 	choices(cmd, "start", "earliest", "latest")
@@ -185,6 +189,8 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "listen", f.listen, &s.Server.Listen)
 	override(f, "streams", f.streams, &s.Worker.Streams)
 	override(f, "fetchers", f.fetchers, &s.Worker.Fetchers)
+	override(f, "merge-batches", f.mergeBatches, &s.Worker.MergeBatches)
+	override(f, "linger", conf.Duration(f.linger), &s.Worker.Linger)
 	override(f, "commit-interval", conf.Duration(f.commitInterval), &s.Worker.CommitInterval)
 	override(f, "create-topics", f.createTopics, &s.Route.Topics.Create)
 	override(f, "log-level", f.logLevel, &s.Log.Level)

@@ -25,6 +25,7 @@ const MinMemory = 64 << 20
 // These limits match the validation in the connector package.
 const (
 	maxAckWindow      = 10_000
+	maxLinger         = conf.Duration(500 * time.Millisecond)
 	minCommitInterval = conf.Duration(10 * time.Millisecond)
 )
 
@@ -199,6 +200,9 @@ func (f *File) ValidateWorker() error {
 	}
 	if size := w.MaxRequestSize; size != 0 && (size < 16<<10 || size > 64<<20) {
 		errs = append(errs, InvalidValue("worker.max_request_size", size.String(), "must be 0 or between 16KiB and 64MiB"))
+	}
+	if w.Linger < 0 || w.Linger > maxLinger {
+		errs = append(errs, InvalidValue("worker.linger (--linger)", w.Linger.String(), "must be between 0 and "+maxLinger.String()))
 	}
 	if w.CommitInterval < minCommitInterval {
 		errs = append(errs, InvalidValue("worker.commit_interval (--commit-interval)", w.CommitInterval.String(), "must be at least "+minCommitInterval.String()))

@@ -30,8 +30,8 @@ type Config struct {
 	IDExpiration time.Duration
 	// RecheckAfter is the idle time after which the target is queried before the next batch; 0 = never.
 	RecheckAfter time.Duration
-	// HoldFor, RetryInterval, DataLossGracePeriod and LateWriteWindow are described in mirror.Config.
-	HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow time.Duration
+	// HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow and Linger are described in mirror.Config.
+	HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow, Linger time.Duration
 	// Jitter returns a random duration below its argument. It is the only source of randomness.
 	Jitter func(time.Duration) time.Duration
 }

@@ -47,8 +47,8 @@ func (m *Machine) BatchFailed(now time.Time, err *route.PartitionError, resent b
 }
 
 // Drained leaves the state Failing when no batch is in flight any more. skipping is true if the broker rejected a
-// record and the error policy is to skip such records. The lane then fetches the batch again and sends its records one
-// by one, instead of halting.
+// merged batch, or a record that the error policy skips. The lane then fetches the records again and sends them in
+// smaller batches, instead of halting.
 func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	err := m.errs.err
 	if m.errs.failures == 0 {

@@ -100,9 +100,10 @@ func (m *Machine) keepsFollowing(now time.Time, v *View) bool {
 	}
 	s.role = following
 	// The other worker is considered stopped once the target's last sequence is unchanged for long enough. The wait
-	// includes the query's round-trip time, because the other worker's batches have a similar latency. The wait is
+	// includes the query's round-trip time, because the other worker's batches have a similar latency. It also
+	// includes the linger interval, because the other worker produces only once per interval. The wait is
 	// longer if the producer ID may expire, because the broker could then store the same batch from both workers.
-	quiet, mayExpire := StandbyInterval+2*now.Sub(m.queryStarted), m.MayExpire(now, m.timestamp)
+	quiet, mayExpire := StandbyInterval+m.cfg.Linger+2*now.Sub(m.queryStarted), m.MayExpire(now, m.timestamp)
 	if mayExpire {
 		quiet = max(quiet, m.cfg.LateWriteWindow)
 	}

@@ -98,6 +98,7 @@ func newEnvironment(t *testing.T, with ownershipMode, versions ...string) *envir
 		s.target().CreateTopic(t, topic+".copy", partitions, nil)
 		s.feeds[topic] = &feed{
 			topic: topic, bootstrap: s.source().Bootstrap(), rate: 200, txn: topic == transactional, ledger: map[int32][]entry{},
+			tiny: topic == plain || topic == transactional,
 		}
 		s.feeds[topic].start(t.Context())
 		t.Cleanup(func() { _ = s.feeds[topic].end() }) // the producer has already stopped, unless the test failed

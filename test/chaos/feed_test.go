@@ -25,6 +25,7 @@ type feed struct {
 	bootstrap []string
 	rate      int  // records per second
 	txn       bool // use transactions and abort every fourth
+	tiny      bool // write one or two records per batch, so that the workers merge batches
 
 	stop  context.CancelFunc
 	ended chan struct{}
@@ -70,7 +71,10 @@ func (f *feed) end() error {
 	return f.err
 }
 
-const stepInterval = 200 * time.Millisecond
+const (
+	stepInterval   = 200 * time.Millisecond
+	tinyBatchBytes = 600 // enough for the largest record
+)
 
 // run produces groups of records with one client, until ctx is canceled or a group fails.
 func (f *feed) run(ctx context.Context) error {
@@ -78,6 +82,9 @@ func (f *feed) run(ctx context.Context) error {
 		kgo.SeedBrokers(f.bootstrap...), kgo.DefaultProduceTopic(f.topic), kgo.AlwaysRetryEOF(), kgo.ProducerLinger(20 * time.Millisecond),
 		kgo.ProducerBatchCompression([]kgo.CompressionCodec{kgo.Lz4Compression(), kgo.NoCompression(), kgo.ZstdCompression()}[f.number()%3]),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1),
+	}
+	if f.tiny {
+		options = append(options, kgo.ProducerBatchMaxBytes(tinyBatchBytes), kgo.ProducerLinger(0))
 	}
 	if f.txn {
 		options = append(options, kgo.TransactionalID("chaos-"+f.topic), kgo.TransactionTimeout(20*time.Second))

@@ -117,6 +117,7 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.Streams, cfg.Fetchers, cfg.MemoryBytes = f.Worker.Streams, f.Worker.Fetchers, int64(f.Worker.Memory)
 	cfg.InFlightBytes, cfg.AckWindow = inFlight, f.Worker.AckWindow
 	cfg.MaxRequestBytes = int(f.Worker.MaxRequestSize)
+	cfg.Merge, cfg.Linger = f.Worker.MergeBatches, f.Worker.Linger.Duration()
 	cfg.CommitInterval, cfg.ShutdownTimeout = f.Worker.CommitInterval.Duration(), f.Worker.ShutdownTimeout.Duration()
 	cfg.Isolation, cfg.CreateTopics = f.Route.Isolation, f.Route.Topics.Create
 	cfg.ReplicationFactor, cfg.TopicConfigs = int16(f.Route.Topics.ReplicationFactor), f.Route.Sync.Configs

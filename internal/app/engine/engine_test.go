@@ -36,6 +36,8 @@ func TestValidFileIsAcceptedByTheConnector(t *testing.T) {
 		"ack window":              func(w *config.Worker) { w.AckWindow = 10_000 },
 		"ack window too large":    func(w *config.Worker) { w.AckWindow = 10_001 },
 		"no ack window":           func(w *config.Worker) { w.AckWindow = 0 },
+		"longest linger":          func(w *config.Worker) { w.Linger = conf.Duration(500 * time.Millisecond) },
+		"linger too long":         func(w *config.Worker) { w.Linger = conf.Duration(501 * time.Millisecond) },
 		"commit interval":         func(w *config.Worker) { w.CommitInterval = conf.Duration(10 * time.Millisecond) },
 		"commit interval too low": func(w *config.Worker) { w.CommitInterval = conf.Duration(10*time.Millisecond - 1) },
 		"memory":                  func(w *config.Worker) { w.Memory = 64 << 20 },

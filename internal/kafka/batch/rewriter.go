@@ -26,7 +26,8 @@ const (
 type Options struct {
 	// From is the first source offset to include. Earlier records are skipped without calling Map.
 	From route.Offset
-	// Codec is the output codec. If it is nil, the codec of the first input batch with records is used.
+	// Codec is the output codec. If it is nil, the codec of the first compressed input batch is used. Some producers
+	// leave a tiny batch uncompressed if compression does not shrink it, so the first batch alone does not decide.
 	Codec *Codec
 	// MaxBytes limits the encoded size of each output batch. If it is 0, the output is a single batch.
 	MaxBytes int
@@ -114,17 +115,22 @@ func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 
 // rewrite returns the output batches and the source offset after them.
 func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.Offset, err error) {
-	output := 0
+	w.codec = None
 	for _, b := range in {
 		if err = b.Check(); err != nil {
 			return nil, 0, err
 		}
-		if next = b.NextOffset(); b.Control() || b.Records() == 0 {
-			continue // control batches and empty batches are never compressed, so they must not determine the output codec
-		}
-		if o.Codec == nil {
+		if w.codec == None && b.Records() > 0 {
 			w.codec = b.Codec()
-			o.Codec = &w.codec
+		}
+	}
+	if o.Codec == nil {
+		o.Codec = &w.codec
+	}
+	output := 0
+	for _, b := range in {
+		if next = b.NextOffset(); b.Control() || b.Records() == 0 {
+			continue
 		}
 		err = w.read(b, o, func(offset route.Offset) (err error) {
 			before := len(pieces)

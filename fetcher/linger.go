@@ -1,0 +1,45 @@
+package fetcher
+
+import (
+	"context"
+	"time"
+)
+
+// progress summarizes one Fetch response.
+type progress struct {
+	data    bool // some partition received records
+	backlog bool // some partition has records that did not fit into the response
+}
+
+func (p *progress) add(data, backlog bool) { p.data, p.backlog = p.data || data, p.backlog || backlog }
+
+// delay returns how long to wait before the next Fetch request. elapsed is the time since an instant that all fetchers
+// share. The fetchers therefore send their requests together, and the records can share Produce requests too.
+//
+// A backlog is never delayed. After an empty response, the next request is not delayed either. It waits on the broker,
+// so the first record after a pause is copied at once.
+func (p *progress) delay(elapsed, interval time.Duration) time.Duration {
+	if interval <= 0 || !p.data || p.backlog {
+		return 0
+	}
+	return interval - elapsed%interval
+}
+
+// linger delays the next Fetch request of active partitions that have caught up. Without the delay, the broker would
+// respond to a Fetch request for every batch that a producer writes. The delay is on the client, because a broker
+// checks a request that waits for fetch.min.bytes again after every write.
+//
+// A message ends the delay, because it can announce a partition with a backlog.
+func (l *loop) linger(ctx context.Context) {
+	delay := l.progress.delay(time.Since(l.f.created), l.f.cfg.Linger)
+	if l.progress = (progress{}); delay == 0 || !l.hot {
+		return
+	}
+	timer := time.NewTimer(delay)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-l.box.signal:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,51 @@
+package fetcher
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+)
+
+func TestOnlyFetchersThatHaveCaughtUpLinger(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, row := range map[string]struct {
+		progress                progress
+		elapsed, interval, want time.Duration
+	}{
+		"caught up":          {progress{data: true}, 43 * ms, 20 * ms, 17 * ms},
+		"later response":     {progress{data: true}, 55 * ms, 20 * ms, 5 * ms},
+		"backlog":            {progress{data: true, backlog: true}, 43 * ms, 20 * ms, 0},
+		"empty response":     {progress{}, 43 * ms, 20 * ms, 0},
+		"linger is disabled": {progress{data: true}, 43 * ms, 0, 0},
+	} {
+		require.Equal(t, row.want, row.progress.delay(row.elapsed, row.interval), name)
+	}
+}
+
+func TestLingerDoesNotDelayABacklog(t *testing.T) {
+	t.Parallel()
+	cfg := fast()
+	cfg.Linger, cfg.ColdAfter = time.Hour, time.Hour
+	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), cfg, 1<<20)
+	r.produce("a", 0, 0, 20)
+	l := newLane(0)
+	l.capacity = 1 // one batch per response
+	r.add("a", 0, l).requireValues(t, values(0, 20))
+}
+
+func TestSteadyRecordsShareFetchRequests(t *testing.T) {
+	t.Parallel()
+	cfg, started := fast(), time.Now()
+	cfg.Linger, cfg.ColdAfter = 100*time.Millisecond, time.Hour
+	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), cfg, 1<<20)
+	l := r.add("a", 0, newLane(0))
+	r.produce("a", 0, 0, 1)
+	l.requireValues(t, values(0, 1))
+	r.produce("a", 0, 1, 100)
+	l.requireValues(t, values(0, 101))
+	const startup = 5 // partial intervals, and the messages that assign the partition to its fetcher
+	l.with(func() { require.LessOrEqual(t, l.appends, int(time.Since(started)/cfg.Linger)+startup) })
+}
