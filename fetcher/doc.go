@@ -7,6 +7,7 @@
 //   - A lane is never called after Remove has returned.
 //   - An idle partition or a full lane does not slow down other partitions. Idle (cold) partitions share one long poll,
 //     and active (hot) partitions use a separate connection.
+//   - Config.Linger delays only fetchers that have caught up, never a backlog.
 //   - Fetched data exceeds the memory budget by at most one oversized batch per connection.
 //
 // A partition's leader and [Index] select its fetcher. Each fetcher has two connections, each with an incremental fetch

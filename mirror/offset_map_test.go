@@ -24,7 +24,11 @@ func (w *world) checkMap(c offsets.Checkpoint, from route.Offset) {
 		lastRead, firstUnread := route.NoOffset, route.Offset(math.MaxInt64)
 		for _, s := range w.source {
 			for i, n := range s.batchSpec.numbers {
-				if target, ok := stored[n]; ok && s.batchSpec.base+route.Offset(i) < at {
+				target, ok := stored[n]
+				if w.variant.truncates && s.batchSpec.base+route.Offset(i) >= c.SourceOffset && target < c.TargetOffset {
+					continue // an earlier producer epoch stored the record, and the current epoch will copy it again
+				}
+				if ok && s.batchSpec.base+route.Offset(i) < at {
 					lastRead = max(lastRead, target)
 				} else if ok {
 					firstUnread = min(firstUnread, target)
