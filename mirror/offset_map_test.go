@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -13,6 +14,11 @@ import (
 // checkMap verifies the offset map of a checkpoint against the target's log, for the source offsets from the given one
 // on. A translation never skips a record, and an exact translation repeats none.
 func (w *world) checkMap(c offsets.Checkpoint, from route.Offset) {
+	for _, o := range w.owners {
+		if w.variant.truncates {
+			w.collectEvents(o)
+		}
+	}
 	stored, duplicates := map[int]route.Offset{}, false // the target offset of each record's last copy
 	for _, s := range w.target.leader.log[:w.target.committed] {
 		for i, n := range s.numbers {
@@ -25,10 +31,11 @@ func (w *world) checkMap(c offsets.Checkpoint, from route.Offset) {
 		for _, s := range w.source {
 			for i, n := range s.batchSpec.numbers {
 				target, ok := stored[n]
-				if w.variant.truncates && s.batchSpec.base+route.Offset(i) >= c.SourceOffset && target < c.TargetOffset {
-					continue // an earlier producer epoch stored the record, and the current epoch will copy it again
+				source := s.batchSpec.base + route.Offset(i)
+				if w.variant.truncates && (source >= c.SourceOffset && target < c.TargetOffset || w.reported[events.RangeSkipped][source]) {
+					continue // an earlier producer epoch stored the record; the current epoch copies it again, or reports it as lost
 				}
-				if ok && s.batchSpec.base+route.Offset(i) < at {
+				if ok && source < at {
 					lastRead = max(lastRead, target)
 				} else if ok {
 					firstUnread = min(firstUnread, target)
