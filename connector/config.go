@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
@@ -46,6 +47,10 @@ type Config struct {
 	// target partition.
 	Start        string
 	CreateTopics bool // create missing topics on the target
+	// PreserveOffsets pads unused target partitions, so that records get the same offsets as on the source.
+	PreserveOffsets bool
+	// Padding has the limits of the padding. They have no config keys.
+	Padding padding.Config
 	// ReplicationFactor applies to created topics; 0 means the target's default.
 	ReplicationFactor int16
 	// TopicConfigs decides which configs are set on created topics, and which config differences between source and
@@ -101,7 +106,7 @@ func DefaultConfig() Config {
 		On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
 		Merge: true, Linger: 20 * time.Millisecond, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
 		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
-		TransactionStallTimeout: 30 * time.Second, Timers: DefaultTimers(),
+		TransactionStallTimeout: 30 * time.Second, Timers: DefaultTimers(), Padding: padding.DefaultConfig(),
 	}
 }
 
@@ -244,7 +249,7 @@ func (c Config) recovery(worker, sourceCluster string) recovery.Config {
 	return recovery.Config{
 		Worker: worker, SourceCluster: sourceCluster, StartAt: startAt, StartAtTarget: c.Start == StartTarget,
 		ReadCommitted: c.readCommitted(), DropLoops: c.DropLoops, On: c.On, DeadLetter: c.DeadLetter,
-		SearchValidity: c.LoopInterval, SearchRetry: c.Timers.RetryBackoffMax,
+		SearchValidity: c.LoopInterval, SearchRetry: c.Timers.RetryBackoffMax, PreserveOffsets: c.PreserveOffsets,
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/connector/loopcheck"
+	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/targetloss"
 	"github.com/causeway-mirror/causeway/connector/topics"
@@ -58,6 +59,7 @@ type Connector struct {
 
 	// The Kafka clients and the data path.
 	source, target *wire.Client
+	fillerTarget   *wire.Client // only for padding, whose DeleteRecords requests would delay others on a shared connection
 	sourceAdmin    *cluster.Admin
 	admins         []*cluster.Admin // all admin clients, so that Run can close them
 	pool           *slab.Pool
@@ -69,6 +71,7 @@ type Connector struct {
 	// The components that decide when and from which offset partitions start.
 	claims       *claims
 	recovery     *recovery.Resolver
+	padder       *padding.Padder
 	topics       *topics.Manager
 	conflicts    *topics.ConflictMonitor
 	loops        *loops.Watch
@@ -116,6 +119,9 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 	if c.target, err = wire.New(deps.Target, link, deps.Log.Named("target")); err != nil {
 		return nil, fmt.Errorf("target: %w", err)
 	}
+	if c.fillerTarget, err = wire.New(deps.Target, link, deps.Log.Named("padding")); err != nil {
+		return nil, fmt.Errorf("target: %w", err)
+	}
 	c.buildDataPath()
 	c.buildComponents()
 	c.registerMetrics()
@@ -158,9 +164,12 @@ func (c *Connector) buildComponents() {
 		Source: c.source, Target: c.target, SourceAdmin: c.sourceAdmin, TargetAdmin: targetAdmin,
 	})
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
+	c.padder = padding.New(cfg.Padding, padding.Deps{
+		Log: deps.Log.Named("padding"), Source: c.source, Target: c.fillerTarget, Policies: c.topics, Held: c.held, Wake: c.requestStart,
+	})
 	c.recovery = recovery.New(cfg.recovery(deps.Worker, deps.Source.Name), recovery.Deps{
 		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,
-		MarkedProducers: c.loops.Producers, DiscardSource: c.discardSource, Wake: c.requestStart,
+		MarkedProducers: c.loops.Producers, DiscardSource: c.discardSource, Padder: c.padder, Wake: c.requestStart,
 	})
 	c.loopCheck = loopcheck.New(loopcheck.Config{Interval: cfg.LoopInterval, Wait: cfg.LoopWait, Drop: cfg.DropLoops}, loopcheck.Deps{
 		Watch: c.loops, Store: deps.Store, ProducerID: c.recovery.ProducerID,
@@ -199,6 +208,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	err = errors.Join(err, c.drainAll(work))
 	c.drains.Wait() // each drain has its own deadline
 	c.recovery.Wait()
+	c.padder.Wait()
 	stop()
 	err = errors.Join(g.Wait(), err)
 	if c.spill != nil {
@@ -206,6 +216,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	}
 	c.source.Close()
 	c.target.Close()
+	c.fillerTarget.Close()
 	for _, admin := range c.admins {
 		err = errors.Join(err, admin.Close())
 	}
@@ -255,6 +266,9 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	every(timers.PollInterval, c.checkTruncation)
 	every(timers.PollInterval, c.refreshLag)
 	every(c.cfg.LoopInterval, c.checkTargets)
+	if c.cfg.PreserveOffsets {
+		every(timers.PollInterval, c.checkOffsets)
+	}
 	if c.cfg.readCommitted() {
 		every(min(timers.PollInterval, c.cfg.TransactionStallTimeout), func(ctx context.Context) {
 			c.transactions.update(c.sourceLogOffsets(ctx), time.Now())

@@ -87,6 +87,8 @@ func (c *Connector) startProblemLocked(now time.Time) (problem string) {
 	for _, p := range c.parts {
 		switch waited := now.Sub(p.since); {
 		case p.lane != nil || p.state == halted || !p.missingSince.IsZero():
+		case p.state == awaitingPadding:
+			problem = cmp.Or(c.paddingProblemLocked(p, now), problem)
 		case p.reason != reasonStarting && p.reason != reasonLoopCheck:
 			if waited > failedStartAfter {
 				return p.reason

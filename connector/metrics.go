@@ -14,7 +14,12 @@ func (c *Connector) registerMetrics() {
 	heldBack := scrapedGauge{values: c.transactions.countHeldBack, desc: prometheus.NewDesc("causeway_held_back_records",
 		"Source records held back by open transactions: the log end offset minus the last stable offset.",
 		[]string{"topic", "partition"}, labels)}
-	c.deps.Registerer.MustRegister(buffers, atRisk, heldBack)
+	aligned := scrapedGauge{values: c.countAlignments, desc: prometheus.NewDesc("causeway_preserved_offsets_partitions",
+		"Partitions by whether their records have identical offsets on the target, with route.preserve_offsets.",
+		[]string{"topic", "offsets"}, labels)}
+	fillers := scrapedGauge{values: c.countRemainingFillers, desc: prometheus.NewDesc("causeway_padding_remaining_offsets",
+		"Offsets that are still to be padded on the target before the partition is copied.", []string{"topic", "partition"}, labels)}
+	c.deps.Registerer.MustRegister(buffers, atRisk, heldBack, aligned, fillers)
 }
 
 // scrapedGauge is a gauge with two labels that is computed at each scrape, so that a series disappears when its problem

@@ -17,13 +17,14 @@ import (
 //	starting, halted, stopped ──► running ──► draining ──► removed, or replaced by a new starting partition
 //
 // In the states starting, halted and stopped, the partition has no lane. In each of these states, the worker keeps
-// trying to start the partition. The result of each attempt determines the next state.
+// trying to start the partition. The same holds for awaitingPadding. The result of each attempt determines the next state.
 type state int8
 
 const (
-	starting state = iota // the last start attempt, if any, failed with a retriable error
-	halted                // the partition cannot start until an operator acts
-	stopped               // the source topic was deleted, and the configured policy does not treat that as an error
+	starting        state = iota // the last start attempt, if any, failed with a retriable error
+	halted                       // the partition cannot start until an operator acts
+	stopped                      // the source topic was deleted, and the configured policy does not treat that as an error
+	awaitingPadding              // the target partition is being padded
 	running
 	draining
 )
@@ -42,6 +43,8 @@ type partition struct {
 	state          state
 	unassigned     bool          // Offline was called, so the partition is removed after its drain
 	removed        chan struct{} // closed when the partition has left this worker
+
+	divergenceReported bool // offsets_diverged was emitted
 
 	// These fields are used only until the partition is running.
 	resume       recovery.Partition
@@ -71,6 +74,7 @@ func (p *partition) successor() *partition {
 	next := newPartition(p.source, p.removed)
 	next.target, next.reason, next.haltReported = p.target, "restarting", p.lane.Halted()
 	next.resume.Restart, next.resume.HasRun = p.resume.Restart, true
+	next.resume.NotPadded, next.divergenceReported = p.resume.NotPadded, p.divergenceReported
 	next.resume.Reset.Store(p.resume.Reset.Load())
 	return next
 }
@@ -84,6 +88,8 @@ func (c *Connector) waitingStateLocked(p *partition) mirror.State {
 		return mirror.Halted
 	case p.state == stopped:
 		return mirror.Stopped
+	case p.state == awaitingPadding:
+		return mirror.Padding
 	}
 	return mirror.Starting
 }

@@ -135,7 +135,7 @@ func (c *Connector) spillWithoutLanes(ctx context.Context, parts []*partition, s
 	for _, p := range due {
 		at, ok := stored[p.source]
 		topic, exists := source.Topics[p.source.Topic]
-		if !ok || !exists || at.Foreign || topic.Err != nil || at.SourceTopicID != topic.ID {
+		if !ok || !exists || at.Foreign || at.Padding.Active() || topic.Err != nil || at.SourceTopicID != topic.ID {
 			continue
 		}
 		if err := c.spillWithoutLane(p, r.SourceCluster, at); err != nil {

@@ -319,7 +319,11 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 			parts = append(parts, bySource[source])
 			delete(bySource, source)
 		}
-		c.markFailed(parts, failure.Err)
+		if errors.Is(failure.Err, recovery.ErrPadding) {
+			c.markPadding(parts, failure.Err)
+		} else {
+			c.markFailed(parts, failure.Err)
+		}
 	}
 	t.parts = slices.SortedFunc(maps.Values(bySource), compareSources)
 	if err != nil {

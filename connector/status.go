@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -43,6 +44,10 @@ type PartitionStatus struct {
 	// SourceTopicID is the ID of the source topic that is being read. If the partition is not running, it is the topic
 	// ID that the latest start attempt found.
 	SourceTopicID route.TopicID
+	// Offsets states whether records have the same offsets on the target as on the source.
+	Offsets OffsetsStatus
+	// Padding is nil unless the target partition is being padded.
+	Padding *padding.Progress
 }
 
 // Status returns the status of the route, and of its partitions sorted by topic and partition.
@@ -61,8 +66,10 @@ func (c *Connector) Status() Status {
 	for i, p := range parts {
 		if p.lane == nil {
 			s.Partitions[i] = waitingStatus(p, c.waitingStateLocked(p))
+			c.addPaddingLocked(&s.Partitions[i], p)
 		} else {
 			s.Partitions[i] = laneStatus(p.lane.Status())
+			s.Partitions[i].Offsets = c.offsetsLocked(p)
 		}
 	}
 	disk := c.spill

@@ -14,6 +14,7 @@ type State string
 // The states of a partition on a worker.
 const (
 	Starting  State = "starting"  // finding out which records the target has
+	Padding   State = "padding"   // advancing the target's log end offset to the source offset; the partition has no lane yet
 	Mirroring State = "mirroring" // copying records, or caught up
 	Paused    State = "paused"    // paused by an operator
 	Suspended State = "suspended" // paused until the worker has verified that it still owns the partition

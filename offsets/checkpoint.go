@@ -61,10 +61,12 @@ type Checkpoint struct {
 	AckedAt time.Time
 	// Map is the offset map. If it is zero, the map is derived from the other fields. Read it with Translate.
 	Map Map
+	// Padding is set while the target partition is being padded. SourceOffset and TargetOffset are then -1.
+	Padding Padding
 	// Foreign is true if SourceOffset was written by another program, such as uReplicator or an operator's ZooKeeper
-	// client. Only ProducerID, ProducerEpoch, the topic IDs and the map are kept from the previous checkpoint (-1 and
-	// zero if there was none). The next write must use a newer epoch or a different producer ID. Foreign is set by Load
-	// and is never stored.
+	// client. Only ProducerID, ProducerEpoch, the topic IDs, the map and the padding are kept from the previous
+	// checkpoint (-1 and zero if there was none). The next write must use a newer epoch or a different producer ID.
+	// Foreign is set by Load and is never stored.
 	Foreign bool
 }
 
@@ -92,13 +94,14 @@ type stored struct {
 type storedOptional struct {
 	SourceMarks *route.LogMarks `json:"source_marks,omitzero"`
 	Map         *Map            `json:"offset_map,omitzero"`
+	Padding     *Padding        `json:"padding,omitzero"`
 }
 
 // version returns the lowest format version that has all fields that are set. A checkpoint is written with that
 // version, so that older releases can read it whenever possible.
 func (s storedOptional) version() int {
 	switch {
-	case s.Map != nil:
+	case s.Map != nil, s.Padding != nil:
 		return 3
 	case s.SourceMarks != nil:
 		return 2
@@ -120,6 +123,9 @@ func (c Checkpoint) MarshalJSON() ([]byte, error) {
 	}
 	if c.Map != (Map{}) {
 		optional.Map = &c.Map
+	}
+	if c.Padding.Active() {
+		optional.Padding = &c.Padding
 	}
 	version, acked := optional.version(), c.AckedAt.UTC()
 	return json.Marshal(storedAnyVersion{stored{
@@ -153,6 +159,9 @@ func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 	}
 	if s.Map != nil {
 		read.Map = *s.Map
+	}
+	if s.Padding != nil {
+		read.Padding = *s.Padding
 	}
 	if err := read.Validate(); err != nil {
 		return fmt.Errorf("decode checkpoint: %w", err)
@@ -190,7 +199,7 @@ func (c Checkpoint) Validate() error {
 	} else {
 		atLeast("producer_epoch", int64(c.ProducerEpoch), -1)
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.validatePadding())...)
 }
 
 // TargetMark precedes the number of the target partition at the end of a Fingerprint.

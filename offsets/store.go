@@ -123,7 +123,7 @@ func (e *VersionError) Error() string {
 // stored. It returns the checkpoint to store, or the reason for the rejection.
 //
 // While a partition moves between workers, both workers may save checkpoints. These rules keep the result correct:
-//   - The producer ID and epoch must not change, and the source offset must not decrease.
+//   - The producer ID, the epoch and the padding must not change, and the source offset must not decrease.
 //   - The Opened flag stays true once it is set.
 //   - AckedAt keeps the later of the two times.
 //   - The Clean flag changes from false to true only if the same worker wrote both checkpoints.
@@ -136,6 +136,8 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	case old.ProducerID != next.ProducerID || old.ProducerEpoch != next.ProducerEpoch:
 		return Checkpoint{}, fmt.Errorf("stored checkpoint has producer ID %d and epoch %d (writer %q), but the new one has producer ID %d and epoch %d",
 			old.ProducerID, old.ProducerEpoch, old.Writer, next.ProducerID, next.ProducerEpoch)
+	case old.Padding != next.Padding:
+		return Checkpoint{}, errors.New("the padding of the stored checkpoint has begun, changed or ended")
 	case next.SourceOffset < old.SourceOffset:
 		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d", old.SourceOffset, old.Writer, next.SourceOffset)
 	}

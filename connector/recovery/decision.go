@@ -16,7 +16,7 @@ type decision struct {
 
 	part           *Partition
 	source, target route.Partition
-	at             offsets.Checkpoint // the stored checkpoint; never changed
+	at             offsets.Checkpoint // the stored checkpoint; only storePadding changes it
 	next           offsets.Checkpoint // the checkpoint that is being computed; not valid after an error
 	sourceReplaced bool               // the source topic was recreated, even if it has no topic ID that shows it
 	onStored       []func()           // run after next has been stored in a new epoch

@@ -93,6 +93,9 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if d.next.Map = (offsets.Map{}); !d.sourceReplaced {
 		d.next = d.next.Continuing(d.at)
 	}
+	if d.next, err = d.withPadding(ctx, d.next); err != nil {
+		return err
+	}
 	if d.missing[d.source] != nil {
 		err = d.deps.Store.BeginAll(ctx, []offsets.BeginRequest{{Next: d.next, ReplacesMissing: true}})
 	} else {

@@ -56,6 +56,9 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 		if first.ProducerID, err = a.firstProducerID(ctx, p.Source, p.targetEnd); err != nil {
 			return err
 		}
+		if first, err = a.withPadding(ctx, first); err != nil {
+			return err
+		}
 		firsts = append(firsts, offsets.BeginRequest{Next: first})
 		if p.targetEnd > 0 && !a.pair.SharesTarget(p.Source) {
 			written = append(written, p.Source)

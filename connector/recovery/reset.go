@@ -54,7 +54,7 @@ func ResetRejected(err error) bool {
 func (d *decision) decide(ctx context.Context) error {
 	request := d.part.Reset.Load()
 	if request == nil {
-		return d.resume(ctx)
+		return d.resumeWithPadding(ctx)
 	}
 	finish := func(err error) {
 		d.part.Reset.CompareAndSwap(request, nil)
@@ -63,7 +63,7 @@ func (d *decision) decide(ctx context.Context) error {
 	resumeInstead := func(result error) error {
 		finish(result)
 		d.next = d.at
-		return d.resume(ctx)
+		return d.resumeWithPadding(ctx)
 	}
 	from := control.Epoch{ProducerID: d.at.ProducerID, Epoch: d.at.ProducerEpoch}
 	if request.From != nil && *request.From != from && d.missing[d.source] == nil { // an earlier attempt has succeeded
@@ -74,6 +74,9 @@ func (d *decision) decide(ctx context.Context) error {
 			"reset rejected; the checkpoint is unchanged", err.Error()))
 		return resumeInstead(err)
 	} else if err != nil {
+		return err
+	}
+	if err := d.cancelPadding(ctx); err != nil {
 		return err
 	}
 	if request.From == nil && request.SaveFrom != nil {
@@ -133,6 +136,9 @@ func (d *decision) resetOffset(ctx context.Context, to control.OffsetSpec) (rout
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
 func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error {
 	was, now := d.at.SourceOffset, d.next.SourceOffset
+	if d.at.Padding.Active() && now > d.at.Padding.To {
+		was = d.at.Padding.To
+	}
 	reason := fmt.Sprintf("reset to %s; the previous offset was %d", to, was)
 	reports := []events.Event{
 		d.event(events.CheckpointOverridden, events.Warning, "an operator reset the checkpoint", reason).Range(now, now),

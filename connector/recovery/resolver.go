@@ -31,10 +31,12 @@ type Config struct {
 	StartAt int64
 	// StartAtTarget lets a partition without a checkpoint resume after the last record of its target partition.
 	StartAtTarget bool
-	ReadCommitted bool
-	DropLoops     bool // the route skips source batches that another route has copied there
-	On            mirror.Policies
-	DeadLetter    string // the pattern for deadletter.Topic
+	// PreserveOffsets pads an unused target partition up to the source offset at which copying starts.
+	PreserveOffsets bool
+	ReadCommitted   bool
+	DropLoops       bool // the route skips source batches that another route has copied there
+	On              mirror.Policies
+	DeadLetter      string // the pattern for deadletter.Topic
 	// SearchValidity is the minimum time for which the result of a log search is reused. SearchRetry is the time after
 	// which a failed search is repeated.
 	SearchValidity, SearchRetry time.Duration
@@ -47,6 +49,7 @@ type Deps struct {
 	Store          offsets.Store
 	Source, Target *wire.Client
 	Topics         *topics.Manager // writes dead letters
+	Padder         Padder
 	// MarkedProducers returns the producer IDs in the route's loop marker for a source topic, without I/O.
 	MarkedProducers func(topic string) []int64
 	// DiscardSource discards a source partition's spill files. It also clears the data that detects a recreated source
@@ -69,6 +72,8 @@ type Partition struct {
 	HasRun bool
 	// Reset is the pending reset, which may be set or withdrawn at any time. Resolve clears it when it has finished.
 	Reset atomic.Pointer[ResetRequest]
+	// NotPadded is the reason why the padding of the target partition ended early, or "". Resolve sets it.
+	NotPadded string
 
 	searches [searchKinds]*search
 }
@@ -146,9 +151,10 @@ type attempt struct {
 	missing map[route.Partition]error
 	result  Result
 
-	topicProducerID *int64                         // see firstProducerID
-	producers       func() (knownProducers, error) // loads the route's producer IDs on the first call
-	searchDeadline  time.Time                      // when Resolve stops waiting for log searches; zero before the first wait
+	topicProducerID  *int64                         // see firstProducerID
+	fillerProducerID *int64                         // see withPadding
+	producers        func() (knownProducers, error) // loads the route's producer IDs on the first call
+	searchDeadline   time.Time                      // when Resolve stops waiting for log searches; zero before the first wait
 }
 
 // Resolve returns the checkpoints from which partitions of one topic start. The failure of one partition does not
@@ -185,7 +191,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 	a.result.Checkpoints = map[route.Partition]offsets.Checkpoint{}
 	a.excludeFailed(func(p *Partition) error {
 		d := a.newDecision(p, a.stored[p.Source])
-		err := d.decide(ctx)
+		err := d.start(ctx)
 		if err == nil {
 			a.result.Checkpoints[p.Source] = d.next
 			a.result.ProducerIDs = append(a.result.ProducerIDs, d.next.ProducerID)

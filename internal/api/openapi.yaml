@@ -722,6 +722,15 @@ components:
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes spilled to disk that have not been written to the target yet.}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         warnings: {type: array, description: Why data may be missing from the target although the route runs., items: {type: string}}
+        offsets: {type: object, description: 'With route.preserve_offsets, the number of running partitions for each value of their offsets field.', additionalProperties: {type: integer}}
+        padding:
+          type: object
+          description: The progress of all partitions that are being padded. Absent if there are none.
+          required: [offsets, remaining_offsets, seconds_remaining]
+          properties:
+            offsets: {type: integer, format: int64}
+            remaining_offsets: {type: integer, format: int64}
+            seconds_remaining: {type: number, description: 'The longest estimate of a partition, or -1 if there is none yet.'}
     RouteState: {type: string, enum: [starting, mirroring, standby, suspended, degraded, draining, stopped, halted, unassigned]}
     TopicList:
       type: object
@@ -769,7 +778,7 @@ components:
         target_topic: {type: string}
         target_partition: {type: integer, format: int32}
         worker: {type: string}
-        state: {type: string, enum: [starting, mirroring, paused, suspended, draining, halted, degraded, stopped, unassigned]}
+        state: {type: string, enum: [starting, padding, mirroring, paused, suspended, draining, halted, degraded, stopped, unassigned]}
         reason: {type: string}
         source_topic_id: {type: string, description: The ID of the source topic. Absent if it is unknown or the source has no topic IDs.}
         source_start: {$ref: '#/components/schemas/Offset'}
@@ -789,6 +798,17 @@ components:
         last_error: {type: string}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         risk: {type: string, description: Why data may be missing from the target even if the partition is running. Usually empty.}
+        offsets: {type: string, enum: [identical, different, unknown], description: 'With route.preserve_offsets, whether the records of a running partition have the same offsets on the target as on the source.'}
+        offsets_reason: {type: string, description: Why the offsets are not identical.}
+        padding:
+          type: object
+          description: Present while the target partition is padded with filler records up to the source offset at which copying starts.
+          required: [from, reached, to, seconds_remaining]
+          properties:
+            from: {$ref: '#/components/schemas/Offset'}
+            reached: {$ref: '#/components/schemas/Offset'}
+            to: {$ref: '#/components/schemas/Offset'}
+            seconds_remaining: {type: number, description: 'An estimate from the mean rate so far, or -1 if there is none yet.'}
     Offset: {type: integer, format: int64, minimum: -1}
     ExcludedList:
       type: object
@@ -825,7 +845,7 @@ components:
       enum:
         [topic_discovered, partitions_added, topic_deleted, route_degraded, route_recovered, disk_full, source_truncated, range_skipped,
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
-         duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, lease_lost, worker_joined, worker_lost,
+         duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, offsets_diverged, lease_lost, worker_joined, worker_lost,
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, group_sync_failed,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,

@@ -22,6 +22,7 @@ func totalsOfRoute(name string, s Snapshot) Route {
 		r.BytesPerSecond += p.BytesPerSecond
 		r.HeldBackRecords += p.HeldBackRecords
 		r.SpilledBytes += p.SpilledBytes
+		r.addOffsets(p)
 	}
 	if r.LagRecords = lag.total(); s.Unreachable != "" {
 		r.LagRecords = -1
@@ -82,7 +83,7 @@ func allPartitions(n int) string {
 // reason is known.
 func stallReasons(parts []Partition) string {
 	var text strings.Builder
-	for _, state := range []string{StateHalted, StatePaused, StateSuspended, StateDegraded, StateUnassigned} {
+	for _, state := range []string{StateHalted, StatePaused, StateSuspended, StateDegraded, StateUnassigned, StatePadding} {
 		text.WriteString(describeState(state, parts))
 	}
 	if text.Len() > 0 {
@@ -164,13 +165,15 @@ func partitionsOf(parts []Partition, topic string) []Partition {
 // readiness determines whether load balancers and rolling updates may treat this process as ready. One halted partition
 // must not take the process out of service, so halted partitions are listed in the response but do not affect the
 // result. The exception is that the process is not ready if all partitions are halted. A partition that may be missing
-// data on the target is treated like a halted partition.
+// data on the target, or that is being padded, is treated like a halted partition.
 func readiness(s Snapshot) Readiness {
-	r := Readiness{Halted: []string{}}
+	r, padding := Readiness{Halted: []string{}}, 0
 	for i := range s.Partitions {
 		switch p := &s.Partitions[i]; {
 		case p.State == StateHalted:
 			r.Halted = append(r.Halted, p.id().String())
+		case p.State == StatePadding:
+			padding++
 		case p.Risk != "":
 			r.AtRisk = append(r.AtRisk, p.id().String())
 		}
@@ -188,8 +191,10 @@ func readiness(s Snapshot) Readiness {
 		return r
 	}
 	switch n := len(s.Partitions); {
-	case n == 0 || len(r.Halted)+len(r.AtRisk) < n:
+	case n == 0 || len(r.Halted)+len(r.AtRisk)+padding < n:
 		r.Ready = true
+	case padding > 0:
+		r.Reason = "no partition is being copied yet" + describeState(StatePadding, s.Partitions)
 	case len(r.AtRisk) > 0:
 		_, warnings := riskWarnings(s.Partitions)
 		r.Reason = "every partition is halted or at risk; " + warnings[0]

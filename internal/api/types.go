@@ -47,7 +47,8 @@ type Snapshot struct {
 const (
 	StateStarting  = "starting"
 	StateMirroring = "mirroring"
-	StatePaused    = "paused" // only a partition can have this state
+	StatePaused    = "paused"  // only a partition can have this state
+	StatePadding   = "padding" // only a partition can have this state
 	StateSuspended = "suspended"
 	StateHalted    = "halted"
 	StateDegraded  = "degraded"
@@ -89,6 +90,11 @@ type Partition struct {
 	SpilledBytes     int64   `json:"spilled_bytes"` // bytes buffered on the worker's disk
 	Path             string  `json:"path"`          // raw (forwarded unchanged) or rewrite (re-encoded)
 	LastError        string  `json:"last_error"`
+
+	// Offsets is identical, different or unknown. It is empty unless route.preserve_offsets is set and the partition runs.
+	Offsets       string   `json:"offsets,omitempty"`
+	OffsetsReason string   `json:"offsets_reason,omitempty"` // why the offsets are not identical
+	Padding       *Padding `json:"padding,omitempty"`        // nil unless the target partition is being padded
 }
 
 // LogOffsets holds the log start offset, log end offset and last stable offset of a source partition.
@@ -140,6 +146,9 @@ type Route struct {
 	// records are not part of the lag.
 	HeldBackRecords int64    `json:"held_back_records"`
 	Warnings        []string `json:"warnings"` // why data may be missing from the target although the route runs
+
+	Offsets map[string]int `json:"offsets,omitempty"` // partition count by Partition.Offsets
+	Padding *PaddingTotals `json:"padding,omitempty"` // nil unless a partition is being padded
 }
 
 // Excluded is a source topic that is not mirrored.

@@ -35,6 +35,7 @@ type routeFlags struct {
 	start, delivery, isolation string
 	rename                     string
 	createTopics               bool
+	preserveOffsets            bool
 }
 
 // workerFlags holds the flags that configure the process.
@@ -83,6 +84,7 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	set.DurationVar(&f.linger, "linger", d.Worker.Linger.Duration(), "how long records may wait to share a request; 0 gives the lowest latency")
 	set.DurationVar(&f.commitInterval, "commit-interval", d.Worker.CommitInterval.Duration(), "how often checkpoints are committed")
 	set.BoolVar(&f.createTopics, "create-topics", d.Route.Topics.Create, "create missing topics on the target")
+	set.BoolVar(&f.preserveOffsets, "preserve-offsets", false, "give records the same offsets on the target as on the source, by padding empty target partitions")
 	choices(cmd, "start", "earliest", "latest")
 	choices(cmd, "delivery", "exactly-once")
 	choices(cmd, "isolation", "read_committed", "read_uncommitted")
@@ -193,6 +195,7 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "linger", conf.Duration(f.linger), &s.Worker.Linger)
 	override(f, "commit-interval", conf.Duration(f.commitInterval), &s.Worker.CommitInterval)
 	override(f, "create-topics", f.createTopics, &s.Route.Topics.Create)
+	override(f, "preserve-offsets", f.preserveOffsets, &s.Route.PreserveOffsets)
 	override(f, "log-level", f.logLevel, &s.Log.Level)
 	override(f, "log-format", f.logFormat, &s.Log.Format)
 	return errors.Join(f.size("memory", f.memory, &s.Worker.Memory), f.size("spill-max", f.spillMax, &s.Worker.Spill.MaxBytes))

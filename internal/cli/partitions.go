@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -53,18 +55,22 @@ func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Val
 
 func partitionRows(t *table, parts []api.Partition) {
 	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE"}
-	t.row("PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "LAGGING-FOR",
-		"RECORD-RATE", "SPILLED", "PATH", "REASON")
+	preserved := slices.ContainsFunc(parts, func(p api.Partition) bool { return p.Offsets != "" })
+	row := func(cells ...string) {
+		if !preserved { // the column OFFSETS is shown only for a route that preserves offsets
+			cells = slices.Delete(cells, len(cells)-2, len(cells)-1)
+		}
+		t.row(cells...)
+	}
+	row("PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "LAGGING-FOR",
+		"RECORD-RATE", "SPILLED", "PATH", "OFFSETS", "REASON")
 	for i := range parts {
 		p := &parts[i]
 		source := route.Partition{Topic: p.Topic, Partition: p.Partition}
 		target := route.Partition{Topic: p.TargetTopic, Partition: p.TargetPartition}
-		reason := p.Reason
-		if reason == "" {
-			reason = p.LastError
-		}
-		t.row(source.String(), target.String(), p.Worker, t.colorize(p.State), human.Count(p.Acked), human.Count(p.Committed), human.Count(p.SourceEnd),
-			human.Count(p.LagRecords), lagDuration(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), formatBytes(p.SpilledBytes), p.Path, reason)
+		row(source.String(), target.String(), p.Worker, t.colorize(p.State), human.Count(p.Acked), human.Count(p.Committed), human.Count(p.SourceEnd),
+			human.Count(p.LagRecords), lagDuration(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), formatBytes(p.SpilledBytes), p.Path,
+			p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
 	}
 }
 

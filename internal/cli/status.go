@@ -84,6 +84,7 @@ func statusRows(t *table, view statusView) {
 	for _, warning := range r.Warnings {
 		t.row("warning", warning)
 	}
+	offsetRows(t, &r)
 	t.row("lag", lagText(r.LagRecords))
 	if r.HeldBackRecords > 0 {
 		t.row("held back", human.Plural(r.HeldBackRecords, "record")+" blocked by open transactions on the source")
@@ -99,6 +100,30 @@ func statusRows(t *table, view statusView) {
 		e := &view.RecentEvents[i]
 		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
 	}
+}
+
+// offsetRows adds the rows of a route that preserves offsets.
+func offsetRows(t *table, r *api.Route) {
+	if p := r.Padding; p != nil {
+		text := fmt.Sprintf("%s of %s offsets", human.Count(p.Offsets-p.RemainingOffsets), human.Count(p.Offsets))
+		if p.SecondsRemaining >= 0 {
+			text += ", about " + seconds(p.SecondsRemaining) + " left"
+		}
+		t.row("padding", text)
+	}
+	var counts []string
+	for _, alignment := range []string{"identical", "different", "unknown"} {
+		if n := r.Offsets[alignment]; n > 0 {
+			counts = append(counts, alignment+" in "+human.Plural(n, "partition"))
+		}
+	}
+	if len(counts) == 0 {
+		return
+	}
+	if len(counts) > 1 || r.Offsets["identical"] == 0 {
+		counts[len(counts)-1] += "; `causeway partitions list` shows the reasons"
+	}
+	t.row("offsets", strings.Join(counts, ", "))
 }
 
 // withProblems appends the reason for each partition's problem to the line that shows the route's state. It skips
@@ -119,7 +144,7 @@ func routeState(state, reason string, partitions map[string]int) string {
 		return state + ": " + reason
 	}
 	stopped := map[string]int{}
-	for _, name := range []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended, api.StatePaused} {
+	for _, name := range []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended, api.StatePaused, api.StatePadding} {
 		if partitions[name] > 0 {
 			stopped[name] = partitions[name]
 		}

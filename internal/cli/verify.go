@@ -43,6 +43,7 @@ func newVerify(stdout, stderr io.Writer) *cobra.Command {
 	cmd.Flags().StringVar(&v.from, "from", "earliest", "start `POSITION` of the comparison: earliest or checkpoint")
 	cmd.Flags().Float64Var(&v.sample, "sample", 1, "fraction of each topic's partitions to compare; at least one partition is compared")
 	cmd.Flags().DurationVar(&v.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
+	cmd.Flags().BoolVar(&v.flags.preserveOffsets, "preserve-offsets", false, "also require every record to have the same offset on both clusters")
 	choices(cmd, "from", "earliest", "checkpoint")
 	return cmd
 }

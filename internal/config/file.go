@@ -53,6 +53,9 @@ type Route struct {
 	Loops  string `yaml:"loops"`
 	Limits Limits `yaml:"limits"`
 
+	// Give records the [same offsets](preserve-offsets.md) on the target as on the source, by padding each empty target
+	// partition before its first record.
+	PreserveOffsets bool `yaml:"preserve_offsets"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
 	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout"`
 }

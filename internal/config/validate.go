@@ -97,6 +97,7 @@ func (f *File) ValidateModes() error {
 		OneOf("route.isolation (--isolation)", f.Route.Isolation, "read_committed", "read_uncommitted"),
 		validateDelivery(f.Route.Delivery),
 		f.validateLoops(),
+		f.validatePreserveOffsets(),
 		validateStart(f.Route.Start),
 		validateRate("route.limits.records_per_second", f.Route.Limits.RecordsPerSecond),
 	)
@@ -128,6 +129,20 @@ func (f *File) validateLoops() error {
 	}
 	if f.Route.On["foreign_writer"] == "halt" {
 		return InvalidValue(key, LoopsDrop, "cannot be combined with route.on.foreign_writer: halt, because other producers write to both clusters in a two-way mirror")
+	}
+	return nil
+}
+
+func (f *File) validatePreserveOffsets() error {
+	const key = "route.preserve_offsets (--preserve-offsets)"
+	switch {
+	case !f.Route.PreserveOffsets:
+		return nil
+	case f.Route.Loops == LoopsDrop:
+		return InvalidValue(key, "true", "cannot be combined with route.loops: drop, because the opposite route would copy the filler records, "+
+			"and offsets differ when producers write to both clusters")
+	case f.Route.Delivery == "at-least-once":
+		return InvalidValue(key, "true", "needs route.delivery: exactly-once, because a record that is stored twice shifts all later offsets")
 	}
 	return nil
 }

@@ -128,6 +128,8 @@ func TestLoopsDropConflictsWithForeignWriterHalt(t *testing.T) {
 	require.NoError(t, f.ValidateModes())
 	f.Coordination.ZooKeeper = "zk1:2181"
 	require.NoError(t, f.ValidateCoordination())
+	f.Route.PreserveOffsets = true
+	require.ErrorContains(t, f.ValidateModes(), "route.preserve_offsets")
 	f.Route.On["foreign_writer"] = "halt"
 	require.ErrorContains(t, f.ValidateModes(), "route.on.foreign_writer: halt")
 }

@@ -35,6 +35,7 @@ const (
 	TargetChanged      Type = "target_changed"
 	DuplicatesPossible Type = "duplicates_possible"
 	ForeignWriter      Type = "foreign_writer"
+	OffsetsDiverged    Type = "offsets_diverged"
 	DrainIncomplete    Type = "drain_incomplete"
 	DeliveryDegraded   Type = "delivery_degraded"
 	DiskFull           Type = "disk_full"
@@ -78,7 +79,7 @@ func Types() []Type {
 		TopicDiscovered, PartitionsAdded, TopicDeleted, RouteDegraded, RouteRecovered, DiskFull,
 		SourceTruncated, RangeSkipped, TopicRecreated, SourceDiverged, CheckpointMissing,
 		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
-		LoopRejected, LoopsUnseen,
+		LoopRejected, LoopsUnseen, OffsetsDiverged,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
 		GroupSyncFailed,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,

@@ -132,3 +132,6 @@ func legacyFormat(configs map[string]string) bool {
 		return strings.HasPrefix(configs[MessageFormatVersion], version)
 	})
 }
+
+// Compacts reports whether the cleanup.policy of a topic includes compaction.
+func Compacts(configs map[string]string) bool { return parseCleanup(configs[CleanupPolicy]).compacts }

@@ -41,6 +41,7 @@ func parts() []part {
 		{"replicas", (*testEnv).replicas},
 		{"hot", (*testEnv).hot},
 		{"filter", (*testEnv).filter},
+		{"padding", (*testEnv).padding},
 		{"latency", (*testEnv).latency},
 		{"gateway", (*testEnv).gateway},
 		{"gateway-latency", (*testEnv).gatewayLatency},

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -130,7 +131,7 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.Spill = f.Spill()
 	cfg.DeadLetter = f.Route.DeadLetter.Topic
 	cfg.Ownership = ownership(f)
-	cfg.Start = f.Route.Start
+	cfg.Start, cfg.PreserveOffsets = f.Route.Start, f.Route.PreserveOffsets
 	if back, err := time.ParseDuration(f.Route.Start); err == nil {
 		cfg.Start = now.Add(-back).UTC().Format(time.RFC3339)
 	}
@@ -177,9 +178,21 @@ func (e *Engine) Snapshot() api.Snapshot {
 			LagRecords: p.LagRecords, LagBytes: p.LagBytes, LagSeconds: p.LagSeconds, RecordsPerSecond: p.RecordsPerSecond, BytesPerSecond: p.BytesPerSecond,
 			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk, HeldBackRecords: p.HeldBack,
 			SourceTopicID: p.SourceTopicID.String(),
+			Offsets:       string(p.Offsets.Alignment), OffsetsReason: p.Offsets.Reason, Padding: paddingOf(p.Padding),
 		}
 	}
 	return s
+}
+
+func paddingOf(p *padding.Progress) *api.Padding {
+	if p == nil {
+		return nil
+	}
+	out := &api.Padding{From: p.From, Reached: p.Reached, To: p.To, SecondsRemaining: -1}
+	if p.Remaining >= 0 {
+		out.SecondsRemaining = p.Remaining.Seconds()
+	}
+	return out
 }
 
 // Excluded lists the topics that are not copied because they would form a replication loop.

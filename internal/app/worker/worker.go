@@ -87,7 +87,7 @@ func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 		}
 	})
 	if !deps.Standalone {
-		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled) // stored so that the controller can read them
+		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled, events.OffsetsDiverged) // stored so that the controller can read them
 		p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
 		w.watchMappingFile(p, f)
 	}

@@ -241,7 +241,7 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 }
 
 // versionedRequests are the requests whose supported versions are checked.
-var versionedRequests = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.DescribeProducers, kmsg.Metadata}
+var versionedRequests = []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.DescribeProducers, kmsg.Metadata, kmsg.DeleteRecords}
 
 func (s *clusterInfo) recordVersions(conn *wire.Conn) {
 	for _, key := range versionedRequests {

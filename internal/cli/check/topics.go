@@ -79,6 +79,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 			p.checkTarget(ctx, target, t)
 		}
 		p.checkTransactions(ctx, source, pairs)
+		p.checkPreservedOffsets(ctx, source, target, pairs)
 		p.checkSelfCopy(ctx, source, target, pairs)
 		p.checkNonEmptyTargets(ctx, target, pairs)
 		p.checkClocks(ctx, source, target, pairs)

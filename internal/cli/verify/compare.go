@@ -27,6 +27,7 @@ type pair struct {
 	olderAllowed bool
 	// targetDeleted means that the target has deleted a prefix of its log.
 	targetDeleted bool
+	sameOffsets   bool    // every record must have the same offset on both clusters
 	retention     cleanup // which records the target must retain
 	filter        func(*batch.Record) (batch.Verdict, error)
 }
@@ -43,12 +44,20 @@ func (p *pair) describe(format string, args ...any) string {
 	return fmt.Sprintf("%s -> %s: ", p.source, p.target) + fmt.Sprintf(format, args...)
 }
 
+// compareOffsets notes in out if a record has different offsets on the source and on the target.
+func (p *pair) compareOffsets(out *outcome, source, target int64) {
+	if p.sameOffsets && source != target && out.shifted == "" {
+		out.shifted = p.describe("the record at source offset %d has target offset %d", source, target)
+	}
+}
+
 // outcome is the result of comparing one source partition with its target partition.
 type outcome struct {
 	records, bytes int64
 	older          int64  // records on the target that the source no longer has
 	expired        int64  // records that the target has deleted and that are past the source's retention
 	tables         int    // 1 if only the latest record of each key was compared
+	shifted        string // the first record whose offsets differ, if pair.sameOffsets is set
 	difference     string // the first difference; empty if the partitions are equal
 }
 
@@ -67,6 +76,8 @@ const (
 // alignments returns the strategies for finding the first common record, starting with the one most likely to succeed.
 func (p *pair) alignments() []alignment {
 	switch {
+	case p.sameOffsets && (p.targetDeleted || p.olderAllowed):
+		return []alignment{sameOffset, skipTarget, skipSource}
 	case p.targetDeleted && !p.olderAllowed:
 		return []alignment{skipSource, sameOffset}
 	case p.targetDeleted && p.targetFrom > p.sourceFrom:
@@ -82,6 +93,9 @@ func (p *pair) alignments() []alignment {
 // compare compares a source partition with its target partition. If the source is compacted, it compares the latest
 // record of each key. Otherwise it compares record by record.
 func compare(ctx context.Context, source, target *side, p pair) (outcome, error) {
+	if p.sameOffsets && p.sourceFrom == p.sourceEnd && p.targetEnd < p.sourceEnd { // there is no record to compare
+		return outcome{shifted: p.describe("the next record gets source offset %d, but the target ends at offset %d", p.sourceEnd, p.targetEnd)}, nil
+	}
 	if p.retention.compacted {
 		return compareTables(ctx, source, target, p)
 	}
@@ -178,6 +192,7 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 		case diff != "":
 			l.differ("source offset %d, target offset %d: %s", want.Offset, got.Offset, diff)
 		default:
+			l.compareOffsets(&l.out, want.Offset, got.Offset)
 			l.to.skip()
 			l.out.records++
 			l.out.bytes += int64(len(want.Key) + len(want.Value))

@@ -127,6 +127,7 @@ func (t *tableComparison) keepDifferences() {
 			continue
 		}
 		if r.source.live {
+			t.compareOffsets(&t.out, r.source.offset, r.target.offset)
 			firstSource, firstTarget = min(firstSource, r.source.offset), min(firstTarget, r.target.offset)
 		}
 		delete(t.rows, key)

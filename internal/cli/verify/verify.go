@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,8 @@ type Result struct {
 	Expired    int64  `json:"expired_on_target"` // records missing on the target, but tolerated because the source may delete them too
 	Tables     int    `json:"table_partitions"`  // compacted partitions, compared by the latest record per key
 	Difference string `json:"first_difference"`
+	// IdenticalOffsets is set with route.preserve_offsets if every compared record has the same offset on both clusters.
+	IdenticalOffsets bool `json:"identical_offsets,omitempty"`
 	// NotCompared lists the topics that could not be compared, each with a reason. Equal is false if there are any.
 	NotCompared []string `json:"not_compared"`
 	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
@@ -63,7 +66,8 @@ type Result struct {
 	// Warnings lists the configured topic names and patterns that are ignored or match no source topic.
 	Warnings []string `json:"warnings,omitempty"`
 
-	absent []string // topics missing on the target; reported only if no other difference is found
+	shifted string   // the first record with different offsets; reported only if the records are equal
+	absent  []string // topics missing on the target; reported only if no other difference is found
 }
 
 // String returns the result as one line.
@@ -73,6 +77,9 @@ func (v Result) String() string {
 	case v.Difference != "":
 		text = "different: " + v.Difference
 	case v.Equal:
+		if v.IdenticalOffsets {
+			return "equal, with identical offsets: " + v.compared()
+		}
 		return "equal: " + v.compared()
 	}
 	if len(v.NotCompared) > 0 {
@@ -149,11 +156,15 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 			found.Difference += "; the other topics are equal: " + found.compared()
 		}
 	}
+	if found.Difference == "" && found.shifted != "" {
+		found.Difference = found.shifted + "; apart from the offsets, the topics are equal: " + found.compared()
+	}
 	if v.Checkpoints != nil && found.Records == 0 && found.Difference == "" && len(found.AtRisk) == 0 {
 		return found, fmt.Errorf("there are no records after the checkpoints of %s, and --from checkpoint ignores earlier records; "+
 			"use --from earliest to compare all records", human.Plural(found.Partitions, "partition"))
 	}
 	found.Equal = found.Difference == "" && len(found.NotCompared) == 0 && len(found.AtRisk) == 0
+	found.IdenticalOffsets = found.Equal && v.File.Route.PreserveOffsets
 	return found, nil
 }
 
@@ -171,6 +182,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 			found.Older += out.older
 			found.Expired += out.expired
 			found.Tables += out.tables
+			found.shifted = cmp.Or(found.shifted, out.shifted)
 			if out.difference != "" {
 				if found.Difference == "" {
 					found.Difference = out.difference
@@ -292,7 +304,7 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 		}
 		s, d := route.Partition{Topic: t.Source, Partition: p}, route.Partition{Topic: t.Target, Partition: q}
 		all = append(all, pair{
-			source: s, target: d, filter: t.Records,
+			source: s, target: d, filter: t.Records, sameOffsets: v.File.Route.PreserveOffsets,
 			sourceFrom: sources[s].start, sourceEnd: sources[s].end, targetFrom: targets[d].start, targetEnd: targets[d].end,
 			olderAllowed: sources[s].start > 0, targetDeleted: targets[d].start > 0,
 		})

@@ -63,6 +63,9 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 	return l, nil
 }
 
+// Leader returns the ID of the broker that led the partition at the time of Open.
+func (l Log) Leader() int32 { return l.broker }
+
 // Each calls visit, in order, for each batch that overlaps the offset range [from, to), until visit returns false. A
 // batch is valid only during the call. Control batches are skipped, and so are aborted transactions if the log was
 // opened in read_committed mode.

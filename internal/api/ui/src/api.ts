@@ -1,6 +1,6 @@
 // The REST API client. Paths are relative to /ui/, so the UI also works behind a proxy that adds a path prefix.
 
-export type State = "starting" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned";
+export type State = "starting" | "padding" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned";
 
 export interface Status {
   role: "standalone" | "worker" | "controller";
@@ -22,7 +22,12 @@ export interface Route {
   spilled_bytes: number;
   held_back_records: number;
   warnings: string[];
+  offsets?: Partial<Record<Alignment, number>>;
+  padding?: { offsets: number; remaining_offsets: number; seconds_remaining: number };
 }
+
+/** Whether records have the same offsets on the target as on the source. */
+export type Alignment = "identical" | "different" | "unknown";
 
 export interface Topic {
   topic: string;
@@ -60,6 +65,9 @@ export interface Partition {
   risk: string;
   path: string;
   last_error: string;
+  offsets?: Alignment;
+  offsets_reason?: string;
+  padding?: { from: number; reached: number; to: number; seconds_remaining: number };
 }
 
 export interface MirrorEvent {

@@ -5,7 +5,7 @@ import { clock, count, plural } from "./format";
 import { now } from "./api";
 
 /** Partition states, most severe first. */
-export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "draining", "paused", "mirroring"];
+export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "padding", "draining", "paused", "mirroring"];
 
 /** The states that need an operator's attention. */
 export const attentionStates: State[] = ["halted", "degraded", "unassigned", "suspended"];
@@ -24,6 +24,7 @@ const symbols: Record<string, string> = {
   unassigned: "?",
   stopped: "■",
   starting: "…",
+  padding: "»",
   draining: "↓",
   paused: "‖",
   standby: "–",

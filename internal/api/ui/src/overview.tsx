@@ -19,6 +19,20 @@ export function Overview({ status, events, workers }: { status: Status; events: 
         <dl class="stats">
           <Stat name="Lag" value={records(route.lag_records)} />
           {route.held_back_records > 0 && <Stat name="Held back" value={records(route.held_back_records)} note="by open transactions on the source" />}
+          {route.padding && (
+            <Stat
+              name="Padding"
+              value={`${count(route.padding.remaining_offsets)} offsets left`}
+              note={route.padding.seconds_remaining >= 0 ? `about ${duration(route.padding.seconds_remaining)}` : undefined}
+            />
+          )}
+          {route.offsets && (
+            <Stat
+              name="Identical offsets"
+              value={`${count(route.offsets.identical ?? 0)} of ${count(Object.values(route.partitions).reduce((sum, n) => sum + n, 0))}`}
+              note="partitions"
+            />
+          )}
           {route.spilled_bytes > 0 && <Stat name="Spilled" value={bytes(route.spilled_bytes)} note="on disk, waiting for the target" />}
           <Stat name="Records" value={perSecond(route.records_per_second)} />
           <Stat name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note="compressed size" />

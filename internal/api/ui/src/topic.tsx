@@ -113,6 +113,8 @@ function Row({ of: p, can, workers }: { of: Partition; can: actions.Capabilities
         {problem && <small class="reason">{problem}</small>}
         {p.risk && p.risk !== p.reason && <small class="reason">{p.risk}</small>}
         {p.held_back_records > 0 && <small class="reason">{records(p.held_back_records)} held back by an open transaction</small>}
+        {p.padding && <progress aria-label={`Padding of partition ${p.partition}`} value={p.padding.reached - p.padding.from} max={p.padding.to - p.padding.from} />}
+        {p.offsets && <small class="reason">offsets: {[p.offsets, p.offsets_reason].filter(Boolean).join("; ")}</small>}
         {p.spilled_bytes > 0 && <small class="reason">{bytes(p.spilled_bytes)} spilled to disk</small>}
       </td>
       <td data-label="Lag" class="number" title={exact(p.lag_records)}>

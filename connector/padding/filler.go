@@ -1,0 +1,89 @@
+package padding
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+)
+
+// fillerHeader is the key of a header on the first record of every filler batch. It identifies the fillers of an earlier
+// padding whose producer ID is no longer known. It also explains the records to an operator who finds them.
+const fillerHeader = "causeway.filler"
+
+// format describes the filler batches that a target topic accepts.
+type format struct {
+	records   int32
+	codec     batch.Codec
+	timestamp int64 // Unix milliseconds
+}
+
+// codecFor returns the codec that needs no recompression on the broker. compression is the topic's compression.type.
+func codecFor(compression string, noZstd bool) batch.Codec {
+	if compression == "uncompressed" {
+		return batch.None
+	}
+	for _, codec := range []batch.Codec{batch.Gzip, batch.Snappy, batch.Lz4} {
+		if compression == codec.String() {
+			return codec
+		}
+	}
+	if noZstd {
+		return batch.Gzip
+	}
+	return batch.Zstd
+}
+
+// build returns a batch of n fillers without a producer ID. A filler has a null value and an empty key, because a
+// compacted topic rejects a null key.
+func (f format) build(n int32) (batch.Batch, error) {
+	const bytesPerRecord = 10
+	records := make([]byte, 0, int(n)*bytesPerRecord+len(fillerHeader))
+	var body []byte
+	for i := range int64(n) {
+		body = binary.AppendVarint(append(body[:0], 0, 0), i)        // attributes, timestamp delta, offset delta
+		body = binary.AppendVarint(binary.AppendVarint(body, 0), -1) // key length, value length
+		if i > 0 {
+			body = binary.AppendVarint(body, 0) // number of headers
+		} else {
+			body = binary.AppendVarint(binary.AppendVarint(body, 1), int64(len(fillerHeader)))
+			body = binary.AppendVarint(append(body, fillerHeader...), 0)
+		}
+		records = append(binary.AppendVarint(records, int64(len(body))), body...)
+	}
+	const lengthEnd, crcAt, crcEnd = 12, 17, 21
+	plain := (&kmsg.RecordBatch{
+		Length: int32(batch.HeaderSize - lengthEnd + len(records)), PartitionLeaderEpoch: -1, Magic: 2, LastOffsetDelta: n - 1,
+		FirstTimestamp: f.timestamp, MaxTimestamp: f.timestamp, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
+		NumRecords: n, Records: records,
+	}).AppendTo(nil)
+	binary.BigEndian.PutUint32(plain[crcAt:], crc32.Checksum(plain[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
+	pieces, err := new(batch.Rewriter).Rewrite([]batch.Batch{plain}, batch.Options{Codec: &f.codec})
+	if err != nil {
+		return nil, fmt.Errorf("encode filler records: %w", err)
+	}
+	return pieces[0].Batch, nil
+}
+
+var errNotFiller = errors.New("the record is not a filler")
+
+// isFiller reports whether a batch has only fillers. The records are decoded only if the batch has another producer ID
+// than the current padding. A batch that cannot be decoded is not a filler batch.
+func isFiller(b batch.Batch, producerID int64) bool {
+	if b.ProducerID() == producerID {
+		return true
+	}
+	first := true
+	return batch.Each(b, func(r *batch.Record) error {
+		marked := len(r.Headers) == 1 && r.Headers[0].Key == fillerHeader
+		if len(r.Key) > 0 || r.Value != nil || first && !marked || !first && len(r.Headers) > 0 {
+			return errNotFiller
+		}
+		first = false
+		return nil
+	}) == nil
+}

@@ -1,0 +1,278 @@
+package padding
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// errWait makes a job back off without reporting a problem. For example, another owner is appending the fillers.
+var errWait = errors.New("waiting before the next round")
+
+// job runs one Task.
+type job struct {
+	Task
+
+	cfg    Config
+	deps   Deps
+	padder *Padder
+	stop   context.CancelFunc
+
+	// Only the job's goroutine uses these fields.
+	writer        writer
+	ending        Result // has a Reason once the job has decided to end before the offset To
+	changedPolicy bool
+	policyChanges int // since the last successful DeleteRecords request
+
+	mu           sync.Mutex // guards the fields below
+	first        route.Offset
+	firstTime    time.Time // when the log end offset was first; zero before the log is read
+	reached      route.Offset
+	err          error
+	failingSince time.Time
+	result       *Result
+}
+
+func newJob(p *Padder, t Task, stop context.CancelFunc) *job {
+	j := &job{Task: t, cfg: p.cfg, deps: p.deps, padder: p, stop: stop, reached: t.From}
+	j.writer = newWriter(j)
+	return j
+}
+
+func (j *job) run(ctx context.Context) {
+	const minBackoff = 20 * time.Millisecond
+	log := j.deps.Log.With("topic", j.Target.Topic, "partition", j.Target.Partition)
+	log.Debug("padding the target partition", "from", int64(j.From), "to", int64(j.To))
+	retry, logged := backoff.New(min(minBackoff, j.cfg.RetryBackoffMax), j.cfg.RetryBackoffMax), ""
+	for ctx.Err() == nil {
+		result, done, err := j.round(ctx)
+		if done {
+			err = j.restorePolicy(ctx)
+		}
+		j.mu.Lock()
+		if j.err == nil {
+			j.failingSince = time.Now()
+		}
+		if j.err = err; errors.Is(err, errWait) {
+			j.err = nil
+		}
+		if done && err == nil {
+			j.result = &result
+		}
+		j.mu.Unlock()
+		switch {
+		case err == nil && done:
+			j.deps.Wake()
+			return
+		case err == nil:
+			retry.Reset()
+			continue
+		case !errors.Is(err, errWait) && ctx.Err() == nil && err.Error() != logged:
+			logged = err.Error()
+			log.Warn("failed to pad the target partition; retrying", "error", err)
+		}
+		_ = retry.Wait(ctx) // the loop condition handles a canceled ctx
+	}
+}
+
+// round appends a limited number of fillers and deletes them. It starts from what the target's log shows, so a failed
+// round can simply be repeated.
+func (j *job) round(ctx context.Context) (result Result, done bool, err error) {
+	if j.Cancel == "" && j.deps.Held(j.Source) {
+		return result, false, errWait
+	}
+	if err := j.padder.slots.Acquire(ctx, 1); err != nil {
+		return result, false, err
+	}
+	defer j.padder.slots.Release(1)
+	log, err := j.scan(ctx)
+	if err == nil && !j.ended(log) {
+		if err = j.extend(ctx, log); err == nil {
+			log, err = j.scan(ctx)
+		}
+	}
+	if err != nil {
+		return result, false, err
+	}
+	// The last batch is kept until the end. A broker rebuilds its producer state from the log, and before Kafka 2.4 it
+	// forgets a producer ID as soon as its last batch is deleted (KIP-360).
+	done, before := j.ended(log), log.lastBatch
+	if done {
+		before = log.fillersEnd
+	}
+	if before > log.Start {
+		if err := j.deleteRecords(ctx, log, before); err != nil {
+			return result, false, fmt.Errorf("filler records remain visible until they are deleted: %w", err)
+		}
+	}
+	return j.resultOf(log), done, nil
+}
+
+// targetLog is the result of reading the fillers at the start of the target's log.
+type targetLog struct {
+	logscan.Log
+
+	recreated bool
+	// fillersEnd is the offset of the first record that is not a filler, or the log end offset.
+	fillersEnd route.Offset
+	// lastBatch and afterLastBatch are the offset range of the last filler batch before fillersEnd. They are 0 if there
+	// is no such batch.
+	lastBatch, afterLastBatch route.Offset
+}
+
+func (j *job) scan(ctx context.Context) (log targetLog, err error) {
+	if log.Log, err = logscan.Open(ctx, j.deps.Target, j.Target, false); err != nil {
+		return log, fmt.Errorf("target: %w", err)
+	}
+	if log.recreated = j.TargetID.Differs(log.TopicID); log.recreated {
+		return log, nil
+	}
+	log.fillersEnd = log.End
+	err = log.Each(ctx, log.Start, log.End, func(b batch.Batch) (bool, error) {
+		if !isFiller(b, j.ProducerID) {
+			if log.fillersEnd = max(log.Start, log.afterLastBatch); b.Magic() >= 2 { // a legacy batch may hide its first offset
+				log.fillersEnd = max(log.Start, b.BaseOffset())
+			}
+			return false, nil
+		}
+		log.lastBatch, log.afterLastBatch = b.BaseOffset(), b.NextOffset()
+		return true, nil
+	})
+	if err != nil {
+		return log, fmt.Errorf("target: %w", err)
+	}
+	j.setReached(log.fillersEnd)
+	return log, nil
+}
+
+// ended reports whether no more fillers may be appended.
+func (j *job) ended(log targetLog) bool {
+	return log.recreated || log.End >= j.To || log.fillersEnd < log.End || j.ending.Reason != ""
+}
+
+// resultOf returns the result of a padding that has ended.
+func (j *job) resultOf(log targetLog) Result {
+	// A log that starts after the offset To can have copied records that retention has deleted since. That happens if the
+	// checkpoint is from a backup. The checkpoint must then get the target offset at which those records began.
+	end := max(j.From, min(log.fillersEnd, max(j.To, log.afterLastBatch)))
+	switch {
+	case log.recreated:
+		return Result{End: j.From, Reason: "the target topic was recreated during the padding"}
+	case end == j.To:
+		return Result{End: end}
+	case end > j.To:
+		return Result{End: end, Reason: fmt.Sprintf("the filler records reached offset %d instead of %d", end, j.To)}
+	case log.fillersEnd == log.End:
+		return Result{End: end, Reason: j.ending.Reason, Again: j.ending.Again}
+	}
+	reason := fmt.Sprintf("target partition %s is not empty: it has a record at offset %d", j.Target, log.fillersEnd)
+	if j.writer.wrote {
+		reason += "; another producer wrote that record during the padding, and filler records after it cannot be deleted"
+	}
+	return Result{End: end, Reason: reason}
+}
+
+// extend appends the fillers of one round, or decides that the padding ends early.
+func (j *job) extend(ctx context.Context, log targetLog) error {
+	// This request deletes nothing. It shows whether the fillers can be deleted, before any of them is written.
+	err := j.deleteRecords(ctx, log, log.Start)
+	switch {
+	case halt.Is(err) && log.Start == log.End:
+		j.ending.Reason = "the target partition was not padded, because the filler records could not be deleted: " + err.Error()
+		return nil
+	case err != nil:
+		return err
+	case j.Cancel != "":
+		if err := j.writer.fence(ctx, log); err != nil {
+			return err
+		}
+		j.ending.Reason = j.Cancel
+		return nil
+	}
+	j.ending, err = j.writer.append(ctx, log)
+	return err
+}
+
+// deleteRecords returns a *halt.Error if the target does not allow DeleteRecords.
+func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Offset) error {
+	err := j.deps.Target.DeleteRecords(ctx, log.Leader(), j.Target, before)
+	switch {
+	case errors.Is(err, kerr.PolicyViolation):
+		// Another worker restores the policy when its own partition is done, so this can happen more than once.
+		j.changedPolicy = true // the change may be applied even if its request fails
+		if err := j.deps.Policies.AllowDeleteRecords(ctx, j.Source.Topic, j.Target.Topic); err != nil {
+			return err
+		}
+		if j.policyChanges++; j.policyChanges < maxQuietPolicyChanges {
+			return errWait // the broker applies the change a little later
+		}
+	case cluster.Classify(err) == cluster.Authorization:
+		return halt.Wrap(j.deps.Target.Denied(cluster.TopicACL("Delete", j.Target.Topic), kerr.TopicAuthorizationFailed))
+	case errors.Is(err, wire.ErrUnsupported), permanent(err):
+		return halt.Errorf("the target does not allow DeleteRecords: %w", err)
+	case err == nil:
+		j.policyChanges = 0
+	}
+	return err
+}
+
+// maxQuietPolicyChanges is how often the broker may reject DeleteRecords after a policy change before that is reported.
+const maxQuietPolicyChanges = 8
+
+// permanent reports whether a broker has rejected a request with an error code that a retry does not fix. A fallback is
+// final for a partition, so an internal error of the broker and a failed login are retried.
+func permanent(err error) bool {
+	code, ok := errors.AsType[*kerr.Error](err)
+	return ok && !code.Retriable && code != kerr.UnknownServerError && code != kerr.OffsetOutOfRange &&
+		cluster.Classify(err) != cluster.Authentication
+}
+
+// restorePolicy runs before the result is stored. Every padding that may have changed the policy therefore restores it
+// afterwards, even if a crash hands the padding to another worker.
+func (j *job) restorePolicy(ctx context.Context) error {
+	if !j.changedPolicy && !topicconfig.Compacts(j.Configs) {
+		return nil
+	}
+	return j.deps.Policies.RestoreCleanupPolicy(ctx, j.Source.Topic, j.Target.Topic, j.changedPolicy)
+}
+
+func (j *job) setReached(offset route.Offset) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.reached = min(offset, j.To); j.firstTime.IsZero() {
+		j.first, j.firstTime = j.reached, time.Now()
+	}
+}
+
+func (j *job) progress(now time.Time) Progress {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	p := Progress{From: j.From, Reached: j.reached, To: j.To, Remaining: -1, Err: j.err, FailingSince: j.failingSince}
+	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 {
+		const longest = float64(1 << 62)
+		p.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(j.To-j.reached)/float64(done)))
+	}
+	return p
+}
+
+func (j *job) outcome() (Result, bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.result == nil {
+		return Result{}, false
+	}
+	return *j.result, true
+}

@@ -1,0 +1,176 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/connector/padding"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// ErrPadding is the reason why a partition has not started while its target partition is being padded.
+var ErrPadding = errors.New("padding the target partition to preserve offsets")
+
+// Padder appends and deletes filler records in the background. *padding.Padder implements it.
+type Padder interface {
+	Pad(ctx context.Context, t padding.Task) (result padding.Result, done bool)
+	Stop(source route.Partition)
+}
+
+// needsPadding reports whether the target partition of a checkpoint should be padded before copying starts. A partition
+// that has held copied records is never padded, because it may have consumers that would see the fillers.
+func (a *attempt) needsPadding(c offsets.Checkpoint) bool {
+	unused := c.TargetOffset == 0 || c.TargetOffset > 0 && c.AckedAt.IsZero() && !a.stored[c.Partition].Opened
+	return a.cfg.PreserveOffsets && unused && c.TargetOffset < c.SourceOffset && !a.pair.SharesTarget(c.Partition)
+}
+
+// withPadding returns the form in which the first checkpoint of a producer epoch is stored. The padding is part of the
+// same write, so no reader ever sees offsets that the padding is about to change.
+func (a *attempt) withPadding(ctx context.Context, c offsets.Checkpoint) (offsets.Checkpoint, error) {
+	if !a.needsPadding(c) {
+		return c, nil
+	}
+	if a.fillerProducerID == nil { // a broker tracks sequence numbers by partition, so a topic's partitions share the ID
+		id, _, err := a.deps.Target.InitProducerID(ctx)
+		if err != nil {
+			return c, fmt.Errorf("target: allocate a producer ID for filler records: %w", err)
+		}
+		a.fillerProducerID = &id
+	}
+	return c.BeginPadding(*a.fillerProducerID), nil
+}
+
+// resumeWithPadding is resume for a partition that may need padding. It returns ErrPadding until the padding has ended.
+func (d *decision) resumeWithPadding(ctx context.Context) error {
+	padded := d.at.Padding.Active()
+	switch {
+	case !padded:
+		d.deps.Padder.Stop(d.source) // another owner may have finished the padding
+	case d.at.Foreign:
+		if err := d.cancelPadding(ctx); err != nil {
+			return err
+		}
+	default:
+		if err := d.finishPadding(ctx); err != nil {
+			return err
+		}
+	}
+	if err := d.resume(ctx); err != nil {
+		return err
+	}
+	// The setting was switched on, or an ACL was granted, for a partition that has not copied anything yet.
+	if !padded && d.next.Equal(d.at) && d.at.Clean && d.at.TargetOffset == 0 && d.needsPadding(d.at) {
+		return d.storePadding(ctx, d.at, true)
+	}
+	return nil
+}
+
+// awaitPadding returns the result of the stored padding, or ErrPadding. If cancel is not empty, the padding ends early.
+func (d *decision) awaitPadding(ctx context.Context, c offsets.Checkpoint, cancel string) (padding.Result, error) {
+	result, done := d.deps.Padder.Pad(ctx, padding.Task{
+		Padding: c.Padding, Source: d.source, Target: d.target, TargetID: c.TargetTopicID, Cancel: cancel,
+		Configs: d.pair.Configs, NoZstd: d.pair.NoZstd, Removed: d.part.Removed,
+	})
+	if !done {
+		return result, ErrPadding
+	}
+	return result, nil
+}
+
+// cancelPadding deletes the fillers of a partition whose checkpoint is about to be replaced, and updates the target
+// offset of d.next. It returns ErrPadding until the fillers are deleted.
+func (d *decision) cancelPadding(ctx context.Context) error {
+	if !d.at.Padding.Active() {
+		return nil
+	}
+	if _, err := d.awaitPadding(ctx, d.at, "the partition was reset during the padding"); err != nil {
+		return err
+	}
+	d.next.Padding = offsets.Padding{}
+	d.onStored = append(d.onStored, func() { d.deps.Padder.Stop(d.source) })
+	return d.moveToTargetEnd(ctx)
+}
+
+// finishPadding replaces the stored checkpoint when its padding has ended. It returns ErrPadding before that, and if
+// more padding follows.
+func (d *decision) finishPadding(ctx context.Context) error {
+	cancel := ""
+	switch {
+	case !d.cfg.PreserveOffsets:
+		cancel = "route.preserve_offsets was switched off during the padding"
+	case d.at.SourceTopicID.Differs(d.pair.Source.ID):
+		cancel = "the source topic was recreated during the padding"
+	}
+	result, err := d.awaitPadding(ctx, d.at, cancel)
+	if err != nil {
+		return err
+	}
+	next, again := d.at.EndPadding(result.End), result.Again && cancel == ""
+	if cancel == "" && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt {
+		if again, err = d.followLogStart(ctx, &next); err != nil {
+			return err
+		}
+	}
+	if err := d.storePadding(ctx, next, again); err != nil {
+		return err
+	}
+	if d.part.NotPadded = result.Reason; d.next.Padding.Active() {
+		return ErrPadding
+	}
+	if result.Reason == "" {
+		d.deps.Log.Info("padded the target partition", "topic", d.target.Topic, "partition", d.target.Partition, "offset", int64(result.End))
+	}
+	return nil
+}
+
+// followLogStart moves a checkpoint to the source's log start offset, if retention has passed the checkpoint during the
+// padding. The lane would skip the same records, but the offsets could not be aligned any more after its first batch.
+func (d *decision) followLogStart(ctx context.Context, next *offsets.Checkpoint) (moved bool, err error) {
+	start, err := d.sourceOffset(ctx, wire.AtStart)
+	if err != nil || start <= next.SourceOffset {
+		return false, err
+	}
+	// A checkpoint from a backup can still show a padding that ended long ago. Skipping records without a new producer
+	// epoch would then give the next records the sequence numbers of records that the target already has.
+	from := next.SourceOffset
+	if err := d.moveToTargetEnd(ctx); err != nil || d.next.TargetOffset != next.TargetOffset {
+		return false, err
+	}
+	d.emitOnce(fmt.Sprintf("padding from %d to %d", from, start),
+		d.event(events.SourceTruncated, events.Error, "the source deleted records before they were copied", "the target partition was being padded").Range(from, start-1),
+		d.event(events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset", string(events.SourceTruncated)).Range(from, start-1))
+	next.SourceOffset, next.LeaderEpoch = start, -1
+	return true, d.flushEvents(ctx)
+}
+
+// storePadding replaces the stored checkpoint without starting a new producer epoch, which is safe because fillers have
+// their own producer ID. If begin is true, a new padding begins at the checkpoint.
+func (d *decision) storePadding(ctx context.Context, next offsets.Checkpoint, begin bool) (err error) {
+	if begin {
+		if next, err = d.withPadding(ctx, next); err != nil {
+			return err
+		}
+	}
+	if err := d.deps.Store.Begin(ctx, &d.at, next); err != nil {
+		return fmt.Errorf("store the padding of %s: %w", d.source, err)
+	}
+	d.deps.Padder.Stop(d.source)
+	d.at, d.next = next, next
+	return nil
+}
+
+// start computes the checkpoint from which the partition starts. If that checkpoint has a padding, start begins the
+// padding and returns ErrPadding.
+func (d *decision) start(ctx context.Context) error {
+	err := d.decide(ctx)
+	if begun := d.next.Padding.Active() && d.next.Padding != d.stored[d.source].Padding; begun && (err == nil || errors.Is(err, ErrPadding)) {
+		_, _ = d.awaitPadding(ctx, d.next, "") // the next attempt reads the result
+		return ErrPadding
+	}
+	return err
+}
