@@ -42,6 +42,10 @@ type Config struct {
 	CommitInterval  time.Duration
 	ShutdownTimeout time.Duration // how long to drain partitions at shutdown
 	Isolation       string        // read_committed or read_uncommitted
+	// AtLeastOnce writes without an idempotent producer and without reading the target. Records can be stored twice.
+	AtLeastOnce bool
+	// TargetCodecs are the compression codecs that the target accepts.
+	TargetCodecs mirror.Codecs
 	// Start is the start position for the partitions that exist when the route first runs: earliest, latest, or a time
 	// (RFC 3339). If the value is "target", a partition without a checkpoint resumes after the last record of its
 	// target partition.
@@ -118,6 +122,8 @@ const (
 	maxAckWindow = 10_000
 	maxLinger    = 500 * time.Millisecond // a fetcher treats a partition as idle after one second without data
 	gatherShare  = 10                     // the producer waits 1/gatherShare of Linger for the responses of all fetchers
+
+	atLeastOnceCommitInterval = 250 * time.Millisecond
 
 	minLaneBytes    = 2 << 20 // a partition's buffer must fit the data of one whole fetch
 	requestOverhead = 1 << 10 // bytes reserved for the headers of a Produce request with one batch
@@ -212,6 +218,9 @@ func (c Config) ownership(topic string) takeover.Ownership {
 func (c Config) mirror() mirror.Config {
 	m := mirror.DefaultConfig()
 	m.Streams, m.AckWindow, m.CommitInterval = c.Streams, c.AckWindow, c.CommitInterval
+	if c.AtLeastOnce { // a crash repeats the records since the last commit
+		m.CommitInterval = min(m.CommitInterval, atLeastOnceCommitInterval)
+	}
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
 	m.DataLossGracePeriod, m.RetryInterval = c.DataLossGracePeriod, c.Timers.HaltRetryInterval
 	m.Linger = c.Linger
@@ -248,7 +257,7 @@ func (c Config) recovery(worker, sourceCluster string) recovery.Config {
 	startAt, _ := ParseStart(c.Start) // Validate has checked it
 	return recovery.Config{
 		Worker: worker, SourceCluster: sourceCluster, StartAt: startAt, StartAtTarget: c.Start == StartTarget,
-		ReadCommitted: c.readCommitted(), DropLoops: c.DropLoops, On: c.On, DeadLetter: c.DeadLetter,
+		ReadCommitted: c.readCommitted(), AtLeastOnce: c.AtLeastOnce, DropLoops: c.DropLoops, On: c.On, DeadLetter: c.DeadLetter,
 		SearchValidity: c.LoopInterval, SearchRetry: c.Timers.RetryBackoffMax, PreserveOffsets: c.PreserveOffsets,
 	}
 }

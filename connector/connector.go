@@ -188,6 +188,12 @@ func (c *Connector) Run(ctx context.Context) error {
 	if err := c.openSpill(); err != nil {
 		return err
 	}
+	if c.cfg.AtLeastOnce { // stored, because the controller lists only stored events
+		c.deps.Events.EmitStored(events.Event{
+			Type: events.DeliveryDegraded, Severity: events.Warning, Reason: "route.delivery is " + route.AtLeastOnce,
+			Message: "delivery is at least once: records can be stored twice after a lost connection or a crash",
+		})
+	}
 	// Fetching and producing continue after ctx ends, because the partitions must still be drained.
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()

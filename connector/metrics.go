@@ -20,6 +20,7 @@ func (c *Connector) registerMetrics() {
 	fillers := scrapedGauge{values: c.countRemainingFillers, desc: prometheus.NewDesc("causeway_padding_remaining_offsets",
 		"Offsets that are still to be padded on the target before the partition is copied.", []string{"topic", "partition"}, labels)}
 	c.deps.Registerer.MustRegister(buffers, atRisk, heldBack, aligned, fillers)
+	c.registerThrottleMetrics()
 }
 
 // scrapedGauge is a gauge with two labels that is computed at each scrape, so that a series disappears when its problem

@@ -12,16 +12,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
-func TestBrokerOlderThan011IsNamedAsTheReason(t *testing.T) {
+func TestUnsupportedKafkaVersionIsNamedAsTheReason(t *testing.T) {
 	t.Parallel()
-	for _, side := range []string{"source", "target"} {
+	for side, old := range map[string]struct {
+		versions *kversion.Versions
+		want     error
+	}{"source": {kversion.V0_10_0(), wire.ErrSourceTooOld}, "target": {kversion.V0_10_2(), wire.ErrTargetTooOld}} {
 		t.Run(side, func(t *testing.T) {
 			t.Parallel()
 			addrs := map[string][]string{}
 			for _, name := range []string{"source", "target"} {
 				opts := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders")}
 				if name == side {
-					opts = append(opts, kfake.MaxVersions(kversion.V0_10_2()))
+					opts = append(opts, kfake.MaxVersions(old.versions))
 				}
 				kc, err := kfake.NewCluster(opts...)
 				require.NoError(t, err)
@@ -32,7 +35,7 @@ func TestBrokerOlderThan011IsNamedAsTheReason(t *testing.T) {
 			c.Add(parts("orders", 1)...)
 			require.Eventually(t, func() bool {
 				reason := c.Status().Partitions[0].Reason
-				return strings.HasPrefix(reason, side) && strings.Contains(reason, wire.ErrBrokerTooOld.Error())
+				return strings.HasPrefix(reason, side) && strings.Contains(reason, old.want.Error())
 			}, 20*time.Second, 20*time.Millisecond)
 		})
 	}

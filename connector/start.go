@@ -121,7 +121,7 @@ func (a *startAttempt) run(ctx context.Context) error {
 	if len(a.parts) == 0 {
 		return nil
 	}
-	source, err := supportedMetadata(ctx, a.c.source, a.names())
+	source, err := supportedMetadata(ctx, a.c.source, a.names(), (*wire.Metadata).CheckSource)
 	if err != nil {
 		a.c.markFailed(a.parts, fmt.Errorf("source: %w", err))
 		return err
@@ -149,12 +149,12 @@ func (a *startAttempt) run(ctx context.Context) error {
 }
 
 // supportedMetadata returns metadata, or an error if the cluster is too old.
-func supportedMetadata(ctx context.Context, client *wire.Client, names []string) (*wire.Metadata, error) {
+func supportedMetadata(ctx context.Context, client *wire.Client, names []string, check func(*wire.Metadata) error) (*wire.Metadata, error) {
 	meta, err := client.Metadata(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
-	return meta, meta.Unsupported
+	return meta, check(meta)
 }
 
 // mapTopics sets the mapping and the source metadata of each topic.
@@ -197,7 +197,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	target, err := supportedMetadata(ctx, a.c.target, names)
+	target, err := supportedMetadata(ctx, a.c.target, names, (*wire.Metadata).CheckTarget)
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,8 @@ type Status struct {
 
 	// Unreachable is "source" or "target" while the route is degraded because that cluster cannot be reached.
 	Unreachable string
+	// Delivery is route.ExactlyOnce or route.AtLeastOnce.
+	Delivery string
 }
 
 // PartitionStatus is the status of one partition. Unknown offsets are route.NoOffset. LagRecords and LagBytes are -1 if
@@ -39,6 +41,8 @@ type PartitionStatus struct {
 
 	// Risk is the reason why records may be missing from the target even though the partition is running, or "".
 	Risk string
+	// Throttled names a broker whose quota slows down the route, if this partition lags. Otherwise it is "".
+	Throttled string
 	// HeldBack is the number of records that open transactions on the source hold back. They are not part of the lag.
 	HeldBack int64
 	// SourceTopicID is the ID of the source topic that is being read. If the partition is not running, it is the topic
@@ -52,7 +56,10 @@ type PartitionStatus struct {
 
 // Status returns the status of the route, and of its partitions sorted by topic and partition.
 func (c *Connector) Status() Status {
-	s := Status{State: "mirroring", Uptime: time.Since(c.created)}
+	s := Status{State: "mirroring", Uptime: time.Since(c.created), Delivery: route.ExactlyOnce}
+	if c.cfg.AtLeastOnce {
+		s.Delivery = route.AtLeastOnce
+	}
 	c.mu.Lock()
 	parts := slices.Collect(maps.Values(c.parts))
 	c.mu.Unlock()
@@ -74,6 +81,7 @@ func (c *Connector) Status() Status {
 	}
 	disk := c.spill
 	c.mu.Unlock()
+	throttled := c.throttleReason()
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		if disk != nil {
@@ -83,6 +91,7 @@ func (c *Connector) Status() Status {
 		if c.cfg.readCommitted() {
 			c.transactions.apply(p)
 		}
+		addThrottling(p, throttled)
 		addRisks(p, c.risksOf(p.Source))
 		s.RecordsTotal += p.RecordsTotal
 		s.BytesTotal += p.BytesTotal

@@ -17,6 +17,8 @@ import (
 const (
 	initialHotBytes = 1 << 20 // max bytes of the first fetch of active partitions; later fetches adapt to the responses
 	minHotBytes     = 512 << 10
+	// minThrottledBytes is the smallest limit for fetches while a quota applies.
+	minThrottledBytes = 64 << 10
 )
 
 // loop fetches either the active (hot) or the idle (cold) partitions of one fetcher, over its own connection. Other
@@ -37,7 +39,7 @@ type loop struct {
 	changed  []*slot // partitions that may have to be listed in the next incremental Fetch request
 	gone     []*slot // partitions to remove from the fetch session
 	session  session
-	hotLimit int64 // size limit of the next fetch of active partitions, in bytes
+	hotLimit int64 // size limit of the next fetch in bytes; for idle partitions, it is below ColdBytes only while a quota applies
 
 	lastData time.Time // time of the last response with data for any partition
 	progress progress  // of the last response
@@ -328,7 +330,7 @@ func (l *loop) limit(x route.LogOffsets) route.Offset {
 // fetch sends one request and handles its response.
 func (l *loop) fetch(ctx context.Context) {
 	budget := l.f.deps.Pool.Budget()
-	maxBytes, wait := int64(l.f.cfg.ColdBytes), l.f.cfg.ColdWait
+	maxBytes, wait := min(int64(l.f.cfg.ColdBytes), l.hotLimit), l.f.cfg.ColdWait
 	if l.hot {
 		maxBytes, wait = l.hotBytes(), l.f.cfg.HotIdleWait
 		if l.active < len(l.slots) {
@@ -342,7 +344,7 @@ func (l *loop) fetch(ctx context.Context) {
 	req := l.request(int32(maxBytes), wait)
 	// A large response takes time on a slow network, so allow one RequestTimeout per MiB. The connection's own read
 	// deadline still detects a broker that sends nothing.
-	limit := wait + l.f.cfg.RequestTimeout*time.Duration(1+maxBytes>>20)
+	limit := wait + l.f.cfg.RequestTimeout*time.Duration(1+maxBytes>>20) + l.conn.FetchThrottleAllowance()
 	fctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no response to Fetch request within %s", limit)) //nolint:err113 // never matched
 	resp, s, err := l.conn.Fetch(fctx, req, l.f.deps.Pool, maxBytes)
 	if err != nil && fctx.Err() != nil {
@@ -373,15 +375,19 @@ func (l *loop) hotBytes() int64 {
 	return min(sum, l.hotLimit, int64(l.f.cfg.MaxBytes))
 }
 
-// resize adapts the size limit of fetches of active partitions to the size of the last response.
-func (l *loop) resize(s *slab.Slab) {
-	if s == nil || !l.hot {
+// resize adapts the size limit of fetches to the size of the last response. A throttled response
+// halves the limit. The throttle time grows with the size of a response, and brokers from Kafka 2.0 to 2.5 never
+// return a response that exceeds the quota by itself (KAFKA-9677).
+func (l *loop) resize(s *slab.Slab, throttled bool) {
+	if s == nil {
 		return
 	}
 	switch n := int64(len(s.Bytes())); {
+	case throttled:
+		l.hotLimit = max(l.hotLimit/2, minThrottledBytes)
 	case n >= l.hotLimit/2:
 		l.hotLimit = min(2*l.hotLimit, int64(l.f.cfg.MaxBytes))
 	case n < l.hotLimit/8:
-		l.hotLimit = max(l.hotLimit/2, min(minHotBytes, int64(l.f.cfg.MaxBytes)))
+		l.hotLimit = max(l.hotLimit/2, min(minHotBytes, l.hotLimit))
 	}
 }

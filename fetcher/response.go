@@ -20,7 +20,7 @@ func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, s *
 	}
 	l.succeeded()
 	l.session.advance(resp.SessionID)
-	l.resize(s)
+	l.resize(s, resp.ThrottleMillis > 0)
 	now := time.Now()
 	for i := range resp.Topics {
 		t := &resp.Topics[i]

@@ -92,6 +92,9 @@ func partitionError(class route.ErrorClass, code string) *route.PartitionError {
 
 // known returns the batches of a producer ID in a replica's duplicate cache, newest first.
 func (r *replica) known(id int64, now time.Time) (batches []*stored) {
+	if id < 0 {
+		return nil // the broker keeps no state for batches without a producer ID
+	}
 	until := now
 	for i := len(r.log) - 1; i >= 0 && len(batches) < cachedBatches; i-- {
 		s := r.log[i]

@@ -20,7 +20,9 @@ func (w *world) bumpExpected(a EpochBump) bool {
 		return w.variant.rejections
 	case RecordsDeleted:
 		return w.variant.truncates
-	case Recreated, Uncounted, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
+	case Uncounted:
+		return a.ProducerID < 0 // a former owner with at-least-once delivery
+	case Recreated, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return false
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -181,7 +180,7 @@ func (h *preparer) step(es []entry) error {
 		h.rejected.configureRewrite(e, &o)
 	case len(es) > 1, b.Magic() < 2, b.BaseOffset() < h.from, !b.Dense():
 	case b.AppendTime() && h.plan.KeepAppendTime:
-	case b.Codec() == batch.Zstd && h.plan.NoZstd:
+	case !h.plan.Codecs.accepts(b.Codec()):
 	case h.maxBytes > 0 && len(b) > h.maxBytes:
 	case h.plan.Records != nil && h.stats.skipScan():
 	case h.plan.Records != nil:
@@ -197,11 +196,7 @@ func (h *preparer) step(es []entry) error {
 		h.raw(e)
 		return nil
 	}
-	o.AppendTime = h.plan.KeepAppendTime
-	if h.plan.NoZstd && slices.ContainsFunc(es, func(e entry) bool { return e.batch.Codec() == batch.Zstd }) {
-		lz4 := batch.Lz4
-		o.Codec = &lz4
-	}
+	o.AppendTime, o.Codec = h.plan.KeepAppendTime, h.plan.Codecs.substitute(es)
 	return h.rewrite(es, o)
 }
 
@@ -242,7 +237,7 @@ func (h *preparer) ready(e entry) {
 	e.records = e.batch.Records()
 	e.sourceRecords, e.single = e.records, e.records == 1
 	e.seq = h.producer.Sequence
-	e.batch.Patch(h.producer)
+	e.batch.Patch(onWire(h.producer))
 	h.producer.Sequence = offsets.Plus(e.seq, e.records)
 	h.out = append(h.out, e)
 }

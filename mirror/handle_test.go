@@ -38,7 +38,7 @@ func TestRawOrRewritten(t *testing.T) {
 		{"just fits", Plan{MaxBatchBytes: len(four.bytes())}, 10, four, [][]int{{10, 11, 12, 13}}, true},
 		{"append time kept", Plan{KeepAppendTime: true}, 10, batchSpec{base: 10, numbers: []int{10}, appendTime: true}, [][]int{{10}}, false},
 		{"append time not kept", Plan{}, 10, batchSpec{base: 10, numbers: []int{10}, appendTime: true}, [][]int{{10}}, true},
-		{"zstd not supported", Plan{NoZstd: true}, 10, batchSpec{base: 10, numbers: []int{10, 11}, codec: "zstd"}, [][]int{{10, 11}}, false},
+		{"zstd not supported", Plan{Codecs: Codecs{}.WithoutZstd()}, 10, batchSpec{base: 10, numbers: []int{10, 11}, codec: "zstd"}, [][]int{{10, 11}}, false},
 		{"zstd supported", Plan{}, 10, batchSpec{base: 10, numbers: []int{10, 11}, codec: "zstd"}, [][]int{{10, 11}}, true},
 		{"scanned, all kept", Plan{Records: keep}, 10, four, [][]int{{10, 11, 12, 13}}, true},
 		{"some dropped", Plan{Records: odd}, 10, four, [][]int{{11, 13}}, false},
@@ -54,7 +54,7 @@ func TestRawOrRewritten(t *testing.T) {
 				b := r.take(true, seq, want...)
 				require.Equal(t, route.Offset(0), b.BaseOffset())
 				require.False(t, b.AppendTime())
-				require.False(t, row.plan.NoZstd && b.Codec() == batch.Zstd)
+				require.True(t, row.plan.Codecs.accepts(b.Codec()))
 				if row.raw {
 					require.Equal(t, []byte(row.in.bytes()[batch.HeaderSize:]), []byte(b[batch.HeaderSize:]), "the payload was modified")
 				}

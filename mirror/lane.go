@@ -21,8 +21,8 @@ type Plan struct {
 	// KeepAppendTime is true if the target uses CreateTime. The broker timestamp of a LogAppendTime source batch is
 	// then written into its records. Otherwise the target would show the original producer's timestamps.
 	KeepAppendTime bool
-	// NoZstd is true if the target's Produce version does not support zstd. Such batches are recompressed with lz4.
-	NoZstd bool
+	// Codecs are the compression codecs that the target accepts.
+	Codecs Codecs
 	// IDExpiration is the target's producer.id.expiration.ms. After half of that time without a write, the lane queries
 	// the target before it sends. 0 = unknown.
 	IDExpiration time.Duration
@@ -85,6 +85,7 @@ type Lane struct {
 	pos progress
 	// takeover decides when the lane may send.
 	takeover takeover.Machine
+	lease    *takeover.Lease // nil unless delivery is at least once; the pointer never changes
 	meter    meter
 	merging  merging
 	counts   *counts
@@ -138,6 +139,11 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l.seekToCheckpointLocked()
 	l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset
 	l.out.ready = at.Sequence
+	if !at.Idempotent() {
+		l.lease = &takeover.Lease{}
+		plan.IDExpiration, plan.Ownership = 0, takeover.Exclusive // both are about the state of a producer ID
+		l.plan = plan
+	}
 	l.takeover = newTakeover(s, &plan, &at)
 	return l
 }
@@ -246,6 +252,9 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	l.pos.dirty = false
 	l.thinMapLocked(1)
 	c := l.pos.checkpoint.WithMap(&l.pos.offsets.placed)
+	if !l.idempotent() {
+		l.lease.BeginCommit(l.stream.now())
+	}
 	c.Writer = l.stream.deps.Worker
 	if l.plan.SourceMarks != nil {
 		c.SourceMarks = l.plan.SourceMarks()
@@ -280,6 +289,9 @@ func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err erro
 	if err != nil {
 		l.pos.dirty = true
 		return
+	}
+	if !l.idempotent() {
+		l.leaseCommittedLocked(overtaken)
 	}
 	if overtaken { // the stored checkpoint was written by another worker, or was deleted
 		l.pos.reload = true

@@ -18,6 +18,9 @@ const (
 	smallBatchBytes = 2 << 10
 	// smallRequestBytes is the size below which slow Produce requests limit the throughput. See smallBytes.
 	smallRequestBytes = 32 << 10
+	// smallUnpipelinedBytes replaces smallRequestBytes with at-least-once delivery, where each partition sends only
+	// one batch per round trip.
+	smallUnpipelinedBytes = 128 << 10
 	// distantLatency is the acknowledgement latency from which requests are slow even without replication.
 	distantLatency = 20 * time.Millisecond
 	// maxMergeRatio limits the decoding work: a batch that decompresses to more than this many times the size limit of
@@ -78,6 +81,9 @@ func (l *Lane) mergeRuleLocked() mergeRule {
 	m := &l.merging
 	slow := l.plan.Replicated || l.meter.minAck >= distantLatency
 	l.setBacklogLocked(slow && m.maxBytes > 0 && l.in.held >= int64(m.maxBytes))
+	if m.backlog && !l.idempotent() {
+		return mergeRule{small: smallUnpipelinedBytes, maxBytes: m.maxBytes, from: m.from}
+	}
 	backlogs := 0
 	if m.backlog {
 		backlogs = int(l.stream.backlogs.Load())

@@ -89,7 +89,11 @@ func TestMergedBatchKeepsTimestampsAndCompression(t *testing.T) {
 	for want, noZstd := range map[batch.Codec]bool{batch.Zstd: false, batch.Lz4: true} {
 		in := singles(0, 4, 0)
 		in[0].later, in[1].appendTime, in[2].codec, in[3].later = 500, true, "zstd", -1001
-		r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes, KeepAppendTime: true, NoZstd: noZstd})
+		plan := Plan{Merge: testMergeBytes, KeepAppendTime: true}
+		if noZstd {
+			plan.Codecs = plan.Codecs.WithoutZstd()
+		}
+		r := newRig(t, firstAt(0), 1, plan)
 		r.respond(fresh)
 		r.feed(4, in...)
 		b := r.take(true, 0, 0, 1, 2, 3)

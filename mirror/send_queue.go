@@ -88,7 +88,7 @@ func (l *Lane) Take() (b batch.Batch, all bool) {
 	o.window.batches++
 	o.window.bytes += len(e.batch)
 	full := o.window.batches >= l.stream.cfg.AckWindow || int64(o.window.bytes) >= l.windowBytesLocked(e.sent)
-	if all = closesWindow || !replicating || full || l.takeover.MayExpire(e.sent, e.batch.MaxTimestamp()); all {
+	if all = closesWindow || !replicating || full || !l.idempotent() || l.takeover.MayExpire(e.sent, e.batch.MaxTimestamp()); all {
 		o.window = ackWindow{}
 	}
 	l.resumeMergeLocked()
@@ -129,8 +129,10 @@ func (l *Lane) nextLocked() (uint64, bool) {
 		for o.sent < q.tail && q.at(o.sent).records == 0 {
 			o.sent++
 		}
-		if i := o.sent; i < q.tail {
-			return i, o.inFlight.len() > 0 || l.maySendLocked(i)
+		if i := o.sent; i < q.tail && o.inFlight.len() > 0 {
+			return i, l.idempotent()
+		} else if i < q.tail {
+			return i, l.maySendLocked(i)
 		}
 		return l.windowEndLocked()
 	}
@@ -170,7 +172,7 @@ const windowQuiet = 20 * time.Millisecond
 func (l *Lane) maySendLocked(i uint64) bool {
 	e := l.out.queue.at(i)
 	if l.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, l.out.incomplete) {
-		return true
+		return l.holdsLeaseLocked()
 	}
 	l.rewindLocked(l.out.incomplete)
 	// The caller (Next) does not add the lane to the stream's set of active lanes, so add it here.
@@ -251,7 +253,7 @@ func (l *Lane) explainRejectionLocked(i uint64, f *route.PartitionError) *route.
 	q := &l.out.queue
 	policy, kind := l.plan.On.forRejection(f.Code)
 	if kind == "" || i < q.head || i >= q.tail {
-		return f
+		return l.explainTargetLimits(f)
 	}
 	e := q.at(i)
 	var cause, fix string
@@ -285,6 +287,24 @@ func (l *Lane) explainRejectionLocked(i uint64, f *route.PartitionError) *route.
 	return &explained
 }
 
+// explainTargetLimits names the setting for a target that rejects idempotent producers or a codec. It returns other
+// errors unchanged.
+func (l *Lane) explainTargetLimits(f *route.PartitionError) *route.PartitionError {
+	explained := *f
+	switch {
+	case f.Code == "UNSUPPORTED_COMPRESSION_TYPE", f.Code == "UNSUPPORTED_FOR_MESSAGE_FORMAT" && !l.idempotent():
+		explained.Err = fmt.Errorf("%w; list the codecs that the target accepts in route.target_codecs", f.Err)
+	case f.Code == "UNSUPPORTED_FOR_MESSAGE_FORMAT":
+		explained.Err = fmt.Errorf("%w; an idempotent producer needs message.format.version 0.11.0 or later on the target topic; %s",
+			f.Err, route.AtLeastOnceHint)
+	case f.Code == "CLUSTER_AUTHORIZATION_FAILED" && l.idempotent():
+		explained.Err = fmt.Errorf("%w; %s", f.Err, route.AtLeastOnceHint)
+	default:
+		return f
+	}
+	return &explained
+}
+
 // explainSizeLocked returns which size limit a rejected batch exceeds, and how to raise it.
 func (l *Lane) explainSizeLocked(code string) (cause, fix string) {
 	limit := strconv.Itoa(l.plan.MaxBatchBytes)
@@ -309,7 +329,11 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 		return // the batch was resent with acks=all, but had already been acknowledged
 	}
 	e := q.at(i)
-	l.checkEpochStartLocked(e, base)
+	if l.idempotent() {
+		l.checkEpochStartLocked(e, base)
+	} else {
+		l.ackedWithoutIDLocked(e, base, now)
+	}
 	l.checkMissingRecordsLocked(e, base)
 	confirmed := l.takeover.State() == takeover.Confirming
 	if confirmed {
@@ -375,6 +399,7 @@ func (l *Lane) failedLocked(err *route.PartitionError) {
 	o := &l.out
 	resent := o.confirm < o.sent && l.takeover.StoredFrom(o.queue.at(o.confirm).seq) > 0
 	l.takeover.BatchFailed(l.stream.now(), err, resent)
+	l.pos.shifted = l.pos.shifted || !l.idempotent() // the target may have stored the batch, and will store it again
 	l.pos.lastError = err.Error()
 }
 

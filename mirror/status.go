@@ -149,6 +149,12 @@ func (l *Lane) stateLocked() (State, string) {
 	if l.loopLookupTimedOutLocked() && l.takeover.State() != takeover.Halted {
 		return Degraded, "cannot read the loop markers on the source cluster; waiting, because the next records may have been copied by another route"
 	}
+	if !l.idempotent() && l.takeover.Producing() && l.lease.Stalled(l.stream.now()) {
+		return Degraded, reasonLeaseStalled
+	}
+	if why == "" && l.takeover.AwaitsLateWrites(l.stream.now(), &l.pos.checkpoint) {
+		why = reasonLateWrites
+	}
 	if l.takeover.CaughtUp(l.stream.now()) {
 		return Mirroring, reasonStandby
 	}

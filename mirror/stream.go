@@ -71,6 +71,7 @@ func New(cfg Config, deps Deps) *Mirror {
 		s := &Stream{
 			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
 			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{}, commitNow: make(chan chan<- struct{}), largeMaps: largeMaps,
+			leaseDue: make(chan struct{}, 1),
 		}
 		s.preparer.output = output
 		m.streams = append(m.streams, s)
@@ -193,6 +194,8 @@ type Stream struct {
 	urgent   atomic.Bool // a lane is blocked until its checkpoint is committed
 	// largeMaps counts the lanes of the whole route that share mapBudget.
 	largeMaps *atomic.Int32
+	// leaseDue starts a commit before the next tick, to renew the lease of a lane.
+	leaseDue chan struct{}
 	// postponed is set when a partition has stopped re-encoding batches until memory is free.
 	postponed atomic.Bool
 	// commitNow receives requests for an immediate commit. Each is a buffered channel that gets a value afterwards.
@@ -269,6 +272,8 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 		case requester = <-s.commitNow:
 			s.urgent.Store(true)
 		case <-tick.C:
+		case <-s.leaseDue:
+			s.urgent.Store(true)
 		}
 		now := s.now()
 		if s.cfg.AckWindow > 1 {

@@ -33,7 +33,8 @@ type Checkpoint struct {
 	Sequence int32
 	// ProducerID is the ID of the idempotent producer on the target (KIP-98), or -1 if none is used.
 	ProducerID int64
-	// ProducerEpoch is the epoch of ProducerID, or -1 if no producer ID is used.
+	// ProducerEpoch is the epoch of ProducerID. Without a producer ID, only the store compares epochs (see [Advance]),
+	// and -1 means that no worker has mirrored the partition yet.
 	ProducerEpoch int16
 	// SourceTopicID distinguishes a recreated source topic from a truncated one (KIP-516). It is zero if unknown.
 	SourceTopicID route.TopicID
@@ -214,6 +215,9 @@ func (c Checkpoint) TargetPartition() int32 {
 	}
 	return c.Partition.Partition
 }
+
+// Idempotent reports whether the partition is written with a producer ID. Otherwise delivery is at least once.
+func (c Checkpoint) Idempotent() bool { return c.ProducerID >= 0 }
 
 // Equal reports whether two checkpoints have the same content. It compares AckedAt as an instant, because a stored time
 // loses its location and its monotonic clock reading.

@@ -25,6 +25,7 @@ const (
 	NoQuery    QueryKind = iota // no query is due
 	QueryState                  // DescribeProducers (KIP-664) and the log end offset
 	QueryLog                    // like QueryState, and also scan the log from Query.From to its end
+	QueryEnd                    // only the log end offset, which needs no Read ACL; for at-least-once delivery
 )
 
 // Query asks the target for the state of one producer ID. A worker sends it when it takes over a partition.

@@ -97,7 +97,9 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	shared := p.link(leader)
 	parts, leaders := make([]route.Partition, 0, len(qs)), map[route.Partition]int32{}
 	for _, q := range qs {
-		parts = append(parts, q.slot.target)
+		if q.Kind != offsets.QueryEnd {
+			parts = append(parts, q.slot.target)
+		}
 		leaders[q.slot.target] = leader
 		p.bind(q.slot, shared)
 	}
@@ -116,7 +118,7 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	var logs []logQuery
 	for _, q := range qs {
 		h, f := newResult(q, known[q.slot.target], ends[q.slot.target], endsErr)
-		if f == nil && (q.Kind == offsets.QueryLog || unsupported) {
+		if f == nil && (q.Kind == offsets.QueryLog || q.Kind == offsets.QueryState && unsupported) {
 			logs = append(logs, logQuery{q, h})
 			continue
 		}
@@ -142,7 +144,8 @@ func (p *Producer) bind(s *Slot, shared *link) {
 func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr error) (offsets.QueryResult, *route.PartitionError) {
 	h := offsets.QueryResult{Start: route.NoOffset, End: end.Offset, Timestamp: -1, First: -1, TopicID: q.topic}
 	for _, err := range []error{known.Err, endErr, end.Err} {
-		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the query needs the Read ACL, but producing does not
+		// The producer state needs the Read ACL, but producing does not. Without the end offset, a QueryEnd has no result.
+		if err != nil && (q.Kind == offsets.QueryEnd || !errors.Is(err, kerr.TopicAuthorizationFailed)) {
 			return h, classify(err)
 		}
 	}

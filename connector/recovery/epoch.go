@@ -50,6 +50,10 @@ func (d *decision) overrideEpoch(ctx context.Context) error {
 
 // chooseEpoch sets a producer ID and epoch in d.next that the target partition has not seen.
 func (d *decision) chooseEpoch(ctx context.Context) (err error) {
+	if d.cfg.AtLeastOnce {
+		d.next.ProducerID, d.next.ProducerEpoch = noProducerID, nextEpochWithoutID(d.at.ProducerEpoch)
+		return nil
+	}
 	known := d.next.ProducerID >= 0
 	if known && d.next.ProducerID == d.at.ProducerID {
 		var seen int16
@@ -104,6 +108,8 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, err)
 	}
+	// Without a producer ID, the lane waits for the previous owner's requests unless that owner has stopped cleanly.
+	d.next.Clean = d.cfg.AtLeastOnce && d.at.Clean && d.missing[d.source] == nil
 	for _, run := range d.onStored {
 		run()
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -164,6 +165,8 @@ func (a *attempt) allSourcePartitions() []route.Partition {
 // forever, or drop a new batch as a duplicate.
 func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, targetEnd route.Offset) (int64, error) {
 	switch {
+	case a.cfg.AtLeastOnce:
+		return noProducerID, nil
 	case a.pair.SharesTarget(p): // a target partition tracks only one sequence for each producer ID
 		return a.allocateProducerID(ctx)
 	case targetEnd == 0:
@@ -182,23 +185,31 @@ func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, target
 // allocateProducerID returns an unused producer ID.
 func (a *attempt) allocateProducerID(ctx context.Context) (int64, error) {
 	a.result.NewProducerID = true
-	id, _, err := a.deps.Target.InitProducerID(ctx)
+	return a.initProducerID(ctx)
+}
+
+// initProducerID requests a producer ID. It returns a *halt.Error if the target does not allow idempotent producers.
+func (r *Resolver) initProducerID(ctx context.Context) (int64, error) {
+	id, _, err := r.deps.Target.InitProducerID(ctx)
+	if errors.Is(err, wire.ErrUnsupported) || denied(err) || cluster.Classify(err) == cluster.Invalid {
+		return id, halt.Errorf("target: exactly-once delivery needs an idempotent producer: %w; %s", err, route.AtLeastOnceHint)
+	}
 	return id, wrap("target: allocate a producer ID", err)
 }
 
 // ProducerID returns the stored route with its producer ID. The first worker that needs the ID allocates it, and all
-// workers share it.
+// workers share it. With at-least-once delivery, no ID is allocated.
 func (r *Resolver) ProducerID(ctx context.Context) (offsets.Route, error) {
 	for {
 		stored, err := r.deps.Store.Route(ctx)
 		if err != nil {
 			return stored, halt.StoreError("load route", err)
 		}
-		if stored.ProducerID >= 0 {
+		if stored.ProducerID >= 0 || r.cfg.AtLeastOnce {
 			return stored, nil
 		}
-		if stored.ProducerID, _, err = r.deps.Target.InitProducerID(ctx); err != nil {
-			return stored, fmt.Errorf("target: allocate a producer ID: %w", err)
+		if stored.ProducerID, err = r.initProducerID(ctx); err != nil {
+			return stored, err
 		}
 		if err := r.deps.Store.SaveRoute(ctx, stored); err != nil && !errors.Is(err, offsets.ErrConflict) {
 			return stored, fmt.Errorf("store producer ID: %w", err)

@@ -57,9 +57,13 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 	var unfinished error
 	for _, p := range searched {
 		result, err := a.awaitSearch(ctx, p.searches[searchEvidence])
-		if err != nil {
+		switch {
+		case denied(err) && a.cfg.AtLeastOnce: // storeFirstCheckpoints warns that the target is not empty
+		case denied(err):
+			unfinished = fmt.Errorf("%w; %s", err, route.AtLeastOnceHint)
+		case err != nil:
 			unfinished = err
-		} else if result.evidence != "" {
+		case result.evidence != "":
 			lost(p, result.evidence)
 		}
 	}

@@ -19,6 +19,9 @@ import (
 // the sequence number that it really reached. The difference is the number of lost records. firstLost counts back that
 // many records in the source log.
 func (d *decision) resend(ctx context.Context, reason string) error {
+	if !d.at.Idempotent() { // without sequence numbers, the first lost record cannot be found
+		return d.resendAll(ctx, reason)
+	}
 	misplaced, err := d.removeMisplaced(ctx)
 	if err != nil {
 		return err
@@ -149,7 +152,7 @@ func (d *decision) firstLost(ctx context.Context, last logscan.Last, n int64) (r
 func (d *decision) removeMisplaced(ctx context.Context) (bool, error) {
 	// A checkpoint at sequence number 0 cannot be used to identify misplaced batches. The route's other topics use the
 	// same producer ID and also start at sequence number 0.
-	if d.at.Sequence == 0 {
+	if d.at.Sequence == 0 || !d.at.Idempotent() {
 		return false, nil
 	}
 	log, err := d.openTarget(ctx)

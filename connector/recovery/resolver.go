@@ -34,6 +34,7 @@ type Config struct {
 	// PreserveOffsets pads an unused target partition up to the source offset at which copying starts.
 	PreserveOffsets bool
 	ReadCommitted   bool
+	AtLeastOnce     bool // partitions are written without a producer ID
 	DropLoops       bool // the route skips source batches that another route has copied there
 	On              mirror.Policies
 	DeadLetter      string // the pattern for deadletter.Topic
@@ -194,7 +195,9 @@ func (a *attempt) resolve(ctx context.Context) error {
 		err := d.start(ctx)
 		if err == nil {
 			a.result.Checkpoints[p.Source] = d.next
-			a.result.ProducerIDs = append(a.result.ProducerIDs, d.next.ProducerID)
+			if d.next.Idempotent() {
+				a.result.ProducerIDs = append(a.result.ProducerIDs, d.next.ProducerID)
+			}
 		} else if storeFailure == nil {
 			errors.As(err, &storeFailure)
 		}

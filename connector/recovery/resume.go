@@ -46,10 +46,10 @@ func (d *decision) resume(ctx context.Context) error {
 	case restart.Cause != 0 && restart.ProducerID == d.at.ProducerID && restart.ProducerEpoch == d.at.ProducerEpoch:
 		if err = d.applyRestart(ctx, restart); errors.Is(err, errKeepCheckpoint) {
 			d.next = d.at
-			return nil
+			return d.fencePreviousOwner(ctx)
 		}
 	default: // no restart is pending, or another owner has already handled the restart in a newer producer epoch
-		return nil
+		return d.fencePreviousOwner(ctx)
 	}
 	if err == nil && moved {
 		err = d.moveToTargetEnd(ctx)
@@ -73,7 +73,7 @@ func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	d.seek(d.at.SourceOffset)
 	d.rebase()
 	severity := events.Warning
-	if d.at.ProducerID < 0 { // only uReplicator has mirrored the partition so far
+	if d.at.ProducerEpoch < 0 { // only uReplicator has mirrored the partition so far
 		if d.next.ProducerID, err = d.firstProducerID(ctx, d.source, d.next.TargetOffset); err != nil {
 			return err
 		}
@@ -175,6 +175,8 @@ const (
 	uncommittedMark = "+read_uncommitted"
 	dropMark        = "+drop"
 	targetMark      = offsets.TargetMark // precedes the number of the target partition if it differs from the source partition's
+	// atLeastOnceMark makes a change of route.delivery start a new epoch, also in releases without that setting.
+	atLeastOnceMark = "+at-least-once"
 )
 
 // fingerprint identifies everything that decides which records of a partition are forwarded, and to which partition.
@@ -186,6 +188,9 @@ func (a *attempt) fingerprint(p route.Partition) string {
 	if a.cfg.DropLoops {
 		text += dropMark
 	}
+	if a.cfg.AtLeastOnce {
+		text += atLeastOnceMark
+	}
 	if n := a.pair.TargetOf(p).Partition; n != p.Partition {
 		text += targetMark + strconv.Itoa(int(n))
 	}
@@ -193,7 +198,7 @@ func (a *attempt) fingerprint(p route.Partition) string {
 }
 
 type fingerprintParts struct {
-	processing string // the filters, transforms and isolation level
+	processing string // the filters, transforms, isolation level and delivery mode
 	target     int32
 	hasTarget  bool // false if both partitions have the same number, or if an older release wrote the checkpoint
 }
@@ -211,9 +216,9 @@ func parseFingerprint(fingerprint string) fingerprintParts {
 // the checkpoint that were sent with the old filter. The new filter forwards different records, so sequence numbers no
 // longer show where to resume. The contents of the source and target records are compared instead.
 func (d *decision) filterChanged(ctx context.Context) error {
-	const reason = "the filter, transform or isolation setting was changed"
+	const reason = "the filter, transform, isolation or delivery setting was changed"
 	sameIsolation := strings.Contains(d.at.Fingerprint, uncommittedMark) == strings.Contains(d.next.Fingerprint, uncommittedMark)
-	if d.at.TargetOffset < 0 || !sameIsolation {
+	if d.at.TargetOffset < 0 || !sameIsolation || !d.at.Idempotent() { // only a producer ID identifies the records to compare
 		d.warnIfUnclean(reason)
 		return nil
 	}
@@ -232,6 +237,9 @@ func (d *decision) filterChanged(ctx context.Context) error {
 	matched, err := d.matchByDigest(ctx, appended)
 	if !matched {
 		d.emitWhenStored(d.inFlightEvent(reason))
+	}
+	if d.cfg.AtLeastOnce && denied(err) {
+		return nil
 	}
 	return err
 }

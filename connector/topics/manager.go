@@ -103,6 +103,9 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 	failed := map[string]error{}
 	var specs []Topic
 	for target, sources := range m.describeSources(describing, groups) {
+		if errors.Is(sources.err, cluster.ErrUnsupported) { // unlike a missing ACL, an operator cannot fix this
+			sources = m.assumeUnknownConfigs(target, sources)
+		}
 		topic := Topic{Name: target, Sources: sources.topics}
 		for _, s := range sources.topics {
 			topic.Partitions = max(topic.Partitions, s.Partitions)

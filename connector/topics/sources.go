@@ -57,6 +57,16 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 	return sets
 }
 
+// assumeUnknownConfigs replaces the configs of source topics whose brokers have no DescribeConfigs, so that the target
+// topic can be created. The ConflictMonitor reports that the configs cannot be compared.
+func (m *Manager) assumeUnknownConfigs(target string, set sourceSet) sourceSet {
+	m.deps.Log.Warn("creating a target topic without the configs of its source topic", "target_topic", target, "hint", topicconfig.UnknownHint)
+	for i := range set.topics {
+		set.topics[i].Configs = topicconfig.Unknown()
+	}
+	return sourceSet{topics: set.topics}
+}
+
 // mergedSources returns all source topics that the route mirrors into a target topic, including those on other workers.
 func (m *Manager) mergedSources(target string, local []string) []string {
 	mapped, renamed := m.deps.Handler.Sources(target)

@@ -58,6 +58,8 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 		return true, nil
 	case l.target.Start >= at.TargetOffset:
 		return !at.TargetTopicID.IsZero(), l.checkExpired(ctx)
+	case !at.Idempotent(): // no producer ID identifies the route's records, and the target may deny Read
+		return !at.TargetTopicID.IsZero(), nil
 	}
 	last, err := l.target.At(ctx, at.TargetOffset-1)
 	if err != nil {

@@ -132,7 +132,7 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 // refine finds the exact target offset by reading both logs. It returns NoOffset if the record is not found, for
 // example because it was copied in an earlier producer epoch.
 func (l *lookup) refine(ctx context.Context, at route.Offset) (route.Offset, error) {
-	if at >= l.from.SourceOffset {
+	if at >= l.from.SourceOffset || !l.from.Idempotent() {
 		return route.NoOffset, nil
 	}
 	first, digest, err := l.source.First(ctx, at, l.from.SourceOffset)

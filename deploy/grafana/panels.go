@@ -126,6 +126,8 @@ func dataPath() row {
 		graph("Latency", "s", "Time from the fetch response to the target's acknowledgement of a batch.", quantile("0.5", "p50"), quantile("0.99", "p99"), quantile("0.999", "p99.9")),
 		graph("Fetch errors", "short", "Errors per second from the source. LINK means a connection failure.", query{"sum by (error) (rate(causeway_fetch_errors_total" + ofProcess + rate + "))", "{{error}}"}),
 		graph("Produce errors", "short", "Batches per second that the target did not acknowledge.", query{"sum by (error) (rate(causeway_produce_errors_total" + ofProcess + rate + "))", "{{error}}"}),
+		graph("Throttling", "s", "Throttle time per second that brokers report because of a quota, summed over all connections.",
+			query{"sum by (side) (rate(causeway_throttle_seconds_total" + ofProcess + rate + "))", "{{side}}"}),
 		graph("In-flight requests", "short", "By target broker.", query{"sum by (broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}}"}),
 		graph("Buffers", "bytes", "Memory reserved for batches.", query{"causeway_buffer_bytes" + ofProcess, "{{instance}}"}),
 		graph("Checkpoint commit age", "s", "Age of the oldest checkpoint that has not been stored yet. Alert: CausewayCommitOld.", query{"causeway_commit_age_seconds" + ofProcess, "{{instance}}"}),

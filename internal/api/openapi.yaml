@@ -715,6 +715,8 @@ components:
         state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
         unreachable: {type: string, enum: [source, target], description: The cluster that a worker cannot reach. Absent otherwise.}
+        delivery: {type: string, enum: [exactly-once, at-least-once], description: 'at-least-once if any partition has that mode. Absent if no partition has a worker.'}
+        throttled: {type: string, description: A broker whose quota slows down a lagging partition. Absent otherwise.}
         partitions: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
         lag_records: {type: integer, format: int64, description: 'The sum of the known lags. It is -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
         records_per_second: {type: number}
@@ -780,6 +782,8 @@ components:
         worker: {type: string}
         state: {type: string, enum: [starting, padding, mirroring, paused, suspended, draining, halted, degraded, stopped, unassigned]}
         reason: {type: string}
+        delivery: {type: string, enum: [exactly-once, at-least-once], description: The delivery mode of the worker. Absent without a worker.}
+        throttled: {type: string, description: A broker whose quota slows down the route. Absent unless the partition lags.}
         source_topic_id: {type: string, description: The ID of the source topic. Absent if it is unknown or the source has no topic IDs.}
         source_start: {$ref: '#/components/schemas/Offset'}
         source_end: {$ref: '#/components/schemas/Offset'}

@@ -21,6 +21,10 @@ func totalsOfRoute(name string, s Snapshot) Route {
 		r.RecordsPerSecond += p.RecordsPerSecond
 		r.BytesPerSecond += p.BytesPerSecond
 		r.HeldBackRecords += p.HeldBackRecords
+		if r.Delivery != route.AtLeastOnce {
+			r.Delivery = cmp.Or(p.Delivery, r.Delivery)
+		}
+		r.Throttled = cmp.Or(r.Throttled, p.Throttled)
 		r.SpilledBytes += p.SpilledBytes
 		r.addOffsets(p)
 	}

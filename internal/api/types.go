@@ -71,6 +71,8 @@ type Partition struct {
 	Risk            string `json:"risk"` // why data may be missing from the target; usually empty
 
 	SourceTopicID string `json:"source_topic_id,omitempty"` // empty if it is unknown
+	Throttled     string `json:"throttled,omitempty"`       // a broker whose quota slows down the route; only if the partition lags
+	Delivery      string `json:"delivery,omitempty"`        // the worker's route.delivery; empty without a worker
 	TopicOrigin   string `json:"-"`                         // see Topic.Origin
 
 	LogOffsets
@@ -137,6 +139,8 @@ type Route struct {
 	State            string         `json:"state"`
 	Reason           string         `json:"reason"`
 	Unreachable      string         `json:"unreachable,omitempty"` // see Snapshot
+	Throttled        string         `json:"throttled,omitempty"`   // Partition.Throttled of one partition
+	Delivery         string         `json:"delivery,omitempty"`    // at-least-once if any partition has that mode
 	Partitions       map[string]int `json:"partitions"`            // partition count by state
 	LagRecords       int64          `json:"lag_records"`           // -1 = unknown; see lagSum
 	RecordsPerSecond float64        `json:"records_per_second"`

@@ -33,7 +33,7 @@ type routeFlags struct {
 	groups                     []string
 	syncInterval               time.Duration
 	start, delivery, isolation string
-	rename                     string
+	rename, targetCodecs       string
 	createTopics               bool
 	preserveOffsets            bool
 }
@@ -45,6 +45,7 @@ type workerFlags struct {
 	memory, spillMax    string
 	mergeBatches        bool
 	linger              time.Duration
+	maxRequestSize      string
 	commitInterval      time.Duration
 	logLevel, logFormat string
 }
@@ -70,7 +71,9 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.start, "start", d.Route.Start, "start `POSITION` of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); "+
 		"\"target\" resumes every partition that has no checkpoint after the last record of its target partition")
-	set.StringVar(&f.delivery, "delivery", d.Route.Delivery, "delivery `GUARANTEE`; only exactly-once is supported")
+	set.StringVar(&f.delivery, "delivery", d.Route.Delivery, "delivery `GUARANTEE`: exactly-once, or at-least-once for a target that has no idempotent producers or denies Read")
+	set.StringVar(&f.targetCodecs, "target-codecs", "", "compression codecs that the target accepts, as `CODEC,...`; other batches are recompressed with the first one")
+	set.StringVar(&f.maxRequestSize, "max-request-size", "", "maximum `SIZE` of a Produce request, including all headers; 0 uses only the broker's limit")
 	set.StringVar(&f.isolation, "isolation", d.Route.Isolation, "isolation `LEVEL` for reading the source: read_committed or read_uncommitted")
 	set.StringArrayVar(&f.groups, "groups", nil, "consumer groups whose offsets are synced to the target, as `REGEX,...` (RE2; must match the whole name)")
 	set.DurationVar(&f.syncInterval, "sync-interval", d.Route.Sync.Groups.Interval.Duration(), "how often the offsets of consumer groups are synced")
@@ -86,7 +89,7 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	set.BoolVar(&f.createTopics, "create-topics", d.Route.Topics.Create, "create missing topics on the target")
 	set.BoolVar(&f.preserveOffsets, "preserve-offsets", false, "give records the same offsets on the target as on the source, by padding empty target partitions")
 	choices(cmd, "start", "earliest", "latest")
-	choices(cmd, "delivery", "exactly-once")
+	choices(cmd, "delivery", "exactly-once", "at-least-once")
 	choices(cmd, "isolation", "read_committed", "read_uncommitted")
 }
 
@@ -184,6 +187,7 @@ func (f *settingFlags) applyCluster(c *cluster.Config, flag, bootstrap, file str
 func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "start", f.start, &s.Route.Start)
 	override(f, "delivery", f.delivery, &s.Route.Delivery)
+	override(f, "target-codecs", splitList(f.targetCodecs), &s.Route.TargetCodecs)
 	override(f, "isolation", f.isolation, &s.Route.Isolation)
 	override(f, "groups", splitAll(f.groups), &s.Route.Sync.Groups.Include)
 	override(f, "sync-interval", conf.Duration(f.syncInterval), &s.Route.Sync.Groups.Interval)
@@ -198,7 +202,8 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "preserve-offsets", f.preserveOffsets, &s.Route.PreserveOffsets)
 	override(f, "log-level", f.logLevel, &s.Log.Level)
 	override(f, "log-format", f.logFormat, &s.Log.Format)
-	return errors.Join(f.size("memory", f.memory, &s.Worker.Memory), f.size("spill-max", f.spillMax, &s.Worker.Spill.MaxBytes))
+	return errors.Join(f.size("memory", f.memory, &s.Worker.Memory), f.size("spill-max", f.spillMax, &s.Worker.Spill.MaxBytes),
+		f.size("max-request-size", f.maxRequestSize, &s.Worker.MaxRequestSize))
 }
 
 func (f *settingFlags) size(name, text string, field *conf.Bytes) error {

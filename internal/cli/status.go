@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const recentEvents = "5"
@@ -81,11 +82,17 @@ func statusRows(t *table, view statusView) {
 	t.row("route", routeText(r.Name))
 	t.row("state", t.colorize(withProblems(routeState(r.State, r.Reason, r.Partitions), view.problems)))
 	t.row("partitions", t.colorize(states(r.Partitions)))
+	if r.Delivery == route.AtLeastOnce {
+		t.row("delivery", "at-least-once: records can be stored twice after a failure")
+	}
 	for _, warning := range r.Warnings {
 		t.row("warning", warning)
 	}
 	offsetRows(t, &r)
 	t.row("lag", lagText(r.LagRecords))
+	if r.Throttled != "" {
+		t.row("quota", r.Throttled)
+	}
 	if r.HeldBackRecords > 0 {
 		t.row("held back", human.Plural(r.HeldBackRecords, "record")+" blocked by open transactions on the source")
 	}

@@ -45,9 +45,12 @@ type Route struct {
 	// its target partition.
 	Start      string            `yaml:"start"`
 	Isolation  string            `yaml:"isolation"` // read_committed, or read_uncommitted to also copy open and aborted transactions
-	Delivery   string            `yaml:"delivery"`  // the delivery guarantee; only exactly-once is supported
+	Delivery   string            `yaml:"delivery"`  // exactly-once, or [at-least-once](restricted-targets.md) for a target that has no idempotent producers or denies Read
 	On         map[string]string `yaml:"on"`        // the policy for each kind of failure
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
+	// The compression codecs that the target accepts: none, gzip, snappy, lz4 or zstd. Other batches are recompressed
+	// with the first codec in the list. An empty list accepts all codecs.
+	TargetCodecs []string `yaml:"target_codecs"`
 	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` skips the records that the
 	// opposite route wrote.
 	Loops  string `yaml:"loops"`
@@ -106,7 +109,7 @@ type Worker struct {
 	Memory          conf.Bytes    `yaml:"memory"`   // memory limit for the process; at least 64MiB
 	Spill           Spill         `yaml:"spill"`
 	InFlight        string        `yaml:"in_flight"`        // maximum in-flight bytes per target broker, or auto to tune it automatically
-	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // maximum size of a Produce request; larger batches are split; 0 uses only the broker's limit
+	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // maximum size of a Produce request, including all headers; larger batches are split; 0 uses only the broker's limit
 	AckWindow       int           `yaml:"ack_window"`       // send only every Nth batch with acks=all; 1 sends every batch with acks=all
 	MergeBatches    bool          `yaml:"merge_batches"`    // merge consecutive small batches; false keeps the batch boundaries of the source
 	Linger          conf.Duration `yaml:"linger"`           // how long records may wait to share a request; higher values cost latency and save CPU; at most 500ms
@@ -203,7 +206,7 @@ func Default() File {
 			Source: cluster.Config{Name: "source"},
 			Target: cluster.Config{Name: "target"},
 			Topics: Topics{Create: true, DiscoverInterval: seconds(30), Config: handler.DefaultConfig()},
-			Start:  "earliest", Isolation: "read_committed", Delivery: deliveryExactlyOnce, On: defaultPolicies(), DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
+			Start:  "earliest", Isolation: "read_committed", Delivery: route.ExactlyOnce, On: defaultPolicies(), DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
 
 			TransactionStallTimeout: seconds(30),
 			Sync:                    Sync{Groups: GroupSync{Interval: seconds(5)}},

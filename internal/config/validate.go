@@ -95,26 +95,13 @@ func TopicErrors(err error) error {
 func (f *File) ValidateModes() error {
 	return errors.Join(
 		OneOf("route.isolation (--isolation)", f.Route.Isolation, "read_committed", "read_uncommitted"),
-		validateDelivery(f.Route.Delivery),
+		f.validateDelivery(),
+		f.validateTargetCodecs(),
 		f.validateLoops(),
 		f.validatePreserveOffsets(),
 		validateStart(f.Route.Start),
 		validateRate("route.limits.records_per_second", f.Route.Limits.RecordsPerSecond),
 	)
-}
-
-// deliveryExactlyOnce is the only supported delivery guarantee (docs/adr/014).
-const deliveryExactlyOnce = "exactly-once"
-
-// validateDelivery rejects at-least-once with a specific message, because that mode is not implemented.
-func validateDelivery(text string) error {
-	switch text {
-	case deliveryExactlyOnce:
-		return nil
-	case "at-least-once":
-		return InvalidValue("route.delivery (--delivery)", text, "only "+deliveryExactlyOnce+" is supported; a partition halts if its target cannot provide that")
-	}
-	return InvalidValue("route.delivery (--delivery)", text, "must be "+deliveryExactlyOnce)
 }
 
 // LoopsDrop is the value of route.loops that lets two routes mirror a topic in both directions under the same name.
@@ -214,7 +201,7 @@ func (f *File) ValidateWorker() error {
 		errs = append(errs, InvalidValue("worker.ack_window", strconv.Itoa(w.AckWindow), "must be between 1 and "+strconv.Itoa(maxAckWindow)+" batches"))
 	}
 	if size := w.MaxRequestSize; size != 0 && (size < 16<<10 || size > 64<<20) {
-		errs = append(errs, InvalidValue("worker.max_request_size", size.String(), "must be 0 or between 16KiB and 64MiB"))
+		errs = append(errs, InvalidValue("worker.max_request_size (--max-request-size)", size.String(), "must be 0 or between 16KiB and 64MiB"))
 	}
 	if w.Linger < 0 || w.Linger > maxLinger {
 		errs = append(errs, InvalidValue("worker.linger (--linger)", w.Linger.String(), "must be between 0 and "+maxLinger.String()))

@@ -76,7 +76,7 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 		c.compareTimestampBounds(sources)
 	}
 	if legacyFormat(target.Configs) {
-		c.differs(MessageFormatVersion, batchFormat, RejectsAll, "rejects every batch with UNSUPPORTED_FOR_MESSAGE_FORMAT")
+		c.differs(MessageFormatVersion, batchFormat, RejectsAll, "rejects record headers, and all batches of an idempotent producer")
 	}
 	return c.found
 }

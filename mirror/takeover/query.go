@@ -35,7 +35,13 @@ func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Que
 	if now.Before(m.queryAt) {
 		return q, m.queryAt
 	}
+	if m.AwaitsLateWrites(now, c) {
+		return q, m.lateUntil
+	}
 	m.queryInFlight, m.queryStarted = true, now
+	if !c.Idempotent() {
+		return offsets.Query{Kind: offsets.QueryEnd, ProducerID: c.ProducerID}, due
+	}
 	q = offsets.Query{
 		Kind: offsets.QueryState, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
 		From: c.TargetOffset, Sequence: c.Sequence,
@@ -47,6 +53,12 @@ func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Que
 		q.Kind = offsets.QueryLog
 	}
 	return q, due
+}
+
+// AwaitsLateWrites reports whether a lane without a producer ID must wait, because the target may still append a batch
+// from a closed connection. The broker would store that old batch after the lane's newer batches.
+func (m *Machine) AwaitsLateWrites(now time.Time, c *offsets.Checkpoint) bool {
+	return !c.Idempotent() && now.Before(m.lateUntil)
 }
 
 // NeedsLog reports whether the next query reads the target's log.
@@ -88,7 +100,7 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 		return m.halt(now, err)
 	case m.logDenied:
 		return m.halt(now, &route.PartitionError{Class: err.Class, Code: err.Code, Err: fmt.Errorf(
-			"to take over the partition, the worker must read the target's log, which requires the READ ACL on the topic: %w", err)})
+			"to take over the partition, the worker must read the target's log, which requires the READ ACL on the topic: %w; %s", err, route.AtLeastOnceHint)})
 	default:
 		m.readLog, m.logDenied = false, true // the log cannot be read, but DescribeProducers may be enough
 	}
@@ -113,6 +125,12 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	case r.TopicID != c.TargetTopicID && !r.TopicID.IsZero() && !c.TargetTopicID.IsZero():
 		return m.suspectLoss(now, CodeTopicID, fmt.Sprintf(
 			"the target topic was recreated: its ID is %s, but the checkpoint has %s", r.TopicID, c.TargetTopicID))
+	case !c.Idempotent(): // the end offset can show data loss, but not which records after the checkpoint are stored
+		m.expected = c.Sequence
+		if r.End < c.TargetOffset {
+			return m.endsTooEarly(now, c, r)
+		}
+		return m.BeginConfirm(now)
 	case sameEpoch && storedBeforeCheckpoint(c, r):
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target may have lost records: it stored a new batch below offset %d, although it had already acknowledged all records below that offset", c.TargetOffset))
@@ -203,8 +221,7 @@ func (m *Machine) beginReconcile(now time.Time, c *offsets.Checkpoint, r *offset
 func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
 	switch {
 	case r.End < c.TargetOffset:
-		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
-			"the target ends at offset %d, but it had acknowledged all records before offset %d", r.End, c.TargetOffset))
+		return m.endsTooEarly(now, c, r)
 	case c.Opened && r.Replaced:
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target's record at offset %d differs from the record that was acknowledged at that offset", c.TargetOffset-1))
@@ -215,6 +232,11 @@ func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offs
 	d := m.BeginConfirm(now)
 	d.DuplicatesPossible = c.Opened && r.Start > c.TargetOffset && c.TargetOffset >= 0 // retention has deleted the target records that would show what was stored
 	return d
+}
+
+func (m *Machine) endsTooEarly(now time.Time, c *offsets.Checkpoint, r *offsets.QueryResult) Decision {
+	return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
+		"the target ends at offset %d, but it had acknowledged all records before offset %d", r.End, c.TargetOffset))
 }
 
 // suspectLoss handles a query result in which the target lacks records that the checkpoint shows as acknowledged. A

@@ -18,7 +18,7 @@ import (
 
 // Options configures a test cluster. The zero value is a single Kafka4 broker.
 type Options struct {
-	// Version is the Kafka release. Releases 1.x to 3.x run with ZooKeeper. Later releases run with KRaft, and every
+	// Version is the Kafka release. Releases before 4.0 run with ZooKeeper. Later releases run with KRaft, and every
 	// node is both broker and controller. Default: Kafka4.
 	Version string
 	// Brokers is the number of brokers, 1 or 3. Default: 1. With 3, internal topics and topics created by CreateTopic
@@ -162,7 +162,7 @@ func (c *Cluster) layout() error {
 // useZooKeeper reports whether this Kafka release runs in ZooKeeper mode.
 func (c *Cluster) useZooKeeper() bool {
 	major, _, _ := strings.Cut(c.opts.Version, ".")
-	return slices.Contains([]string{"1", "2", "3"}, major)
+	return slices.Contains([]string{"0", "1", "2", "3"}, major)
 }
 
 // replicas returns the replication factor for internal topics and for CreateTopic.

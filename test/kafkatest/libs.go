@@ -15,6 +15,8 @@ import (
 )
 
 const (
+	// Kafka0 is the oldest supported source. It has no record batches, no idempotent producers and no DescribeConfigs.
+	Kafka0 = "0.10.2.2"
 	// Kafka1 is an old release without topic IDs, fetch leader epochs, zstd and DescribeProducers. It forgets a
 	// producer ID when the producer's last record is deleted, and then accepts only sequence 0 from it.
 	Kafka1 = "1.1.1"
@@ -36,7 +38,7 @@ var oldPom []byte
 // Cached).
 func Libs(version string) (string, error) {
 	model := pom
-	if version == Kafka1 || version == Kafka2 {
+	if version == Kafka0 || version == Kafka1 || version == Kafka2 {
 		model = oldPom
 	}
 	return Cached("kafka-libs-"+version, func(dir string) error { return FetchJars(dir, model, "-Dkafka="+version) })

@@ -37,9 +37,12 @@ type rig struct {
 	source, target string
 	state          string
 	cfg            connector.Config
+	clientID       string        // empty for the default
+	deadline       time.Duration // of poll
 
 	connector *connector.Connector
 	events    *events.Log
+	metrics   *prometheus.Registry
 	stop      func()
 }
 
@@ -52,7 +55,7 @@ func onVersions(t *testing.T, versions []string, test func(r *rig)) {
 			topic := strings.NewReplacer("/", "-", ".", "-").Replace(t.Name())
 			r := &rig{
 				t: t, kafka: kafkatest.Shared(t, version), source: topic, target: topic + "-copy", state: t.TempDir(),
-				cfg: connector.DefaultConfig(),
+				cfg: connector.DefaultConfig(), deadline: deadline,
 			}
 			r.cfg.CommitInterval, r.cfg.LoopInterval = 100*time.Millisecond, 200*time.Millisecond
 			r.cfg.DataLossGracePeriod = time.Second
@@ -78,11 +81,12 @@ func (r *rig) start() {
 	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: t.Output()})
 	reg, id := prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: r.source}
 	r.events = events.NewLog(id, "w1", 100, log, reg)
+	r.metrics = reg
 	r.events.SetStore(store, offsets.MaxEvents)
 	c, err := connector.New(r.cfg, connector.Deps{
 		Log: log, Registerer: reg, Route: id, Worker: "w1", Store: store, Events: r.events, Handler: h,
-		Source: cluster.Config{Name: "src", Bootstrap: r.kafka.Bootstrap()},
-		Target: cluster.Config{Name: "dst", Bootstrap: r.kafka.Bootstrap()},
+		Source: cluster.Config{Name: "src", Bootstrap: r.kafka.Bootstrap(), ClientID: r.clientID},
+		Target: cluster.Config{Name: "dst", Bootstrap: r.kafka.Bootstrap(), ClientID: r.clientID},
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -147,7 +151,7 @@ func (r *rig) poll(interval time.Duration, check func() (done bool, observed any
 	r.t.Helper()
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	for end := time.Now().Add(deadline); ; <-tick.C {
+	for end := time.Now().Add(r.deadline); ; <-tick.C {
 		done, observed := check()
 		if done {
 			return

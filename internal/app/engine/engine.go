@@ -110,6 +110,10 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 		return connector.Config{}, err
 	}
 	cfg := connector.DefaultConfig()
+	cfg.AtLeastOnce = f.AtLeastOnce()
+	if cfg.TargetCodecs, err = f.TargetCodecs(); err != nil {
+		return connector.Config{}, err
+	}
 	if shortTimers != "" {
 		cfg.Timers.HaltRetryInterval /= 5
 		cfg.Timers.MissingTopicAfter /= 5
@@ -177,8 +181,8 @@ func (e *Engine) Snapshot() api.Snapshot {
 			Position:   p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
 			LagRecords: p.LagRecords, LagBytes: p.LagBytes, LagSeconds: p.LagSeconds, RecordsPerSecond: p.RecordsPerSecond, BytesPerSecond: p.BytesPerSecond,
 			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk, HeldBackRecords: p.HeldBack,
-			SourceTopicID: p.SourceTopicID.String(),
-			Offsets:       string(p.Offsets.Alignment), OffsetsReason: p.Offsets.Reason, Padding: paddingOf(p.Padding),
+			Offsets: string(p.Offsets.Alignment), OffsetsReason: p.Offsets.Reason, Padding: paddingOf(p.Padding),
+			SourceTopicID: p.SourceTopicID.String(), Throttled: p.Throttled, Delivery: status.Delivery,
 		}
 	}
 	return s

@@ -59,6 +59,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	p.checkAPI(ctx)
 	source.connect(ctx, &p.Report)
 	target.connect(ctx, &p.Report)
+	p.checkDelivery(target)
 	if p.file.Clustered() {
 		p.checkZooKeeperTrees(ctx)
 	} else {

@@ -252,26 +252,21 @@ func (s *clusterInfo) recordVersions(conn *wire.Conn) {
 	}
 }
 
-// checkVersions checks that the brokers support record batch format 2 (Kafka 0.11), and that the target supports
-// idempotent producers.
+// checkVersions checks that the brokers are recent enough for their role.
 func (s *clusterInfo) checkVersions(r *Report) {
 	if len(s.versions) == 0 {
 		return
 	}
 	const fix = "upgrade the brokers"
-	if newest := s.versions[kmsg.Fetch]; s.role == "source" && newest < 4 {
-		r.add(result{Error, "source Fetch version", decimal(newest), "a broker is older than Kafka 0.11, the oldest supported version", fix})
+	if s.role == "source" && s.versions[kmsg.Fetch] < 0 {
+		r.add(result{Error, "source Fetch version", "unsupported", "a broker is older than Kafka 0.10.2, the oldest supported source", fix})
 	}
 	s.checkTopicIDs(r)
 	if s.role != "target" {
 		return
 	}
-	if newest := s.versions[kmsg.Produce]; newest < 3 || s.versions[kmsg.InitProducerID] < 0 {
-		r.add(result{Error, "target Produce version", decimal(newest), "a broker is older than Kafka 0.11 and has no idempotent producers", fix})
-	}
-	older := s.versions[kmsg.DescribeProducers] < 0 // the broker is older than Kafka 2.8
-	if older && s.operations != unknownOperations && !allows(s.operations, kmsg.ACLOperationIdempotentWrite) {
-		r.add(result{Error, targetACLKey, "no IdempotentWrite", s.cfg.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")), "grant IdempotentWrite on the cluster"})
+	if s.versions[kmsg.Produce] < 0 {
+		r.add(result{Error, "target Produce version", "unsupported", "a broker is older than Kafka 0.11, the oldest supported target", fix})
 	}
 }
 

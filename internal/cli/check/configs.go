@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -26,8 +27,12 @@ func groupByTarget(pairs []*topicPair) {
 // partition count of those source topics.
 func (t *topicPair) configSources() (sources []topicconfig.Source, partitions int32) {
 	for _, m := range t.merged {
+		configs := m.source.configs
+		if m.source.configsUnsupported {
+			configs = topicconfig.Unknown()
+		}
 		sources = append(sources, topicconfig.Source{
-			Name: m.Source, Partitions: m.source.partitions, Configs: m.source.configs, Rewritten: m.Records != nil,
+			Name: m.Source, Partitions: m.source.partitions, Configs: configs, Rewritten: m.Records != nil,
 		})
 		partitions = max(partitions, m.source.partitions)
 	}
@@ -90,9 +95,13 @@ func (p *checker) checkConflicts(t *topicPair) {
 	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}
 	for _, c := range p.file.Route.Sync.Configs.Conflicts(sources, target) {
 		level := Warning
-		if c.Effect == topicconfig.DeletesEarlier || c.Effect == topicconfig.RejectsAll {
+		hint := topicconfig.IntendedHint
+		switch {
+		case c.Effect == topicconfig.DeletesEarlier:
 			level = Error
+		case c.Effect == topicconfig.RejectsAll && !p.file.AtLeastOnce():
+			level, hint = Error, route.AtLeastOnceHint
 		}
-		p.add(result{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + topicconfig.IntendedHint}, t.Target)
+		p.add(result{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + hint}, t.Target)
 	}
 }

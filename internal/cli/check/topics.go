@@ -38,6 +38,8 @@ type topicInfo struct {
 	isr        int // size of the smallest ISR among the partitions
 	operations int32
 	configs    map[string]string // nil if the principal may not describe the configs
+	// configsUnsupported is true if the configs are nil because the brokers have no DescribeConfigs.
+	configsUnsupported bool
 }
 
 // intConfig returns the value of an integer topic config.
@@ -258,10 +260,11 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicInfo) error {
 	configs, failed := s.admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(infos))...)
 	for name, f := range infos {
-		if err := failed[name]; f.err == nil && err != nil && cluster.Classify(err) != cluster.Authorization {
+		err := failed[name]
+		f.configs, f.configsUnsupported = configs[name], errors.Is(err, cluster.ErrUnsupported)
+		if f.err == nil && err != nil && !f.configsUnsupported && cluster.Classify(err) != cluster.Authorization {
 			return err
 		}
-		f.configs = configs[name]
 	}
 	return nil
 }
@@ -318,16 +321,12 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 		p.add(result{Warning, targetACLKey, "unknown", "brokers before Kafka 2.3 do not report authorized operations", "compare the ACLs with docs/security.md manually"})
 		return
 	}
-	for _, needed := range []struct {
-		op           kmsg.ACLOperation
-		name, reason string
-	}{
-		{kmsg.ACLOperationWrite, "Write", "no records can be mirrored"},
-		{kmsg.ACLOperationRead, "Read", "after a restart or a lost connection, the mirror cannot determine which records were written, and the partition halts"},
-	} {
-		if !allows(f.operations, needed.op) {
-			p.add(result{Error, targetACLKey, "no " + needed.name, p.denial("target", onTopic(needed.name)) + ": " + needed.reason, "grant " + needed.name + " on the topic"}, topic)
-		}
+	if !allows(f.operations, kmsg.ACLOperationWrite) {
+		p.add(result{Error, targetACLKey, "no Write", p.denial("target", onTopic("Write")) + ": no records can be mirrored", "grant Write on the topic"}, topic)
+	}
+	if !allows(f.operations, kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
+		const reason = ": after a restart or a lost connection, the mirror cannot determine which records were written, and the partition halts"
+		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic; " + route.AtLeastOnceHint}, topic)
 	}
 }
 
@@ -430,6 +429,14 @@ func (p *checker) checkReplicas(t *topicPair) {
 // checkLimits compares the configs of the source and target topics. It reports configs that would make the target
 // reject or change a valid source record.
 func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
+	if t.source.configsUnsupported {
+		p.add(result{
+			Warning, "source topic configs", "unknown", "the source's Kafka version cannot report topic configs, so retention and limits cannot be compared, " +
+				"and a topic that the mirror creates keeps all records",
+			"set cleanup.policy and retention.ms on the target topic, or in route.sync.configs.overrides",
+		}, t.Source)
+		return
+	}
 	if t.source.configs == nil {
 		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
 		return
@@ -456,6 +463,7 @@ func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	err := cmp.Or(ctx.Err(), target.configsErr)
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
+	case p.file.AtLeastOnce() && ctx.Err() == nil: // no producer ID is used
 	case cluster.Classify(err) == cluster.Authorization:
 		p.add(result{Warning, key, "unknown", "the mirror's principal may not read this broker config, so the default of one day is assumed", "grant DescribeConfigs on the cluster if the brokers use a lower value"})
 	default:

@@ -213,7 +213,7 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 // decode fills the buffer from a response and advances the position.
 func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
 	opts := kgo.ProcessFetchPartitionOpts{Offset: r.next, Topic: r.at.Topic, Partition: r.at.Partition, IsolationLevel: kgo.ReadUncommitted()}
-	if r.end = p.HighWatermark; r.side.committed {
+	if r.end = p.HighWatermark; r.side.committed && p.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
 		r.end, opts.IsolationLevel = p.LastStableOffset, kgo.ReadCommitted()
 	}
 	decoded, next := kgo.ProcessFetchPartition(opts, p, &fetchDecompressor{codecs: r.side.codecs}, nil)

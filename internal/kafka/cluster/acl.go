@@ -116,6 +116,9 @@ func (a *Admin) HiddenTopics(ctx context.Context, topics ...string) (map[string]
 		return map[string]error{}, nil
 	}
 	return do(ctx, a, "describe topics", func(s *session) (map[string]error, error) {
+		if allowed, err := s.mayNameTopics(); !allowed { // such a broker cannot be asked, so the topics count as missing
+			return map[string]error{}, err
+		}
 		described, err := s.admin.DescribeTopics(topics)
 		hidden := map[string]error{}
 		for _, t := range described {

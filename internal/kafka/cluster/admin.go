@@ -222,7 +222,7 @@ func do[T any](ctx context.Context, a *Admin, operation string, call func(*sessi
 		got.err = ctx.Err()
 	}
 	if got.err != nil {
-		return got.value, fmt.Errorf("%s on %s: %w", operation, a.cfg.Label(), withKafkaNames(got.err))
+		return got.value, fmt.Errorf("%s on %s: %w", operation, a.cfg.Label(), withKafkaNames(explainUnsupported(got.err)))
 	}
 	return got.value, nil
 }

@@ -27,15 +27,10 @@ func RejectionReason(err error) error {
 // adaptToBroker prepares a CreateTopics request for an old controller. Before version 4 of the request (Kafka 2.4,
 // KIP-464), the replication factor -1 is rejected, so the client must look up the default.
 func (s *session) adaptToBroker(controller *sarama.Broker, details map[string]*sarama.TopicDetail) error {
-	versions, err := controller.ApiVersions(&sarama.ApiVersionsRequest{})
-	if err != nil {
+	version, err := newestVersion(controller, kmsg.CreateTopics)
+	switch {
+	case err != nil:
 		return err
-	}
-	newest := map[kmsg.Key]int16{}
-	for _, api := range versions.ApiKeys {
-		newest[kmsg.Key(api.ApiKey)] = api.MaxVersion
-	}
-	switch version := newest[kmsg.CreateTopics]; {
 	case version >= 4:
 		return nil
 	case version < 2: // version 0 has no validate-only flag, so it would create the topic

@@ -57,7 +57,7 @@ func (c DisconnectCause) String() string {
 		return "the response is not a Kafka response; the port probably belongs to another service (check the address)"
 	case CauseNoResponse:
 		return "the peer closed the connection before its first response; the broker is restarting, the listener " +
-			"requires TLS, or the port is not a Kafka listener"
+			"requires TLS, the port is not a Kafka listener, or the broker is older than Kafka 0.10, which is unsupported"
 	case CauseUnknown:
 	}
 	return "the broker closed the connection; a broker restart, a network failure or an idle timeout is the likely cause"

@@ -32,6 +32,7 @@ type Client struct {
 	log          hclog.Logger
 	identity     atomic.Pointer[cluster.Identity] // from the most recent connection; never nil
 	probeTimeout atomic.Int64                     // time.Duration to wait for a broker before trying the next one
+	throttles    throttleLog
 
 	mu       sync.Mutex
 	closed   bool

@@ -24,6 +24,9 @@ type Config struct {
 	// ProbeTimeout is the initial timeout for requests that any broker can serve. It applies to connecting and to
 	// waiting for the response.
 	ProbeTimeout time.Duration
+	// MaxResponseDelay limits the wait for a Fetch or Produce response from a running broker before Kafka 2.0. Such a
+	// broker enforces a quota by delaying the response.
+	MaxResponseDelay time.Duration
 	// WriteGrace limits how long the socket write of a request may continue if the broker responds before the write has
 	// returned.
 	WriteGrace time.Duration
@@ -48,6 +51,8 @@ func DefaultConfig() Config {
 		RedialBackoff:  200 * time.Millisecond,
 		RedialLimit:    10 * time.Second,
 		MaxFrameBytes:  256 << 20,
+
+		MaxResponseDelay: 5 * time.Minute,
 	}
 }
 

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bufio"
+	"context"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -42,8 +43,10 @@ type Conn struct {
 	sessions       map[int32]int16 // fetch session ID → Fetch version that opened the session
 	err            error
 
-	failed chan struct{} // closed at the first failure
-	done   chan struct{} // closed when the reader goroutine has exited
+	life   context.Context //nolint:containedctx // ends at the first failure; the reader goroutine has no caller
+	cancel context.CancelFunc
+	failed <-chan struct{} // life.Done()
+	done   chan struct{}   // closed when the reader goroutine has exited
 }
 
 // waiter is an in-flight request.
@@ -55,6 +58,8 @@ type waiter struct {
 	timeout time.Duration
 	resp    kmsg.Response
 	written bool // guarded by Conn.mu
+	// delayable is true if the broker may delay the response to enforce a quota.
+	delayable bool
 
 	produced func(*kmsg.ProduceResponse, error) // Produce only
 	ready    chan struct{}                      // for requests other than Produce; closed when err and resp are final
@@ -106,16 +111,17 @@ type login struct {
 }
 
 // newConn starts the reader goroutine. The caller must still negotiate API versions.
-func newConn(nc net.Conn, broker int32, addr string, client *Client) *Conn {
+func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	clientID := client.clientID()
 	c := &Conn{
 		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc,
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
 		in:     bufio.NewReaderSize(nc, readBufferBytes),
 		sem:    make(chan struct{}, 1),
-		failed: make(chan struct{}),
 		done:   make(chan struct{}),
 	}
+	c.life, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	c.failed = c.life.Done()
 	c.stage.Store(int32(cluster.StageAPIVersions))
 	c.cond = sync.NewCond(&c.mu)
 	c.out = newWriter(nc, clientID)
@@ -136,6 +142,9 @@ func (c *Conn) OldestWait() time.Duration {
 	defer c.mu.Unlock()
 	if c.waiting.head == nil {
 		return 0
+	}
+	if c.waiting.head.delayable && c.client.throttles.recent(c.broker) {
+		return 1 // the length of the delay is unknown until the response arrives
 	}
 	from := c.waiting.since
 	if c.throttledUntil.After(from) {
@@ -194,7 +203,7 @@ func (c *Conn) fail(op string, err error) {
 	}
 	err = c.client.cluster.ExplainDisconnect(stage, err)
 	c.err = &LinkError{Op: op, Cluster: c.client.cluster.Label(), Broker: c.broker, Addr: c.addr, Err: err}
-	close(c.failed)
+	c.cancel()
 	c.cond.Broadcast()
 	c.mu.Unlock()
 	_ = c.nc.Close()
@@ -251,7 +260,11 @@ func (c *Conn) setDeadlineLocked() error {
 	if c.throttledUntil.After(from) {
 		from = c.throttledUntil // the broker does not read while it throttles (KIP-219)
 	}
-	return c.nc.SetReadDeadline(from.Add(c.waiting.head.timeout))
+	timeout := c.waiting.head.timeout
+	if c.waiting.head.delayable {
+		timeout = min(timeout, c.cfg.ProbeTimeout) // awaitHeader decides whether to keep waiting
+	}
+	return c.nc.SetReadDeadline(from.Add(timeout))
 }
 
 // setDeadline is called by the reader after each response.

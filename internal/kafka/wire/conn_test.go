@@ -385,7 +385,7 @@ func TestNegotiateFallsBackToVersionZero(t *testing.T) {
 	other, err := l.Accept()
 	require.NoError(t, err)
 	defer other.Close()
-	c := newConn(nc, 1, "", offlineClient(DefaultConfig()))
+	c := newConn(t.Context(), nc, 1, "", offlineClient(DefaultConfig()))
 	defer c.Close()
 	require.Equal(t, int16(-1), c.MaxVersion(keyFetch))
 	p := &peer{Conn: other}

@@ -22,7 +22,7 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	}
 	identity := c.cluster.Identity() // the client certificate may have been replaced since the last connection
 	c.identity.Store(&identity)
-	conn := newConn(nc, broker, addr, c)
+	conn := newConn(ctx, nc, broker, addr, c)
 	if err = conn.negotiate(ctx); err == nil {
 		err = c.authenticate(ctx, conn)
 	}

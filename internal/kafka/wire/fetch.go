@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	minFetch, maxFetch = 4, 17
+	minFetch, maxFetch = 3, 17 // version 3 is the first with a size limit for the whole response (KIP-74)
+	firstFetchWithLSO  = 4
 	maxFetchByName     = 12 // version 13 and later identify topics by ID (KIP-516)
 )
 
@@ -19,7 +20,7 @@ const (
 // pool's memory budget. The caller must not free the reservation. Fetch either uses the reserved bytes for the buffer
 // or returns them to the budget.
 //
-// Fetch uses the highest version from 4 to 17 that both sides support. It uses at most version 12 if a topic in the
+// Fetch uses the highest version from 3 to 17 that both sides support. It uses at most version 12 if a topic in the
 // request has no TopicID. An incremental request uses the version that opened its fetch session. From version 13, the
 // response contains only topic IDs. Fetch fills in the names of the topics in the request; other topics of the session
 // have empty names.
@@ -29,11 +30,11 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 	v := c.fetchVersion(req)
 	if v < minFetch {
 		pool.Budget().Return(reserved)
-		return nil, nil, fmt.Errorf("cannot send Fetch request: %w: %w", ErrUnsupported, ErrBrokerTooOld)
+		return nil, nil, fmt.Errorf("cannot send Fetch request: %w: %w", ErrUnsupported, ErrSourceTooOld)
 	}
 	req.Version = v
 	w := c.newWaiter(req)
-	w.pool, w.reserved = pool, reserved
+	w.pool, w.reserved, w.delayable = pool, reserved, delaysResponse(keyFetch, v)
 	if err := c.submit(ctx, w, req); err != nil {
 		pool.Budget().Return(reserved)
 		return nil, nil, err
@@ -48,7 +49,22 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 	}
 	c.trackSession(req, resp)
 	nameTopics(req, resp)
+	fillLastStableOffsets(resp)
 	return resp, w.body, nil
+}
+
+// fillLastStableOffsets completes a response of Kafka 0.10. That release has no transactions, so the last stable offset
+// equals the high watermark.
+func fillLastStableOffsets(resp *kmsg.FetchResponse) {
+	if resp.Version >= firstFetchWithLSO {
+		return
+	}
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			p := &resp.Topics[i].Partitions[j]
+			p.LastStableOffset = p.HighWatermark
+		}
+	}
 }
 
 func (c *Conn) fetchVersion(req *kmsg.FetchRequest) int16 {

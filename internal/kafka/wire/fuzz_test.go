@@ -45,7 +45,7 @@ func FuzzResponses(f *testing.F) {
 		cfg := DefaultConfig()
 		cfg.MaxFrameBytes = 1 << 20
 		peer := &script{start: make(chan struct{}), in: bytes.NewReader(b)}
-		c := newConn(peer, 1, "", offlineClient(cfg))
+		c := newConn(t.Context(), peer, 1, "", offlineClient(cfg))
 		pool := newPool(1 << 20)
 		completed := make(chan struct{})
 		req := kmsg.RequestForKey(kinds[int(kind)%len(kinds)])

@@ -12,12 +12,31 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// metadataVersion011 is the newest Metadata version of Kafka 0.11.
-const metadataVersion011 = 4
+// The newest Metadata versions of Kafka 0.10.2 and Kafka 0.11.
+const metadataVersion0102, metadataVersion011 = 2, 4
 
-// ErrBrokerTooOld means that a broker is older than Kafka 0.11, so it supports neither record batches nor idempotent
-// producers.
-var ErrBrokerTooOld = errors.New("the broker is older than 0.11, the oldest supported Kafka release; upgrade the brokers")
+var (
+	// ErrSourceTooOld means that a broker lacks the Fetch and ListOffsets versions that a source needs.
+	ErrSourceTooOld = errors.New("unsupported Kafka version: the broker is older than 0.10.2, the oldest supported source; upgrade the brokers")
+	// ErrTargetTooOld means that a broker does not accept record batches.
+	ErrTargetTooOld = errors.New("unsupported Kafka version: the broker is older than 0.11, the oldest supported target; upgrade the brokers")
+)
+
+// CheckSource returns ErrSourceTooOld if the broker that responded cannot be a source.
+func (m *Metadata) CheckSource() error {
+	if m.version < metadataVersion0102 {
+		return ErrSourceTooOld
+	}
+	return nil
+}
+
+// CheckTarget returns ErrTargetTooOld if the broker that responded cannot be a target.
+func (m *Metadata) CheckTarget() error {
+	if m.version < metadataVersion011 {
+		return ErrTargetTooOld
+	}
+	return nil
+}
 
 var errNoBrokers = errors.New("the response lists no brokers; the broker has not joined its cluster yet")
 
@@ -68,9 +87,7 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 		return nil, withRequestName(req, err)
 	}
 	m := &Metadata{Brokers: make(map[int32]Broker, len(resp.Brokers)), Topics: make(map[string]TopicMetadata, len(resp.Topics))}
-	if resp.Version < metadataVersion011 {
-		m.Unsupported = ErrBrokerTooOld
-	}
+	m.version = resp.Version
 	if resp.ClusterID != nil {
 		m.ClusterID = *resp.ClusterID
 	}
@@ -91,7 +108,23 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 			m.Topics[*t.Topic] = c.topicMetadata(t)
 		}
 	}
+	if resp.Version < metadataVersion011 && topics != nil {
+		m.Topics = requestedOnly(m.Topics, topics)
+	}
 	return m, nil
+}
+
+// requestedOnly converts a list of all topics (see withoutAutoCreation) to the response for the named topics.
+func requestedOnly(all map[string]TopicMetadata, names []string) map[string]TopicMetadata {
+	requested := make(map[string]TopicMetadata, len(names))
+	for _, name := range names {
+		t, exists := all[name]
+		if !exists {
+			t = TopicMetadata{Name: name, Err: kerr.UnknownTopicOrPartition}
+		}
+		requested[name] = t
+	}
+	return requested
 }
 
 // withoutAutoCreation prevents a Metadata request from creating topics. Before version 4 (Kafka 0.11) the request has
@@ -99,7 +132,7 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 // returned request lists all topics instead.
 func withoutAutoCreation(req kmsg.Request) kmsg.Request {
 	named, ok := req.(*kmsg.MetadataRequest)
-	if !ok || named.Version >= 4 || len(named.Topics) == 0 {
+	if !ok || named.Version >= metadataVersion011 || len(named.Topics) == 0 {
 		return req
 	}
 	all := *named

@@ -29,7 +29,7 @@ func connected(t testing.TB, cfg Config) (*Conn, *peer) {
 	require.NoError(t, err)
 	other, err := l.Accept()
 	require.NoError(t, err)
-	c := newConn(nc, 1, l.Addr().String(), offlineClient(cfg))
+	c := newConn(t.Context(), nc, 1, l.Addr().String(), offlineClient(cfg))
 	c.versions.update(everyVersion())
 	t.Cleanup(c.Close)
 	t.Cleanup(func() { _ = other.Close() })
@@ -41,7 +41,7 @@ func connected(t testing.TB, cfg Config) (*Conn, *peer) {
 func piped(t testing.TB, cfg Config) (*Conn, *peer) {
 	t.Helper()
 	nc, other := net.Pipe()
-	c := newConn(nc, 1, "pipe", offlineClient(cfg))
+	c := newConn(t.Context(), nc, 1, "pipe", offlineClient(cfg))
 	c.versions.update(everyVersion())
 	t.Cleanup(c.Close)
 	t.Cleanup(func() { _ = other.Close() })

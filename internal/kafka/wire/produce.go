@@ -34,7 +34,7 @@ type ProduceBatch struct {
 func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) error {
 	v := c.MaxVersion(keyProduce)
 	if v < 0 {
-		return fmt.Errorf("cannot send Produce request: %w: %w", ErrUnsupported, ErrBrokerTooOld)
+		return fmt.Errorf("cannot send Produce request: %w: %w", ErrUnsupported, ErrTargetTooOld)
 	}
 	if err := req.check(); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) er
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Version = v
 	timeout := time.Duration(clampMillis(req.Timeout))*time.Millisecond + c.cfg.ProduceMargin
-	w := &waiter{corr: c.corr, key: keyProduce, timeout: timeout, resp: resp, produced: done}
+	w := &waiter{corr: c.corr, key: keyProduce, timeout: timeout, resp: resp, produced: done, delayable: delaysResponse(keyProduce, v)}
 	var err error
 	if w.size, err = c.out.produce(req, v, w.corr); err != nil {
 		return err

@@ -133,6 +133,9 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, querie
 // requested partition. Followers also serve this request, so the state may be stale. DescribeProducers returns
 // ErrUnsupported for brokers before Kafka 2.8.
 func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []route.Partition) (map[route.Partition]Producers, error) {
+	if len(parts) == 0 {
+		return map[route.Partition]Producers{}, nil
+	}
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for topic, parts := range byTopic(parts) {
 		t := kmsg.NewDescribeProducersRequestTopic()

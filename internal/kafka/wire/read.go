@@ -36,7 +36,7 @@ func (c *Conn) read() {
 // readResponse reads one response and completes the oldest request. It also runs when no request is in flight, so a
 // closed idle connection is detected immediately.
 func (c *Conn) readResponse() (op string, err error) {
-	h, err := c.in.Peek(8)
+	h, err := c.awaitHeader()
 	if cluster.Stage(c.stage.Load()) == cluster.StageAPIVersions {
 		if cause := cluster.FirstBytesCause(h); cause != cluster.CauseUnknown {
 			if err == nil {
@@ -184,25 +184,6 @@ func decode(w *waiter, b []byte) error {
 		return fmt.Errorf("cannot decode %d bytes as version %d: %w", len(b), w.resp.GetVersion(), err)
 	}
 	return nil
-}
-
-// throttle records the throttle time of a response. Brokers older than Kafka 2.0 (KIP-219) delay the response
-// themselves, so the client does not wait for those brokers.
-func (c *Conn) throttle(resp kmsg.Response) {
-	t, ok := resp.(kmsg.ThrottleResponse)
-	if !ok {
-		return
-	}
-	ms, clientSide := t.Throttle()
-	if !clientSide || ms <= 0 {
-		return
-	}
-	until := time.Now().Add(time.Duration(ms) * time.Millisecond)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if until.After(c.throttledUntil) {
-		c.throttledUntil = until
-	}
 }
 
 // finish delivers the result of a request that has been removed from the queue.

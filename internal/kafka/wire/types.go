@@ -10,8 +10,8 @@ type Metadata struct {
 	ClusterID string
 	Brokers   map[int32]Broker
 	Topics    map[string]TopicMetadata
-	// Unsupported is ErrBrokerTooOld if the broker that responded is older than Kafka 0.11, and nil otherwise.
-	Unsupported error
+
+	version int16 // of the Metadata response
 }
 
 // SameCluster reports whether source and target have the same cluster ID and at least one broker in common. The ID

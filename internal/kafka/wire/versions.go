@@ -42,6 +42,8 @@ func clientVersions(key int16) (oldest, newest int16) {
 		return minFetch, maxFetch
 	case kmsg.OffsetCommit.Int16(), kmsg.OffsetFetch.Int16():
 		return 0, 9 // version 10 replaces topic names with topic IDs
+	case kmsg.ListOffsets.Int16(): // version 0 returns segment boundaries in another field
+		return 1, new(kmsg.ListOffsetsRequest).MaxVersion()
 	}
 	if req := kmsg.RequestForKey(key); req != nil {
 		return 0, req.MaxVersion()

@@ -22,6 +22,7 @@ func run(out io.Writer) error {
 		libs    func(version string) (dir string, err error)
 		version string
 	}{
+		{kafkatest.Libs, kafkatest.Kafka0},
 		{kafkatest.Libs, kafkatest.Kafka1},
 		{kafkatest.Libs, kafkatest.Kafka2},
 		{kafkatest.Libs, kafkatest.Kafka3},

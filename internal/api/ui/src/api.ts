@@ -15,6 +15,8 @@ export interface Route {
   name: string;
   state: State;
   reason: string;
+  delivery?: "exactly-once" | "at-least-once";
+  throttled?: string;
   partitions: Partial<Record<State, number>>;
   lag_records: number;
   records_per_second: number;

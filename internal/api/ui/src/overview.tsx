@@ -33,6 +33,8 @@ export function Overview({ status, events, workers }: { status: Status; events: 
               note="partitions"
             />
           )}
+          {route.delivery === "at-least-once" && <Stat name="Delivery" value="at-least-once" note="records can be stored twice" />}
+          {route.throttled && <Stat name="Quota" value="throttled" note={route.throttled} />}
           {route.spilled_bytes > 0 && <Stat name="Spilled" value={bytes(route.spilled_bytes)} note="on disk, waiting for the target" />}
           <Stat name="Records" value={perSecond(route.records_per_second)} />
           <Stat name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note="compressed size" />

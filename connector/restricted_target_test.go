@@ -1,0 +1,102 @@
+package connector_test
+
+import (
+	"crypto/rand"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// The target has no InitProducerId and no DescribeProducers. It must get no Fetch request, only gzip, and only small
+// requests.
+func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("compresses several megabytes")
+	}
+	const partitions, limit = 8, 100_000
+	versions := kversion.Stable()
+	for _, key := range []kmsg.Key{kmsg.InitProducerID, kmsg.DescribeProducers} {
+		versions.SetMaxKeyVersion(key.Int16(), -1)
+	}
+	newCluster := func(id string, opts ...kfake.Opt) *kfake.Cluster {
+		k, err := kfake.NewCluster(append(opts, kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(partitions, "t"))...)
+		require.NoError(t, err)
+		t.Cleanup(k.Close)
+		return k
+	}
+	a, b, dir := newCluster("a"), newCluster("b", kfake.MaxVersions(versions)), t.TempDir()
+	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+		client, err := kgo.NewClient(kgo.SeedBrokers(a.ListenAddrs()...), kgo.ProducerBatchCompression(codec),
+			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("t"))
+		require.NoError(t, err)
+		records := make([]*kgo.Record, 1000)
+		for i := range records {
+			records[i] = &kgo.Record{Value: make([]byte, 2000)}
+			_, _ = rand.Read(records[i].Value[:1000]) // never fails
+		}
+		produce(t, client, records...)
+		client.Close()
+	}
+	seen := watchTarget(b)
+
+	c, _, stop := startSameName(t, a, b, dir, func(*connector.Config) {})
+	c.Add(parts("t", partitions)...)
+	require.Eventually(t, func() bool { return c.Status().Partitions[0].State == string(mirror.Halted) }, time.Minute, 10*time.Millisecond)
+	require.Contains(t, c.Status().Partitions[0].Reason, route.AtLeastOnceHint)
+	stop()
+
+	c, _, stop = startSameName(t, a, b, dir, func(cfg *connector.Config) {
+		cfg.AtLeastOnce, cfg.TargetCodecs, cfg.MaxRequestBytes = true, mirror.Codecs{batch.Gzip}, limit
+	})
+	c.Add(parts("t", partitions)...)
+	awaitCopied(t, c, parts("t", partitions)...)
+	stop()
+	seen.mu.Lock()
+	fetches, largest, codecs := seen.fetches, seen.largest, seen.codecs
+	seen.mu.Unlock()
+	require.Zero(t, fetches)
+	require.LessOrEqual(t, largest, limit)
+	require.Equal(t, map[batch.Codec]bool{batch.Gzip: true}, codecs)
+	kafkatest.Replays(t, a.ListenAddrs(), b.ListenAddrs(), "t", "t")
+}
+
+// targetRequests summarizes the requests to a target.
+type targetRequests struct {
+	mu      sync.Mutex
+	fetches int
+	largest int // size of the largest Produce request, with its header and its size field
+	codecs  map[batch.Codec]bool
+}
+
+func watchTarget(k *kfake.Cluster) *targetRequests {
+	seen := &targetRequests{codecs: map[batch.Codec]bool{}}
+	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID("causeway"))
+	k.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+		seen.mu.Lock()
+		defer seen.mu.Unlock()
+		switch req := req.(type) {
+		case *kmsg.FetchRequest:
+			seen.fetches++
+		case *kmsg.ProduceRequest:
+			seen.largest = max(seen.largest, len(format.AppendRequest(nil, req, 0)))
+			for _, p := range req.Topics[0].Partitions {
+				seen.codecs[batch.Batch(p.Records).Codec()] = true
+			}
+		}
+		return nil, nil, false
+	})
+	return seen
+}

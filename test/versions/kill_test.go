@@ -1,0 +1,96 @@
+package versions_test
+
+import (
+	"os/exec"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// Each old release is mirrored to and from Kafka 4 by the real program, which also creates the target topic.
+func TestOldReleasesAreMirroredThroughAKill(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	for _, pair := range [][2]string{
+		{kafkatest.Kafka0, kafkatest.Kafka4},
+		{kafkatest.Kafka1, kafkatest.Kafka4},
+		{kafkatest.Kafka2, kafkatest.Kafka4},
+		{kafkatest.Kafka4, kafkatest.Kafka1},
+		{kafkatest.Kafka4, kafkatest.Kafka2},
+	} {
+		t.Run(pair[0]+"-to-"+pair[1], func(t *testing.T) {
+			t.Parallel()
+			src, dst, topic := kafkatest.Shared(t, pair[0]), kafkatest.Shared(t, pair[1]), kafkatest.Name(t, "t")
+			src.CreateTopic(t, topic, 3, nil)
+			written := 0
+			load := func(records int) {
+				for _, codec := range []string{"none", "gzip", "snappy", "lz4"} {
+					kafkatest.Load(t, src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: written, Records: records, Codec: codec, BatchBytes: 8 << 10})
+					written += records
+				}
+			}
+			flags := []string{"--source", src.Bootstrap()[0], "--target", dst.Bootstrap()[0], "--topics", topic}
+			load(300)
+			runCauseway(t, "check", flags...)
+
+			// Nothing is committed before the kill, so the second process must find all copied records on the target.
+			flags = slices.Clip(flags)
+			standalone := append(flags, "--state", t.TempDir(), "--commit-interval", "1h")
+			killed, api := startStandalone(t, standalone)
+			runCauseway(t, "wait", "--api", api, "--topic", topic, "--lag", "0", "--timeout", "2m")
+			load(1000)
+			require.NoError(t, killed.Kill())
+			load(300)
+			_, api = startStandalone(t, standalone)
+			runCauseway(t, "wait", "--api", api, "--topic", topic, "--lag", "0", "--timeout", "2m")
+
+			d := kafkatest.Compare(t, src.Bootstrap(), dst.Bootstrap(), topic, topic)
+			require.True(t, d.Equal(), d.String())
+			require.EqualValues(t, written, d.Records)
+			runCauseway(t, "verify", flags...)
+			if pair[0] == kafkatest.Kafka0 {
+				requireKeepsAllRecords(t, dst, topic)
+			}
+		})
+	}
+}
+
+// requireKeepsAllRecords checks the topic that is created for a source without DescribeConfigs.
+func requireKeepsAllRecords(t *testing.T, k *kafkatest.Cluster, topic string) {
+	t.Helper()
+	described, err := kadm.NewClient(k.Client(t)).DescribeTopicConfigs(t.Context(), topic)
+	require.NoError(t, err)
+	configs := map[string]string{}
+	for _, c := range described[0].Configs {
+		configs[c.Key] = c.MaybeValue()
+	}
+	require.Subset(t, configs, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"})
+}
+
+// runCauseway runs a command, which must succeed.
+func runCauseway(t *testing.T, command string, flags ...string) {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), program, append([]string{command}, flags...)...).CombinedOutput()
+	require.NoError(t, err, "%s: %s", command, out)
+}
+
+// startStandalone starts a mirror, and returns it with the address of its API.
+func startStandalone(t *testing.T, flags []string) (p *kafkatest.Program, api string) {
+	t.Helper()
+	p = kafkatest.NewProgram("mirror", t.TempDir(), append([]string{program, "standalone", "--listen", "127.0.0.1:0"}, flags...)...)
+	require.NoError(t, p.Start())
+	t.Cleanup(func() {
+		require.NoError(t, p.Kill())
+		t.Log(p.Log())
+	})
+	address := regexp.MustCompile(`http://127\.0\.0\.1:[0-9]+`)
+	require.Eventually(t, func() bool { return address.MatchString(p.Log()) }, time.Minute, pollTick)
+	return p, address.FindString(p.Log())
+}

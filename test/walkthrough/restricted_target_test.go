@@ -1,0 +1,31 @@
+package walkthrough_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// TestRestrictedTargetGuide runs the commands of docs/restricted-targets.md.
+func TestRestrictedTargetGuide(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts the program")
+	}
+	newCluster := func(opts ...kfake.Opt) []string {
+		k, err := kfake.NewCluster(append(opts, kfake.NumBrokers(1))...)
+		require.NoError(t, err)
+		t.Cleanup(k.Close)
+		return k.ListenAddrs()
+	}
+	source, target := newCluster(kfake.ClusterID("a"), kfake.SeedTopics(2, "orders")), newCluster(kfake.ClusterID("b"))
+	kafkatest.Load(t, source, kafkatest.LoadOptions{Topic: "orders", Records: 100})
+	s := newSite(t, "restricted-targets.md", "127.0.0.1:8081", freeAddress(t))
+	out := s.paste(t, "restricted-targets.md", "restricted-target", source[0], target[0])
+	require.Contains(t, out, string(events.DeliveryDegraded))
+	require.Regexp(t, `delivery\s+at-least-once`, out)
+	require.Empty(t, kafkatest.Replays(t, source, target, "orders", "orders"))
+}
