@@ -79,7 +79,8 @@ func (i *issuer) token(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	token := jwt.NewWithClaims(jwt.SigningMethodRS256, jwt.MapClaims{
-		"iss": "issuer", "sub": "mirror", "aud": r.FormValue("scope"), "iat": time.Now().Unix(), "exp": time.Now().Add(briefLifetime).Unix(),
+		"iss": "issuer", "sub": "mirror", "aud": r.FormValue("scope"), "iat": time.Now().Unix(),
+		"exp": time.Now().Add(briefLifetime).Unix() + 1, // rounded up, so that the token lasts as long as expires_in says
 	})
 	token.Header["kid"] = "1"
 	signed, err := token.SignedString(i.signingKey)
