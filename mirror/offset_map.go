@@ -20,7 +20,12 @@ type mapTracker struct {
 	unlisted unlistedRange
 	runs     []batch.Run
 	next     route.Offset // the source offset after the pending records
-	large    bool         // the lane is counted in Stream.largeMaps
+	// bumped is true from a producer epoch bump until the target offset of the epoch's first record is known.
+	// Unexpected target records before that record may be copies from the previous epoch.
+	bumped bool
+	// The copies start at the target offset firstCopy. The current epoch has replaced them at the target offset copiedAt.
+	firstCopy, copiedAt route.Offset
+	large               bool // the lane is counted in Stream.largeMaps
 }
 
 // unlistedRange is a range of source offsets whose records are not known individually.
@@ -87,6 +92,12 @@ func (t *mapTracker) place(end route.Offset) {
 	} else { // the target range also has records of another producer, or records that the source no longer has
 		t.placed.Cover(t.next, end, records)
 	}
+	if t.bumped && end > target {
+		t.bumped, t.firstCopy, t.copiedAt = false, target, end+(end-target)-2*route.Offset(records)
+	}
+	if end < t.copiedAt {
+		t.placed.ExpectCopies(t.firstCopy, int64(t.copiedAt-end))
+	}
 	t.unlisted, t.runs = unlistedRange{}, t.runs[:0]
 	if cap(t.runs) > maxPendingRuns/32 {
 		t.runs = nil // an idle lane must not keep a large buffer
@@ -128,6 +139,7 @@ func (t *mapTracker) seek(to route.Offset) {
 // adopt continues from the map of a stored checkpoint. Pending records after that checkpoint stay pending.
 func (t *mapTracker) adopt(c *offsets.Checkpoint) {
 	t.placed, c.Map = c.MapBuilder(), offsets.Map{} // the lane needs only one copy of the map
+	t.bumped = !c.Opened && c.ProducerEpoch > 0
 	from := c.SourceOffset
 	t.runs = slices.DeleteFunc(t.runs, func(r batch.Run) bool { return r.Next() <= from })
 	if len(t.runs) > 0 && t.runs[0].First < from {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -14,11 +13,6 @@ import (
 // checkMap verifies the offset map of a checkpoint against the target's log, for the source offsets from the given one
 // on. A translation never skips a record, and an exact translation repeats none.
 func (w *world) checkMap(c offsets.Checkpoint, from route.Offset) {
-	for _, o := range w.owners {
-		if w.variant.truncates {
-			w.collectEvents(o)
-		}
-	}
 	stored, duplicates := map[int]route.Offset{}, false // the target offset of each record's last copy
 	for _, s := range w.target.leader.log[:w.target.committed] {
 		for i, n := range s.numbers {
@@ -32,9 +26,6 @@ func (w *world) checkMap(c offsets.Checkpoint, from route.Offset) {
 			for i, n := range s.batchSpec.numbers {
 				target, ok := stored[n]
 				source := s.batchSpec.base + route.Offset(i)
-				if w.variant.truncates && (source >= c.SourceOffset && target < c.TargetOffset || w.reported[events.RangeSkipped][source]) {
-					continue // an earlier producer epoch stored the record; the current epoch copies it again, or reports it as lost
-				}
 				if ok && source < at {
 					lastRead = max(lastRead, target)
 				} else if ok {
@@ -84,6 +75,36 @@ func TestMapIsExactAfterAnAcknowledgementWithoutOffset(t *testing.T) {
 	r.take(true, 4, 7, 8)
 	r.ok(true, 4)
 	r.requireExact(map[route.Offset]route.Offset{2: 2, 4: 3, 5: 4, 8: 5})
+}
+
+func TestMapIsExactForRecordsThatATakeoverFinds(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(100), 1, Plan{})
+	r.respond(withStored(logShows(3, 105), 0, 100, 101, 103, 105))
+	r.feed(104, batchSpec{base: 100, numbers: []int{100, 101}}, batchSpec{base: 103, numbers: []int{103}})
+	r.feed(108, batchSpec{base: 105, numbers: []int{105}}, batchSpec{base: 107, numbers: []int{107}})
+	r.take(true, 4, 107)
+	r.ok(true, 4)
+	r.requireExact(map[route.Offset]route.Offset{100: 0, 101: 1, 102: 2, 104: 3, 106: 4, 108: 5})
+}
+
+// A worker in the previous epoch has stored the records 100 to 102, and the new epoch copies them again. If the source
+// were lost after the first of them, the others would exist only in the first copy.
+func TestMapPointsToTheFirstCopyAfterAnEpochBump(t *testing.T) {
+	t.Parallel()
+	at := firstAt(100)
+	at.ProducerEpoch = 1
+	r := newRig(t, at, 1, Plan{})
+	r.respond(fresh)
+	r.feed(101, batchSpec{base: 100, numbers: []int{100}})
+	r.take(true, 0, 100)
+	r.ok(true, 3)
+	got := r.commit().Translate(101)
+	require.Equal(t, offsets.Translation{Offset: 0, Precision: offsets.Earlier, Reason: got.Reason}, got)
+	r.feed(103, batchSpec{base: 101, numbers: []int{101, 102}})
+	r.take(true, 1, 101, 102)
+	r.ok(true, 4)
+	r.requireExact(map[route.Offset]route.Offset{101: 4, 103: 6})
 }
 
 func TestLongTakeoverKeepsItsNewestRecordsExact(t *testing.T) {

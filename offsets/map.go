@@ -29,8 +29,8 @@ func (p position) after(s segment) position {
 	return position{p.source + s.source, p.target + s.target}
 }
 
-// recopy describes source records that are being copied a second time, after the checkpoint was moved backwards. Until
-// the second copy is complete, some records exist only in the first copy, and a consumer must start there.
+// recopy describes source records that are being copied a second time, after a reset to an earlier offset or an epoch
+// bump. Until the second copy is complete, some records exist only in the first copy, and a consumer must start there.
 type recopy struct {
 	until int64 // the source offset that the first copy had reached; 0 if no records are being copied again
 	floor int64 // the target offset at which the first copy of these records starts
@@ -116,7 +116,7 @@ const (
 	reasonNotStarted = "no records of the partition have been mirrored yet"
 	reasonNegative   = "the offset is negative"
 	reasonAhead      = "the offset is ahead of the mirrored position"
-	reasonRecopy     = "the partition was reset to an earlier offset, and its records are being copied again"
+	reasonRecopy     = "records are being copied again after a reset or a producer epoch bump"
 )
 
 // Translate returns the target offset for a consumer whose committed source offset is given. The offset may be in a
@@ -252,6 +252,10 @@ func (c Checkpoint) Continuing(previous Checkpoint) Checkpoint {
 	}
 	b := previous.MapBuilder()
 	if c.positioned() {
+		// Records after the previous checkpoint that were in flight may be copied again.
+		if surplus := c.TargetOffset - previous.TargetOffset; previous.positioned() && surplus > max(0, c.SourceOffset-previous.SourceOffset) {
+			b.ExpectCopies(previous.TargetOffset, int64(surplus))
+		}
 		b.MoveTo(c.SourceOffset, c.TargetOffset)
 	}
 	b.Thin(MaxMapBytes)

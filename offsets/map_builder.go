@@ -144,6 +144,15 @@ func (b *MapBuilder) Cover(source, target route.Offset, records int64) {
 	b.add(s)
 }
 
+// ExpectCopies notes that the target may already have the given number of records that follow the end of the map,
+// somewhere from the target offset floor on. Translations do not pass floor until that many source offsets are added.
+func (b *MapBuilder) ExpectCopies(floor route.Offset, records int64) {
+	if b.again.until <= b.end.source || int64(floor) < b.again.floor {
+		b.again.floor = min(int64(floor), b.end.target)
+	}
+	b.again.until = max(b.again.until, b.end.source+records)
+}
+
 // cut removes the records from an offset on. The offset is in the source range of the segments that orient returns.
 // A segment that is not exact cannot be divided, so it is removed as a whole.
 func (b *MapBuilder) cut(offset int64, orient func(segment) segment) {

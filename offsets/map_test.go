@@ -132,6 +132,17 @@ func TestResetBackwardsUsesTheFirstCopyUntilTheSecondIsComplete(t *testing.T) {
 	requireTranslation(t, at(&b).Translate(90), 40, Earlier)
 }
 
+func TestResetAfterACrashUsesTheRecordsThatWereInFlight(t *testing.T) {
+	t.Parallel()
+	next := withGaps()
+	next.TargetOffset += 5
+	b := next.Continuing(withGaps()).MapBuilder()
+	b.Add(46, 47, 2)
+	requireTranslation(t, at(&b).Translate(48), 42, Earlier)
+	b.Add(48, 49, 3)
+	requireTranslation(t, at(&b).Translate(48), 49, Exact)
+}
+
 func TestMapIsNotContinuedInAnotherLog(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*Checkpoint){
