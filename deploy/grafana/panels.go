@@ -53,7 +53,7 @@ func from(value any, color string) object { return object{"value": value, "color
 
 // rows returns the dashboard's rows in display order.
 func rows() []row {
-	return []row{overview(), topics(), workers(), dataPath(), spill(), coordination(), process(), gateway()}
+	return []row{overview(), topics(), workers(), dataPath(), spill(), groupSync(), coordination(), process(), gateway()}
 }
 
 func overview() row {
@@ -163,6 +163,22 @@ func gateway() row {
 			query{"sum(increase(causeway_gateway_dial_errors_total" + all + rate + "))", "failed broker connections"},
 			query{"sum(increase(causeway_gateway_requests_refused_total" + all + rate + "))", "rejected requests"},
 			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "rejected connections"}).wide(),
+	}}
+}
+
+func groupSync() row {
+	return row{"Consumer group sync", []panel{
+		graph("Group sync age", "s", "The longest time for which a group has not been handled without a failure. Alert: CausewayGroupSyncStale.",
+			query{"max by (route) (causeway_group_sync_age_seconds" + ofRoute + ")", "{{route}}"}),
+		graph("Groups by state", "short", "Groups in the state exact continue on the target with their next record.",
+			query{"sum by (state) (causeway_group_sync_groups" + ofRoute + ")", "{{state}}"}).stack(),
+		graph("Group sync failures", "short", "Failures per interval by reason, and patterns that match no group. Alert: CausewayGroupPatternUnmatched.",
+			query{"sum by (reason) (increase(causeway_group_sync_failures_total" + ofRoute + rate + "))", "{{reason}}"},
+			query{"sum(causeway_group_sync_unmatched_patterns" + ofRoute + ")", "unmatched patterns"}),
+		graph("Synced offsets per second", "short", "Offsets committed on the target.",
+			query{"sum by (route) (rate(causeway_group_sync_commits_total" + ofRoute + rate + "))", "{{route}}"}).wide(),
+		graph("Group sync round duration", "s", "A round should take less than the sync interval.",
+			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_group_sync_round_seconds_bucket" + ofRoute + rate + ")))", "p99"}).wide(),
 	}}
 }
 

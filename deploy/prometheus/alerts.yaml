@@ -171,6 +171,20 @@ groups:
         annotations:
           summary: "{{ $value }} partitions of route {{ $labels.route }} are in the Helix ERROR state and have not recovered. They may not be mirrored."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitioninerror
+      - alert: CausewayGroupSyncStale
+        expr: causeway_group_sync_age_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A consumer group of route {{ $labels.route }} has not been synced for {{ $value | humanizeDuration }}. After a failover, it would continue at an old offset or have none."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygroupsyncstale
+      - alert: CausewayGroupPatternUnmatched
+        expr: causeway_group_sync_unmatched_patterns > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A consumer group pattern of route {{ $labels.route }} matches no group. The groups that it was meant to select have no offsets on the target."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygrouppatternunmatched
       - alert: CausewayControllerTaskFails
         expr: sum by (route, instance, task) (increase(causeway_controller_job_errors_total[10m])) > 1
         for: 10m

@@ -4,6 +4,24 @@ rule_files: [alerts.yaml]
 evaluation_interval: 1m
 
 tests:
+  - name: group sync fails for one route, and has a wrong pattern in another
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="c1"}', values: "1x30"}
+      - {series: 'causeway_group_sync_age_seconds{route="r",instance="c1"}', values: "3+60x10 3x20"}
+      - {series: 'causeway_group_sync_age_seconds{route="s",instance="c1"}', values: "3x30"}
+      - {series: 'causeway_group_sync_unmatched_patterns{route="r",instance="c1"}', values: "1 0x29"}
+      - {series: 'causeway_group_sync_unmatched_patterns{route="s",instance="c1"}', values: "1x30"}
+    promql_expr_test:
+      - eval_time: 8m
+        expr: 'count by (alertname, route) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewayGroupSyncStale",route="r"}', value: 1}
+      - eval_time: 20m
+        expr: 'count by (alertname, route) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewayGroupPatternUnmatched",route="s"}', value: 1}
+
   - name: a healthy cluster fires no alerts
     interval: 1m
     input_series:

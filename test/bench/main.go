@@ -42,6 +42,8 @@ func parts() []part {
 		{"hot", (*testEnv).hot},
 		{"filter", (*testEnv).filter},
 		{"padding", (*testEnv).padding},
+		{"groups", (*testEnv).groups},
+		{"group-rounds", (*testEnv).groupRounds},
 		{"latency", (*testEnv).latency},
 		{"gateway", (*testEnv).gateway},
 		{"gateway-latency", (*testEnv).gatewayLatency},

@@ -256,6 +256,20 @@ await check("the banner is not green while the route has a warning", WORKER, "",
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
+await check("list consumer groups, and force one", UNHEALTHY, "groups", async (page) => {
+  await see(page, /matches no consumer group/);
+  assert.deepEqual(await page.locator("tbody th").allTextContents(), ["fraud-detection", "shipping", "analytics", "billing"]);
+  await page.getByRole("link", { name: "shipping" }).click();
+  await see(page, "1,004,317");
+  await press(page, "Force sync");
+  await press(page, "Replace");
+  await page.locator("tbody .badge.exact").first().waitFor();
+});
+
+await check("the groups view says when group sync is off", DEMO, "groups", async (page) => {
+  await see(page, /Consumer group sync is off/);
+});
+
 await check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
   await page.route("**/api/v1/**", (r) => r.abort());
@@ -264,7 +278,7 @@ await check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
 });
 
-for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["workers", "workers"], ["events", "events"]]) {
+for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["groups", "groups"], ["group", "groups/shipping"], ["workers", "workers"], ["events", "events"]]) {
   await check("on a phone, dark: " + name, CLUSTER, hash, async (page) => {
     await page.locator(".panel").first().waitFor();
     await page.locator("tbody tr, .event").first().waitFor();
@@ -293,6 +307,7 @@ async function screenshots(directory) {
     ["problems-phone", UNHEALTHY, "", { viewport: phone }],
     ["topics", UNHEALTHY, "topics", {}],
     ["topic", UNHEALTHY, "topics/topic-0001", {}],
+    ["groups", UNHEALTHY, "groups", {}],
     ["workers", UNHEALTHY, "workers", {}],
     ["events", UNHEALTHY, "events", {}],
   ]) {

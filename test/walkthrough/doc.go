@@ -4,7 +4,7 @@
 // These documents run with the real programs, ZooKeeper and brokers, and with Helix 0.6.8 in place of uReplicator:
 // docs/migrate-from-ureplicator.md, docs/migrate-from-mirrormaker2.md, docs/cluster.md, docs/operations.md, and the
 // cluster commands in docs/cli.md. These run against in-memory clusters: the README, docs/cli.md, docs/api.md,
-// docs/gateway.md, docs/troubleshooting.md and docs/events.md.
+// docs/consumer-groups.md, docs/gateway.md, docs/troubleshooting.md and docs/events.md.
 //
 // Other packages cover the rest:
 //   - test/deploy runs the commands in docs/runbook.md, and the command lines in the files of docs/deploy.md and in the
