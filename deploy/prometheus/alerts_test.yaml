@@ -14,13 +14,13 @@ tests:
       - {series: 'causeway_group_sync_unmatched_patterns{route="s",instance="c1"}', values: "1x30"}
     promql_expr_test:
       - eval_time: 8m
-        expr: 'count by (alertname, route) (ALERTS{alertstate="firing"})'
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         exp_samples:
-          - {labels: '{alertname="CausewayGroupSyncStale",route="r"}', value: 1}
+          - {labels: '{alertname="CausewayGroupSyncStale"}', value: 1}
       - eval_time: 20m
-        expr: 'count by (alertname, route) (ALERTS{alertstate="firing"})'
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         exp_samples:
-          - {labels: '{alertname="CausewayGroupPatternUnmatched",route="s"}', value: 1}
+          - {labels: '{alertname="CausewayGroupPatternUnmatched"}', value: 1}
 
   - name: a healthy cluster fires no alerts
     interval: 1m

@@ -350,3 +350,31 @@ func groupSyncWithSourceBrokerDown(t *testing.T, src *kafkatest.Cluster) {
 	require.NoError(t, down.Start(t.Context()))
 	src.AwaitInSync(t, "__consumer_offsets")
 }
+
+// groupSyncACLs grants the ACLs of group sync one after the other. Both `causeway check` and the running mirror must
+// name the ACL that is still missing.
+func groupSyncACLs(t *testing.T, g *securedCluster) {
+	t.Helper()
+	const topic, group = "grouped", "billing"
+	g.CreateTopic(t, topic, 1, map[string]string{"min.insync.replicas": "1"})
+	load(t, g.Cluster, topic, 0, 10)
+	newGroupAdmin(t, g.Cluster, topic).commit(t, group, 5)
+	flags := []string{"--config", g.path("causeway.yaml"), "--source-name", "groups", "--topics", topic, "--groups", group, "--sync-interval", "100ms"}
+	m := newMirrorProcess(t, "groups", flags...)
+	m.start(t)
+	check := func() string {
+		out, _ := exec.CommandContext(t.Context(), program, append([]string{"check"}, flags...)...).CombinedOutput()
+		return string(out)
+	}
+	for _, missing := range []struct {
+		name, principal string
+		op              kadm.ACLOperation
+	}{{"Describe", reader, kadm.OpDescribe}, {"Read", writer, kadm.OpRead}} {
+		denial := fmt.Sprintf("denies %s on group %s to principal %s", missing.name, group, principal(missing.principal))
+		require.Contains(t, check(), denial)
+		m.awaitGroup(t, group, "failed", "unauthorized")
+		g.allow(t, kadm.NewACLs().Groups(group).Allow(principal(missing.principal)).Operations(missing.op))
+	}
+	m.awaitGroup(t, group, "exact", "")
+	require.NotContains(t, check(), "on group "+group)
+}

@@ -221,6 +221,7 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 		}
 		require.NotRegexp(t, deniedWrite(reader), g.Broker(0).Log())
 	})
+	t.Run("group sync needs exactly the documented ACLs", func(t *testing.T) { groupSyncACLs(t, g) })
 	t.Run("C26 certificates are replaced and expire", func(t *testing.T) {
 		pause := longestPause(t, g.Cluster, "copy.orders", func() {
 			proxy := g.Broker(0).Proxy()
