@@ -266,7 +266,10 @@ func TestGroupOffsetStaysInsideTargetLog(t *testing.T) {
 	r.awaitGroup(t, r.prefix+"unmirrored", "skipped", "topic_not_mirrored")
 	require.Equal(t, int64(-1), r.target.offset(t, r.prefix+"beyond").At)
 	r.awaitRounds(t)
-	require.Len(t, r.events(t, "group_sync_failed"), 2)
+	_, reported := get(t, r.api(t)+"/api/v1/events?type=group_sync_failed")
+	for _, problem := range []string{"beyond_source_end", "topic_not_mirrored"} {
+		require.Equal(t, 1, strings.Count(reported, problem), reported)
+	}
 }
 
 // The group is ahead of the mirror when its offset is last read. A new process corrects the offset without the source.

@@ -256,7 +256,7 @@ await check("the banner is not green while the route has a warning", WORKER, "",
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("list consumer groups, and force one", UNHEALTHY, "groups", async (page) => {
+await check("list consumer groups, and force one", MANY, "groups", async (page) => {
   await see(page, /matches no consumer group/);
   assert.deepEqual(await page.locator("tbody th").allTextContents(), ["fraud-detection", "shipping", "analytics", "billing"]);
   await page.getByRole("link", { name: "shipping" }).click();
@@ -308,6 +308,7 @@ async function screenshots(directory) {
     ["topics", UNHEALTHY, "topics", {}],
     ["topic", UNHEALTHY, "topics/topic-0001", {}],
     ["groups", UNHEALTHY, "groups", {}],
+    ["group", UNHEALTHY, "groups/analytics", {}],
     ["workers", UNHEALTHY, "workers", {}],
     ["events", UNHEALTHY, "events", {}],
   ]) {

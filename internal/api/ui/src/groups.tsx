@@ -135,7 +135,7 @@ function GroupTable({ groups, sort, loc }: { groups: GroupStatus[]; sort: string
                 <a href={"#/" + groupPath(g.group)}>{g.group}</a>
               </th>
               <StateCell of={g} />
-              <td data-label="Topics">
+              <td data-label="Topics" class="name whole">
                 {g.topics.slice(0, shownTopics).join(", ")}
                 {g.topics.length > shownTopics && ` and ${g.topics.length - shownTopics} more`}
               </td>
