@@ -327,6 +327,9 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 	if !allows(f.operations, kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
 		const reason = ": after a restart or a lost connection, the mirror cannot determine which records were written, and the partition halts"
 		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic; " + route.AtLeastOnceHint}, topic)
+	} else if !allows(f.operations, kmsg.ACLOperationRead) && len(p.file.Route.Sync.Groups.Include) > 0 {
+		const reason = ": the offsets of consumer groups cannot be committed"
+		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic"}, topic)
 	}
 }
 
