@@ -39,6 +39,8 @@ type PartitionStatus struct {
 	RecordsTotal, BytesTotal                     int64
 	SpilledBytes                                 int64 // on disk, waiting for the target
 
+	// OldestQueued is the timestamp of the first fetched record that the target has not acknowledged, or zero.
+	OldestQueued time.Time
 	// Risk is the reason why records may be missing from the target even though the partition is running, or "".
 	Risk string
 	// Throttled names a broker whose quota slows down the route, if this partition lags. Otherwise it is "".
@@ -159,6 +161,7 @@ func laneStatus(l mirror.Status) PartitionStatus {
 		Position: l.Position, Acked: l.Acked, Committed: l.Committed, TargetEnd: l.TargetEnd,
 		LagRecords: l.LagRecords, LagBytes: l.LagBytes, LagSeconds: l.LagSeconds, BytesPerSecond: l.BytesPerSecond,
 		Path: "rewrite", LastError: l.LastError, RecordsTotal: l.Records, BytesTotal: l.Bytes, SourceTopicID: l.SourceTopicID,
+		OldestQueued: l.OldestQueued,
 	}
 	if l.TargetSuspect {
 		s.Risk = "the target appears to have lost records: " + l.LastError

@@ -38,6 +38,7 @@ type Status struct {
 	LagRecords     int64            // -1 until the source's end is known
 	LagBytes       int64            // estimated from the mean record size; -1 until that is known
 	LagSeconds     float64
+	OldestQueued   time.Time     // timestamp of the first fetched record that is not acknowledged; zero if unknown
 	Uncommitted    time.Duration // how long the checkpoint has had changes that are not committed
 	BytesPerSecond float64
 	Records, Bytes int64 // acknowledged since the lane started
@@ -66,7 +67,7 @@ func (l *Lane) Status() Status {
 	if s.State == Mirroring && s.Reason == "" && s.LagRecords > 0 {
 		s.Reason = l.throttleReasonLocked(now)
 	}
-	s.LagBytes = lagBytes(s)
+	s.LagBytes, s.OldestQueued = lagBytes(s), l.oldestQueuedLocked()
 	l.updateLagLocked(now)
 	if s.LagRecords > 0 && !l.pos.behindSince.IsZero() {
 		s.LagSeconds = now.Sub(l.pos.behindSince).Seconds()

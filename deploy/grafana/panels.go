@@ -60,7 +60,8 @@ func overview() row {
 	good, bad := from(nil, "green"), from(1, "red")
 	return row{"Overview", []panel{
 		stat("Lag", "short", "sum(causeway_lag_records"+ofRoute+")", "Records that the target has not acknowledged yet.", good),
-		stat("Maximum time lag", "s", "max(causeway_lag_seconds"+ofRoute+")", "The longest time that any partition has been lagging without catching up.", good, from(60, "orange"), from(300, "red")),
+		stat("Recovery point", "s", "max(causeway_recovery_point_seconds"+ofRoute+") unless max(causeway_recovery_point_unknown_partitions"+ofRoute+") > 0",
+			"Age of the oldest source record that is not yet on the target. No data means that it is unknown. Alert: CausewayRecoveryPointHigh.", good, from(60, "orange"), from(300, "red")),
 		stat("Records per second", "short", "sum(rate(causeway_records_total"+ofRoute+rate+"))", "Records acknowledged by the target.", from(nil, "blue")),
 		stat("Bytes per second", "Bps", "sum(rate(causeway_bytes_total"+ofRoute+rate+"))", "Size of the mirrored batches on the wire, after compression.", from(nil, "blue")),
 		stat("Halted partitions", "short", `sum(causeway_partitions{route=~"$route",state="halted"})`, "Partitions stopped by an error that needs an operator. Alert: CausewayPartitionHalted.", good, bad),
@@ -85,6 +86,10 @@ func topics() row {
 		graph("Lag", "short", "Records that the target has not acknowledged yet, for the top ten topics.", query{"topk(10, sum by (topic) (causeway_lag_records" + ofTopic + "))", "{{topic}}"}),
 		graph("Lag in bytes", "bytes", "Lag in bytes for the top ten topics, estimated from the average size of earlier records.",
 			query{"topk(10, sum by (topic) (causeway_lag_bytes" + ofTopic + "))", "{{topic}}"}),
+		graph("Recovery point", "s", "Age of the oldest source record that is not yet on the target, for the top ten topics. Alert: CausewayRecoveryPointHigh.",
+			query{"topk(10, max by (topic) (causeway_recovery_point_seconds" + ofTopic + "))", "{{topic}}"}),
+		graph("Partitions with an unknown recovery point", "short", "The panel Recovery point omits these partitions. Alert: CausewayRecoveryPointUnknown.",
+			query{"max by (route) (causeway_recovery_point_unknown_partitions" + ofRoute + ")", "{{route}}"}),
 		graph("Time lag", "s", "Time since a lagging partition last caught up. Shows the worst partition of each of the top ten topics.", query{"topk(10, max by (topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}}"}),
 		graph("Records blocked by open transactions", "short", "Records that wait for an open transaction on the source, for the top ten topics. Alert: CausewayTransactionStalled.",
 			query{"topk(10, sum by (topic) (causeway_held_back_records" + ofTopic + "))", "{{topic}}"}),

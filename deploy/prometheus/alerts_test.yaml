@@ -151,6 +151,31 @@ tests:
               summary: "Topic u of route r is being mirrored, but its data on the target is at risk (config_conflict)."
               runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataatrisk
 
+  - name: the recovery point of one topic grows, and that of another becomes unknown
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="c1"}', values: "1x30"}
+      - {series: 'causeway_recovery_point_seconds{route="r",instance="c1",topic="t",partition="0"}', values: "0+60x20 0x10"}
+      - {series: 'causeway_recovery_point_seconds{route="r",instance="c1",topic="t",partition="1"}', values: "0x30"}
+      - {series: 'causeway_recovery_point_seconds{route="r",instance="c1",topic="busy",partition="0"}', values: "1x30"}
+      - {series: 'causeway_recovery_point_unknown_partitions{route="r",instance="c1"}', values: "9 0x19 2x10"}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: CausewayRecoveryPointHigh, exp_alerts: []}
+      - eval_time: 10m
+        alertname: CausewayRecoveryPointHigh
+        exp_alerts:
+          - exp_labels: {severity: critical, route: r, topic: t}
+            exp_annotations:
+              summary: "If the source of route r were lost now, topic t could lose the records of the last 10m 0s."
+              runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrecoverypointhigh
+    promql_expr_test:
+      - eval_time: 10m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples: [{labels: '{alertname="CausewayRecoveryPointHigh"}', value: 1}]
+      - eval_time: 29m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples: [{labels: '{alertname="CausewayRecoveryPointUnknown"}', value: 1}]
+
   - name: the target is too slow, and then accepts nothing
     interval: 1m
     input_series:

@@ -133,11 +133,12 @@ func topicLister() lister[Topic] {
 			return slices.AppendSeq([]string{t.Topic, t.TargetTopic}, maps.Keys(t.States))
 		},
 		sorts: map[string]func(a, b *Topic) int{
-			"topic":              func(a, b *Topic) int { return cmp.Compare(a.Topic, b.Topic) },
-			"lag_records":        func(a, b *Topic) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
-			"lag_seconds":        func(a, b *Topic) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
-			"records_per_second": func(a, b *Topic) int { return cmp.Compare(a.RecordsPerSecond, b.RecordsPerSecond) },
-			"bytes_per_second":   func(a, b *Topic) int { return cmp.Compare(a.BytesPerSecond, b.BytesPerSecond) },
+			"topic":                  func(a, b *Topic) int { return cmp.Compare(a.Topic, b.Topic) },
+			"lag_records":            func(a, b *Topic) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
+			"lag_seconds":            func(a, b *Topic) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
+			"recovery_point_seconds": func(a, b *Topic) int { return compareRecoveryPoints(a.RecoveryPointSeconds, b.RecoveryPointSeconds) },
+			"records_per_second":     func(a, b *Topic) int { return cmp.Compare(a.RecordsPerSecond, b.RecordsPerSecond) },
+			"bytes_per_second":       func(a, b *Topic) int { return cmp.Compare(a.BytesPerSecond, b.BytesPerSecond) },
 		},
 	}
 }
@@ -148,11 +149,14 @@ func partitionLister() lister[Partition] {
 		key:  func(p *Partition) string { return p.Topic + "/" + strconv.FormatInt(1e10+int64(p.Partition), 10)[1:] },
 		text: func(p *Partition) []string { return []string{p.id().String(), p.TargetTopic, p.State} },
 		sorts: map[string]func(a, b *Partition) int{
-			"topic":              func(a, b *Partition) int { return cmp.Compare(a.Topic, b.Topic) },
-			"state":              func(a, b *Partition) int { return cmp.Compare(a.State, b.State) },
-			"lag_records":        func(a, b *Partition) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
-			"lag_bytes":          func(a, b *Partition) int { return cmp.Compare(a.LagBytes, b.LagBytes) },
-			"lag_seconds":        func(a, b *Partition) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
+			"topic":       func(a, b *Partition) int { return cmp.Compare(a.Topic, b.Topic) },
+			"state":       func(a, b *Partition) int { return cmp.Compare(a.State, b.State) },
+			"lag_records": func(a, b *Partition) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
+			"lag_bytes":   func(a, b *Partition) int { return cmp.Compare(a.LagBytes, b.LagBytes) },
+			"lag_seconds": func(a, b *Partition) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
+			"recovery_point_seconds": func(a, b *Partition) int {
+				return compareRecoveryPoints(a.RecoveryPointSeconds, b.RecoveryPointSeconds)
+			},
 			"records_per_second": func(a, b *Partition) int { return cmp.Compare(a.RecordsPerSecond, b.RecordsPerSecond) },
 			"bytes_per_second":   func(a, b *Partition) int { return cmp.Compare(a.BytesPerSecond, b.BytesPerSecond) },
 		},

@@ -39,25 +39,34 @@ func watchCertificate(reg prometheus.Registerer, id Identity, c *certificate) {
 
 // healthCollector exports the route's health as /api/v1/status shows it. A standby controller exports nothing.
 type healthCollector struct {
-	server *Server
-	desc   *prometheus.Desc
+	server        *Server
+	desc          *prometheus.Desc
+	recoveryPoint recoveryPointMetrics
 }
 
 func newHealthCollector(s *Server) healthCollector {
 	const help = "1 while the route is degraded, by reason."
 	labels := prometheus.Labels{"route": s.deps.Identity.Route.String()}
-	return healthCollector{s, prometheus.NewDesc("causeway_route_degraded", help, []string{"reason"}, labels)}
+	return healthCollector{s, prometheus.NewDesc("causeway_route_degraded", help, []string{"reason"}, labels), newRecoveryPointMetrics(labels)}
 }
 
 // Describe implements prometheus.Collector.
-func (c healthCollector) Describe(out chan<- *prometheus.Desc) { out <- c.desc }
+func (c healthCollector) Describe(out chan<- *prometheus.Desc) {
+	out <- c.desc
+	out <- c.recoveryPoint.age
+	out <- c.recoveryPoint.unknown
+}
 
 // Collect implements prometheus.Collector.
 func (c healthCollector) Collect(out chan<- prometheus.Metric) {
 	if !c.server.leads() {
 		return
 	}
-	r := totalsOfRoute("", c.server.deps.Mirror.Snapshot())
+	snapshot := c.server.deps.Mirror.Snapshot()
+	if c.server.deps.Leadership != nil { // a worker has only a part of the information
+		c.recoveryPoint.collect(out, snapshot.Partitions)
+	}
+	r := totalsOfRoute("", snapshot)
 	for reason, side := range map[string]string{"source_unreachable": "source", "target_unreachable": "target", "other": ""} {
 		value := 0.0
 		if r.State == StateDegraded && r.Unreachable == side {

@@ -106,7 +106,7 @@ paths:
             type: string
             enum:
               [topic, -topic, lag_records, -lag_records, lag_seconds, -lag_seconds, records_per_second, -records_per_second,
-               bytes_per_second, -bytes_per_second]
+               bytes_per_second, -bytes_per_second, recovery_point_seconds, -recovery_point_seconds]
         - {$ref: '#/components/parameters/filter'}
       responses:
         '200': {description: A page of topics., content: {application/json: {schema: {$ref: '#/components/schemas/TopicList'}}}}
@@ -383,7 +383,7 @@ paths:
             type: string
             enum:
               [topic, -topic, state, -state, lag_records, -lag_records, lag_bytes, -lag_bytes, lag_seconds, -lag_seconds, records_per_second,
-               -records_per_second, bytes_per_second, -bytes_per_second]
+               -records_per_second, bytes_per_second, -bytes_per_second, recovery_point_seconds, -recovery_point_seconds]
         - {$ref: '#/components/parameters/filter'}
       responses:
         '200': {description: A page of partitions., content: {application/json: {schema: {$ref: '#/components/schemas/PartitionList'}}}}
@@ -709,7 +709,7 @@ components:
         uptime_seconds: {type: number}
     Route:
       type: object
-      required: [name, state, reason, partitions, lag_records, records_per_second, bytes_per_second, spilled_bytes, held_back_records, warnings]
+      required: [name, state, reason, partitions, lag_records, recovery_point_seconds, records_per_second, bytes_per_second, spilled_bytes, held_back_records, warnings]
       properties:
         name: {type: string, example: '@sjc1@dca1@1'}
         state: {$ref: '#/components/schemas/RouteState'}
@@ -723,6 +723,7 @@ components:
         bytes_per_second: {type: number}
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes spilled to disk that have not been written to the target yet.}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
+        recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
         warnings: {type: array, description: Why data may be missing from the target although the route runs., items: {type: string}}
         offsets: {type: object, description: 'With route.preserve_offsets, the number of running partitions for each value of their offsets field.', additionalProperties: {type: integer}}
         padding:
@@ -742,7 +743,7 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Topic:
       type: object
-      required: [topic, target_topic, partition_count, states, lag_records, lag_seconds, records_per_second, bytes_per_second]
+      required: [topic, target_topic, partition_count, states, lag_records, lag_seconds, recovery_point_seconds, records_per_second, bytes_per_second]
       properties:
         topic: {type: string}
         target_topic: {type: string}
@@ -754,6 +755,7 @@ components:
         states: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
         lag_records: {type: integer, format: int64, description: 'The sum of the known lags. It is -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
         lag_seconds: {type: number, description: The maximum over the partitions.}
+        recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         partitions: {type: array, description: Present only in the response for a single topic., items: {$ref: '#/components/schemas/Partition'}}
@@ -772,7 +774,7 @@ components:
       description: Unknown offsets are -1.
       required:
         [topic, partition, target_topic, target_partition, worker, state, reason, source_start, source_end, source_last_stable, position, acked,
-         committed, target_end, lag_records, lag_bytes, lag_seconds, records_per_second, bytes_per_second, spilled_bytes, path,
+         committed, target_end, lag_records, lag_bytes, lag_seconds, recovery_point_seconds, records_per_second, bytes_per_second, spilled_bytes, path,
          last_error, risk, held_back_records]
       properties:
         topic: {type: string}
@@ -795,6 +797,7 @@ components:
         lag_records: {type: integer, format: int64, description: 'The lag in records, or -1 if it is unknown.'}
         lag_bytes: {type: integer, format: int64, description: 'An estimate based on the average size of the mirrored records, or -1 if it is unknown.'}
         lag_seconds: {type: number}
+        recovery_point_seconds: {type: number, minimum: -1, description: 'The age of the oldest source record that is not yet on the target. It is 0 if there is none, and -1 if it is unknown.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes that the worker has spilled to disk while the target is unavailable.}
@@ -853,7 +856,7 @@ components:
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, group_sync_failed,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
-         pattern_matches_nothing, transaction_stalled, topic_deselected, config_reloaded, config_reload_failed]
+         pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed]
     History:
       type: object
       required: [metric, topic, interval_seconds, items]

@@ -27,6 +27,7 @@ func totalsOfRoute(name string, s Snapshot) Route {
 		r.Throttled = cmp.Or(r.Throttled, p.Throttled)
 		r.SpilledBytes += p.SpilledBytes
 		r.addOffsets(p)
+		r.RecoveryPointSeconds = worseRecoveryPoint(r.RecoveryPointSeconds, p.RecoveryPointSeconds)
 	}
 	if r.LagRecords = lag.total(); s.Unreachable != "" {
 		r.LagRecords = -1
@@ -35,6 +36,9 @@ func totalsOfRoute(name string, s Snapshot) Route {
 	atRisk, warnings := riskWarnings(s.Partitions)
 	warnings = append(warnings, selectionWarnings(s)...)
 	r.Warnings = warnings
+	if n == 0 && s.State != StateMirroring { // the source may have topics that have not been discovered yet
+		r.RecoveryPointSeconds = -1
+	}
 	if s.State != StateMirroring {
 		return r
 	}
@@ -142,6 +146,7 @@ func totalsOfTopics(parts []Partition) []Topic {
 		t.States[p.State]++
 		lags[p.Topic].add(p.LagRecords, p.State == StateDegraded)
 		t.LagSeconds = max(t.LagSeconds, p.LagSeconds)
+		t.RecoveryPointSeconds = worseRecoveryPoint(t.RecoveryPointSeconds, p.RecoveryPointSeconds)
 		t.RecordsPerSecond += p.RecordsPerSecond
 		t.BytesPerSecond += p.BytesPerSecond
 	}

@@ -97,6 +97,10 @@ type Partition struct {
 	Offsets       string   `json:"offsets,omitempty"`
 	OffsetsReason string   `json:"offsets_reason,omitempty"` // why the offsets are not identical
 	Padding       *Padding `json:"padding,omitempty"`        // nil unless the target partition is being padded
+
+	// RecoveryPointSeconds is the age of the oldest source record that is not yet on the target. It is 0 if there is no
+	// such record, and -1 if it is unknown.
+	RecoveryPointSeconds float64 `json:"recovery_point_seconds"`
 }
 
 // LogOffsets holds the log start offset, log end offset and last stable offset of a source partition.
@@ -119,6 +123,8 @@ type Topic struct {
 	BytesPerSecond   float64        `json:"bytes_per_second"`
 	Partitions       []Partition    `json:"partitions,omitempty"` // only in the response for a single topic
 	Trend            []*float64     `json:"trend,omitempty"`      // recent metric samples; only if requested
+
+	RecoveryPointSeconds float64 `json:"recovery_point_seconds"` // maximum over the partitions; -1 if one is unknown
 }
 
 // Status is the response of GET /api/v1/status.
@@ -153,6 +159,8 @@ type Route struct {
 
 	Offsets map[string]int `json:"offsets,omitempty"` // partition count by Partition.Offsets
 	Padding *PaddingTotals `json:"padding,omitempty"` // nil unless a partition is being padded
+
+	RecoveryPointSeconds float64 `json:"recovery_point_seconds"` // maximum over the partitions; -1 if one is unknown
 }
 
 // Excluded is a source topic that is not mirrored.

@@ -28,7 +28,7 @@ func TestCellColorFollowsMostSevereState(t *testing.T) {
 func TestColorsKeepColumnsAligned(t *testing.T) {
 	t.Parallel()
 	parts := []api.Partition{
-		{Topic: "orders", State: api.StateMirroring, LagRecords: -1, Reason: "none"}, {Topic: strings.Repeat("long-", 20), State: api.StateHalted, Reason: "MESSAGE_TOO_LARGE"},
+		{Topic: "orders", State: api.StateMirroring, LagRecords: -1, RecoveryPointSeconds: -1, Reason: "none"}, {Topic: strings.Repeat("long-", 20), State: api.StateHalted, Reason: "MESSAGE_TOO_LARGE"},
 	}
 	show := func(colors bool) string {
 		var out bytes.Buffer
@@ -39,7 +39,7 @@ func TestColorsKeepColumnsAligned(t *testing.T) {
 		return out.String()
 	}
 	coloured := show(true)
-	require.Regexp(t, `0 +- +- +0/s`, coloured, "an unknown lag and its duration are shown as dashes")
+	require.Regexp(t, `0 +- +unknown +0/s`, coloured, "an unknown lag and recovery point are not shown as 0")
 	require.Contains(t, coloured, "\x1b[31mhalted\x1b[0m")
 	signs := strings.NewReplacer("\x1b[31m", "", "\x1b[32m", "", "\x1b[39m", "", "\x1b[0m", "")
 	require.Equal(t, show(false), signs.Replace(coloured))

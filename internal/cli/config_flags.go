@@ -34,6 +34,7 @@ type routeFlags struct {
 	syncInterval               time.Duration
 	start, delivery, isolation string
 	rename, targetCodecs       string
+	progressGroup              string
 	createTopics               bool
 	preserveOffsets            bool
 }
@@ -77,6 +78,7 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	set.StringVar(&f.isolation, "isolation", d.Route.Isolation, "isolation `LEVEL` for reading the source: read_committed or read_uncommitted")
 	set.StringArrayVar(&f.groups, "groups", nil, "consumer groups whose offsets are synced to the target, as `REGEX,...` (RE2; must match the whole name)")
 	set.DurationVar(&f.syncInterval, "sync-interval", d.Route.Sync.Groups.Interval.Duration(), "how often the offsets of consumer groups are synced")
+	set.StringVar(&f.progressGroup, "progress-group", "", "commit the mirror's progress to this consumer `GROUP` on the source, so that Kafka's tools show its lag")
 	set.StringVar(&f.state, "state", d.Offsets.Dir, "state directory `DIR`, where checkpoints are stored")
 	set.StringVar(&f.listen, "listen", d.Server.Listen, "`HOST:PORT` to serve the API, metrics and web UI on")
 	set.IntVar(&f.streams, "streams", d.Worker.Streams, "number of streams that mirror partitions in parallel")
@@ -188,6 +190,7 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "start", f.start, &s.Route.Start)
 	override(f, "delivery", f.delivery, &s.Route.Delivery)
 	override(f, "target-codecs", splitList(f.targetCodecs), &s.Route.TargetCodecs)
+	override(f, "progress-group", f.progressGroup, &s.Route.ProgressGroup)
 	override(f, "isolation", f.isolation, &s.Route.Isolation)
 	override(f, "groups", splitAll(f.groups), &s.Route.Sync.Groups.Include)
 	override(f, "sync-interval", conf.Duration(f.syncInterval), &s.Route.Sync.Groups.Interval)

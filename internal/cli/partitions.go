@@ -54,7 +54,7 @@ func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Val
 }
 
 func partitionRows(t *table, parts []api.Partition) {
-	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE"}
+	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE", "SPILLED"}
 	preserved := slices.ContainsFunc(parts, func(p api.Partition) bool { return p.Offsets != "" })
 	row := func(cells ...string) {
 		if !preserved { // the column OFFSETS is shown only for a route that preserves offsets
@@ -62,14 +62,14 @@ func partitionRows(t *table, parts []api.Partition) {
 		}
 		t.row(cells...)
 	}
-	row("PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "LAGGING-FOR",
+	row("PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "RECOVERY-POINT",
 		"RECORD-RATE", "SPILLED", "PATH", "OFFSETS", "REASON")
 	for i := range parts {
 		p := &parts[i]
 		source := route.Partition{Topic: p.Topic, Partition: p.Partition}
 		target := route.Partition{Topic: p.TargetTopic, Partition: p.TargetPartition}
 		row(source.String(), target.String(), p.Worker, t.colorize(p.State), human.Count(p.Acked), human.Count(p.Committed), human.Count(p.SourceEnd),
-			human.Count(p.LagRecords), lagDuration(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), formatBytes(p.SpilledBytes), p.Path,
+			human.Count(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond), formatBytes(p.SpilledBytes), p.Path,
 			p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
 	}
 }

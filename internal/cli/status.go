@@ -90,6 +90,7 @@ func statusRows(t *table, view statusView) {
 	}
 	offsetRows(t, &r)
 	t.row("lag", lagText(r.LagRecords))
+	t.row("recovery point", recoveryPointText(r.RecoveryPointSeconds))
 	if r.Throttled != "" {
 		t.row("quota", r.Throttled)
 	}
@@ -168,6 +169,19 @@ func lagText(records int64) string {
 		return "unknown"
 	}
 	return human.Plural(records, "record")
+}
+
+// recoveryPointText formats a recovery point in seconds. -1 means unknown.
+func recoveryPointText(s float64) string {
+	switch {
+	case s < 0:
+		return "unknown"
+	case s == 0:
+		return "0s"
+	case s < 0.1: // rounding to 0 would mean that no record is missing
+		return "<0.1s"
+	}
+	return seconds(s)
 }
 
 // routeText formats a route as "source -> target", followed by its name in metrics and logs.

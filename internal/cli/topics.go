@@ -55,11 +55,11 @@ func topicRows(t *table, list any) {
 		}
 	case []api.Topic:
 		t.optional = []string{"TARGET", "PARTITIONS", "ORIGIN"}
-		t.row("TOPIC", "TARGET", "PARTITIONS", t.colorize("STATES"), "LAG", "LAGGING-FOR", "RECORD-RATE", "BYTE-RATE", "ORIGIN")
+		t.row("TOPIC", "TARGET", "PARTITIONS", t.colorize("STATES"), "LAG", "RECOVERY-POINT", "RECORD-RATE", "BYTE-RATE", "ORIGIN")
 		for i := range topics {
 			p := &topics[i]
 			t.row(p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)), human.Count(p.LagRecords),
-				lagDuration(p.LagRecords, p.LagSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond), cmp.Or(p.Origin, "-"))
+				recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond), cmp.Or(p.Origin, "-"))
 		}
 	}
 }
@@ -76,6 +76,7 @@ func newTopicsDescribe(stdout io.Writer) *cobra.Command {
 			t.row("origin", cmp.Or(topic.Origin, "-"))
 			t.row("partitions", t.colorize(states(topic.States)))
 			t.row("lag", fmt.Sprintf("%s, %s", lagText(topic.LagRecords), lagDuration(topic.LagRecords, topic.LagSeconds)))
+			t.row("recovery point", recoveryPointText(topic.RecoveryPointSeconds))
 			t.row("throughput", rate(topic.RecordsPerSecond)+", "+human.Throughput(topic.BytesPerSecond))
 			t.row("")
 			partitionRows(t, topic.Partitions)

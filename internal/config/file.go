@@ -61,6 +61,9 @@ type Route struct {
 	PreserveOffsets bool `yaml:"preserve_offsets"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
 	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout"`
+	// A consumer group on the source to which the mirror [commits its progress](lag.md#show-the-lag-in-kafkas-tools), so
+	// that Kafka's tools show its lag. No consumer may use the group. Empty disables the commits.
+	ProgressGroup string `yaml:"progress_group"`
 }
 
 // Sync defines what the route copies in addition to records.

@@ -51,6 +51,7 @@ func (f *File) ValidateRoute() error {
 		f.ValidateModes(),
 		r.Sync.Groups.validate(),
 		Positive("route.transaction_stall_timeout", r.TransactionStallTimeout),
+		validateProgressGroup(r.ProgressGroup),
 	}
 	for _, name := range []struct{ key, value string }{
 		{"route.source.name (--source-name)", r.Source.Name}, {"route.target.name (--target-name)", r.Target.Name}, {"route.id", r.ID},
@@ -74,6 +75,18 @@ func validateReplicationFactor(n int) error {
 		return nil
 	}
 	return InvalidValue("route.topics.replication_factor", strconv.Itoa(n), "must be between 1 and 32767, or 0 for the target's default")
+}
+
+// validateProgressGroup rejects names that were probably not meant as a group name, and the names of loop markers.
+func validateProgressGroup(name string) error {
+	const key = "route.progress_group (--progress-group)"
+	switch {
+	case name == "true" || name == "false" || name != strings.TrimSpace(name) || len(name) > 255:
+		return InvalidValue(key, name, "must be the name of a consumer group, such as causeway-sjc1-dca1, with at most 255 characters")
+	case strings.HasPrefix(name, "__"):
+		return InvalidValue(key, name, "must not start with __, which is reserved for internal groups")
+	}
+	return nil
 }
 
 // ValidateMapping validates the mapping file, and the rename template with the cluster names filled in.

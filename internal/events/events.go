@@ -54,6 +54,7 @@ const (
 
 	PatternMatchesNothing Type = "pattern_matches_nothing"
 	TransactionStalled    Type = "transaction_stalled"
+	ProgressGroupFailed   Type = "progress_group_failed"
 	TopicDeselected       Type = "topic_deselected"
 	ConfigReloaded        Type = "config_reloaded"
 	ConfigReloadFailed    Type = "config_reload_failed"
@@ -83,7 +84,7 @@ func Types() []Type {
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
 		GroupSyncFailed,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
-		PatternMatchesNothing, TransactionStalled, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
+		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
 	}
 }
 

@@ -156,9 +156,9 @@ await check("the URL holds the sort order and the filter", CLUSTER, "topics?filt
   assert.equal(await page.locator("tbody tr").count(), 1);
   await page.getByLabel("Filter").fill("");
   await page.getByRole("link", { name: "topic-0000" }).waitFor();
-  await page.getByRole("button", { name: /^Lag time/ }).click();
-  await page.locator("tbody tr").first().getByRole("link", { name: "topic-0001" }).waitFor();
-  assert.match(page.url(), /sort=-lag_seconds/);
+  await page.getByRole("button", { name: /^Recovery point/ }).click();
+  await page.locator("tbody tr").nth(1).getByRole("link", { name: "topic-0001" }).waitFor(); // after topic-0006, which is unknown
+  assert.match(page.url(), /sort=-recovery_point_seconds/);
   await page.goBack();
   await page.locator("tbody tr").first().getByRole("link", { name: "topic-0000" }).waitFor();
 });
@@ -166,7 +166,7 @@ await check("the URL holds the sort order and the filter", CLUSTER, "topics?filt
 await check("an unknown lag is not shown as 0", CLUSTER, "topics/topic-0006", async (page) => {
   const row = page.locator("tr:has(td[data-label=Lag])").first();
   await row.waitFor();
-  assert.deepEqual(await row.locator("td[data-label=Lag], td[data-label='Lag time']").allTextContents(), ["unknown", "unknown"]);
+  assert.deepEqual(await row.locator("td[data-label=Lag], td[data-label='Recovery point']").allTextContents(), ["unknown", "unknown"]);
 });
 
 await check("keyboard navigation", CLUSTER, "", async (page) => {

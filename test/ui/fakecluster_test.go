@@ -216,6 +216,9 @@ func newFakeCluster(topics, partitions int, unhealthy bool) *fakeCluster {
 			case unhealthy && t == 6 && n == 0:
 				p.SourceEnd, p.LagRecords, p.LagSeconds = -1, -1, 0
 			}
+			if p.RecoveryPointSeconds = p.LagSeconds; p.LagRecords < 0 {
+				p.RecoveryPointSeconds = -1
+			}
 			c.parts = append(c.parts, p)
 		}
 	}

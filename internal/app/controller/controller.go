@@ -89,6 +89,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	p.OnReload(func(next *config.File) { c.SetDiscovery(withSelection(cfg.Discovery, next)) })
 	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped}
 	p.Go(func(ctx context.Context) { c.view.pollWorkers(ctx, pollInterval) })
+	c.measureProgress(p, s, deps.Checkpoints)
 	c.deadLetters = newDeadLetterStore(s, c.Controller, p.Log.Named("letters"))
 	c.offsets = translator{view: c.view, source: s.source, log: p.Log.Named("translate")}
 	return c, nil

@@ -167,7 +167,8 @@ func (k *kafka) LogEnds(ctx context.Context, parts []route.Partition) (map[route
 	return k.listEnds(ctx, parts, false)
 }
 
-// listEnds lists the last stable offsets if stable is true, and otherwise the log end offsets.
+// listEnds lists the last stable offsets if stable is true, and otherwise the log end offsets. If a broker does not
+// respond in time, it returns the offsets from the other brokers together with the error.
 func (k *kafka) listEnds(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, error) {
 	out := make(map[route.Partition]route.Offset, len(parts))
 	if len(parts) == 0 {
@@ -175,13 +176,31 @@ func (k *kafka) listEnds(ctx context.Context, parts []route.Partition, stable bo
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	client, leaders, err := k.leaders(ctx, parts)
+	if err != nil {
+		return nil, err
+	}
+	listed, err := client.ListOffsets(ctx, leaders, wire.AtEnd, stable)
+	for p, end := range listed {
+		if end.Err == nil {
+			out[p] = end.Offset
+		}
+	}
+	if err != nil {
+		return out, fmt.Errorf("cluster %s: %w", k.at.cluster.Name, err)
+	}
+	return out, nil
+}
+
+// leaders returns the client and the broker IDs of the partitions' leaders. It omits partitions that have no leader.
+func (k *kafka) leaders(ctx context.Context, parts []route.Partition) (*wire.Client, map[route.Partition]int32, error) {
 	wanted := map[string]bool{}
 	for _, p := range parts {
 		wanted[p.Topic] = true
 	}
 	client, m, err := k.metadata(ctx, slices.Collect(maps.Keys(wanted))...)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	leaders := make(map[route.Partition]int32, len(parts))
 	for _, p := range parts {
@@ -191,14 +210,5 @@ func (k *kafka) listEnds(ctx context.Context, parts []route.Partition, stable bo
 			}
 		}
 	}
-	listed, err := client.ListOffsets(ctx, leaders, wire.AtEnd, stable)
-	if err != nil {
-		return nil, fmt.Errorf("cluster %s: %w", k.at.cluster.Name, err)
-	}
-	for p, end := range listed {
-		if end.Err == nil {
-			out[p] = end.Offset
-		}
-	}
-	return out, nil
+	return client, leaders, nil
 }

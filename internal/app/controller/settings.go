@@ -34,6 +34,7 @@ type settings struct {
 	source, target endpoint
 	mapped         func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	deadLetter     string                    // pattern of the dead-letter topics' names
+	progressGroup  string                    // the group on the source to which the progress is committed, or ""
 	dropsLoops     bool                      // true if the setting route.loops is "drop"
 	committed      bool                      // lag is measured against the last stable offset
 	controller     controller.Config
@@ -118,7 +119,7 @@ func routeSettings(f *config.File, h *handler.Handler) settings {
 	c.Backup.Dir, c.Backup.Git, c.Backup.Name = f.Controller.Backup.Dir, f.Controller.Backup.Git, f.Coordination.Cluster
 	return settings{
 		file: f, handler: h, mapped: mapped, server: f.Server, log: f.Log, route: f.RouteName(), controller: c,
-		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target},
+		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target}, progressGroup: f.Route.ProgressGroup,
 		deadLetter: f.Route.DeadLetter.Topic, dropsLoops: f.Route.Loops == config.LoopsDrop, committed: f.Route.Isolation != "read_uncommitted",
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/recoverypoint"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -26,6 +27,7 @@ type view struct {
 	controller *controller.Controller
 	mapped     func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	workers    *workerPool
+	recovery   recoverypoint.Monitor
 	draining   atomic.Bool
 	joined     atomic.Bool // this controller has seen a leader at least once
 }
@@ -58,7 +60,7 @@ func (v *view) snapshot() api.Snapshot {
 	v.joined.Store(true)
 	discovered, problem := t.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
 	s := t.State()
-	known := v.workers.current()
+	known, now := v.workers.current(), time.Now()
 	out := api.Snapshot{State: api.StateMirroring, Selection: t.SelectionProblems()}
 	if out.Reason, out.Unreachable = known.health(); out.Reason != "" {
 		out.State = api.StateDegraded
@@ -84,6 +86,7 @@ func (v *view) snapshot() api.Snapshot {
 					addMeasuredLag(lag, &one)
 				}
 			}
+			one.RecoveryPointSeconds = v.recoveryPointSeconds(one.State, known.progress(p, topic.Owner(n), now))
 			one.TopicOrigin = cmp.Or(topic.Origin, "unknown")
 			out.Partitions = append(out.Partitions, one)
 		}

@@ -183,6 +183,7 @@ func (e *Engine) Snapshot() api.Snapshot {
 			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk, HeldBackRecords: p.HeldBack,
 			Offsets: string(p.Offsets.Alignment), OffsetsReason: p.Offsets.Reason, Padding: paddingOf(p.Padding),
 			SourceTopicID: p.SourceTopicID.String(), Throttled: p.Throttled, Delivery: status.Delivery,
+			RecoveryPointSeconds: recoveryPointSeconds(p),
 		}
 	}
 	return s
@@ -197,6 +198,18 @@ func paddingOf(p *padding.Progress) *api.Padding {
 		out.SecondsRemaining = p.Remaining.Seconds()
 	}
 	return out
+}
+
+// recoveryPointSeconds returns the recovery point as far as the worker knows it, or -1. The leading controller corrects
+// and completes this value (see package recoverypoint).
+func recoveryPointSeconds(p *connector.PartitionStatus) float64 {
+	switch {
+	case !p.OldestQueued.IsZero():
+		return max(time.Since(p.OldestQueued), time.Millisecond).Seconds()
+	case p.State == api.StateMirroring && p.LagRecords == 0:
+		return 0
+	}
+	return -1
 }
 
 // Excluded lists the topics that are not copied because they would form a replication loop.

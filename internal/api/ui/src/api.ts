@@ -19,6 +19,7 @@ export interface Route {
   throttled?: string;
   partitions: Partial<Record<State, number>>;
   lag_records: number;
+  recovery_point_seconds: number; // -1 if unknown
   records_per_second: number;
   bytes_per_second: number;
   spilled_bytes: number;
@@ -38,6 +39,7 @@ export interface Topic {
   partition_count: number;
   states: Partial<Record<State, number>>;
   lag_records: number;
+  recovery_point_seconds: number; // -1 if unknown
   lag_seconds: number;
   records_per_second: number;
   bytes_per_second: number;
@@ -59,6 +61,7 @@ export interface Partition {
   committed: number;
   target_end: number;
   lag_records: number; // -1 if unknown
+  recovery_point_seconds: number; // -1 if unknown
   lag_seconds: number;
   records_per_second: number;
   bytes_per_second: number;

@@ -35,8 +35,11 @@ export function duration(seconds: number): string {
   return Math.floor(seconds / 86_400) + " d";
 }
 
-/** Formats the lag in seconds. If the lag in records is unknown (-1), a time of 0 is shown as "unknown". */
-export const lagTime = (lag: number, seconds: number): string => (lag < 0 && seconds === 0 ? "unknown" : duration(seconds));
+/** Formats a recovery point. -1 is "unknown". Only exactly 0 is shown as "0 s", because it means that no record is missing. */
+export function recoveryPoint(seconds: number): string {
+  if (seconds < 0) return "unknown";
+  return seconds > 0 && seconds < 0.1 ? "< 0.1 s" : duration(seconds);
+}
 
 const two = (n: number): string => String(n).padStart(2, "0");
 

@@ -4,7 +4,7 @@ import { ActionButton } from "./dialog";
 import { type MirrorEvent, type List, type Partition, type Status, type Topic, type Worker } from "./api";
 import { Chart } from "./chart";
 import { capabilities, retryPartition } from "./actions";
-import { bytes, bytesPerSecond, count, duration, perSecond, plural, records } from "./format";
+import { bytes, bytesPerSecond, count, duration, perSecond, plural, records, recoveryPoint } from "./format";
 import { type PollResult, usePoll } from "./polling";
 import { Badge, EventLine, Stat, Placeholder, Panel, StateBar, attentionStates } from "./components";
 import { RouteDiagram } from "./diagram";
@@ -18,6 +18,7 @@ export function Overview({ status, events, workers }: { status: Status; events: 
         <RouteDiagram status={status} workers={workers} />
         <dl class="stats">
           <Stat name="Lag" value={records(route.lag_records)} />
+          <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} note="age of the oldest missing record" />
           {route.held_back_records > 0 && <Stat name="Held back" value={records(route.held_back_records)} note="by open transactions on the source" />}
           {route.padding && (
             <Stat
@@ -109,7 +110,7 @@ function PartitionsInState({ state, n, can }: { state: (typeof attentionStates)[
           </a>
           <span class="reason">
             {p.reason || p.last_error || "unknown reason"}
-            {p.lag_seconds > 0 && `; lagging for ${duration(p.lag_seconds)}`}
+            {p.recovery_point_seconds > 0 && `; recovery point ${recoveryPoint(p.recovery_point_seconds)}`}
             {p.worker && `; on ${p.worker}`}
           </span>
           {can && state === "halted" && <ActionButton label="Retry" of={`${p.topic}-${p.partition}`} action={() => retryPartition(p)} />}
@@ -136,10 +137,10 @@ function unlisted(state: string, n: number, listed: number): string {
   return listed === 0 ? `${plural(n, "partition")} ${rest}` : `and ${count(n - listed)} more that ${rest}`;
 }
 
-/** Lists the topics with the highest lag in seconds. */
+/** Lists the topics with the highest recovery points. An unknown recovery point counts as the highest. */
 function HighestLag(): JSX.Element {
-  const { data, error } = usePoll<List<Topic>>("topics?sort=-lag_seconds&limit=5");
-  const lagging = data?.items.filter((t) => t.lag_seconds >= 1) ?? [];
+  const { data, error } = usePoll<List<Topic>>("topics?sort=-recovery_point_seconds&limit=5");
+  const lagging = data?.items.filter((t) => t.recovery_point_seconds >= 1 || t.recovery_point_seconds < 0) ?? [];
   if (!data) return <Placeholder error={error} />;
   if (lagging.length === 0) return <p class="quiet">All topics lag by less than one second.</p>;
   return (
@@ -150,7 +151,7 @@ function HighestLag(): JSX.Element {
           <li key={t.topic}>
             <a href={"#/topics/" + encodeURIComponent(t.topic)}>{t.topic}</a>
             <span>
-              {duration(t.lag_seconds)}, {records(t.lag_records)}
+              {recoveryPoint(t.recovery_point_seconds)}, {records(t.lag_records)}
             </span>
           </li>
         ))}

@@ -4,7 +4,7 @@ import { ActionButton } from "./dialog";
 import type { List, Partition, Status, Topic as TopicTotals, Worker } from "./api";
 import { Chart } from "./chart";
 import * as actions from "./actions";
-import { lagTime, bytes, bytesPerSecond, count, duration, exact, perSecond, records } from "./format";
+import { bytes, bytesPerSecond, count, exact, perSecond, records, recoveryPoint } from "./format";
 import { usePoll } from "./polling";
 import { Badge, Stat, Placeholder, Pager, Panel, StateBar } from "./components";
 import { Header } from "./topics";
@@ -16,7 +16,7 @@ const columns: [string, string?][] = [
   ["Partition", "topic"],
   ["State", "state"],
   ["Lag", "-lag_records"],
-  ["Lag time", "-lag_seconds"],
+  ["Recovery point", "-recovery_point_seconds"],
   ["Records", "-records_per_second"],
   ["Acked / log end offset"],
   ["Worker"],
@@ -90,7 +90,8 @@ function Totals({ of: t }: { of: TopicTotals }): JSX.Element {
   return (
     <>
       <dl class="stats">
-        <Stat name="Lag" value={records(t.lag_records)} note={t.lag_seconds > 0 ? `for ${duration(t.lag_seconds)}` : undefined} />
+        <Stat name="Lag" value={records(t.lag_records)} />
+        <Stat name="Recovery point" value={recoveryPoint(t.recovery_point_seconds)} note="age of the oldest missing record" />
         <Stat name="Records" value={perSecond(t.records_per_second)} />
         <Stat name="Bytes" value={bytesPerSecond(t.bytes_per_second)} />
         <Stat name="Target topic" value={t.target_topic || "unknown"} note={t.origin && `origin: ${t.origin}`} />
@@ -120,8 +121,8 @@ function Row({ of: p, can, workers }: { of: Partition; can: actions.Capabilities
       <td data-label="Lag" class="number" title={exact(p.lag_records)}>
         {count(p.lag_records)}
       </td>
-      <td data-label="Lag time" class="number">
-        {lagTime(p.lag_records, p.lag_seconds)}
+      <td data-label="Recovery point" class="number">
+        {recoveryPoint(p.recovery_point_seconds)}
       </td>
       <td data-label="Records" class="number">
         {perSecond(p.records_per_second)}

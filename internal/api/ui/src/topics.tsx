@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { ActionButton } from "./dialog";
 import type { List, Status, Topic } from "./api";
 import { addTopic, capabilities } from "./actions";
-import { lagTime, bytesPerSecond, count, exact, perSecond } from "./format";
+import { bytesPerSecond, count, exact, perSecond, recoveryPoint } from "./format";
 import { usePoll } from "./polling";
 import { Placeholder, Pager, Panel, Spark, StateCounts, states } from "./components";
 import { type ViewLocation, setQuery } from "./router";
@@ -17,7 +17,7 @@ const columns: [string, string?][] = [
   ["Partitions"],
   ["Lag", "-lag_records"],
   ["Lag (15 min)"],
-  ["Lag time", "-lag_seconds"],
+  ["Recovery point", "-recovery_point_seconds"],
   ["Records", "-records_per_second"],
   ["Bytes", "-bytes_per_second"],
 ];
@@ -103,8 +103,8 @@ function Table({ loc, sort, topics }: { loc: ViewLocation; sort: string; topics:
               <td data-label="Lag (15 min)">
                 <Spark of={t.trend ?? []} />
               </td>
-              <td data-label="Lag time" class="number">
-                {lagTime(t.lag_records, t.lag_seconds)}
+              <td data-label="Recovery point" class="number">
+                {recoveryPoint(t.recovery_point_seconds)}
               </td>
               <td data-label="Records" class="number">
                 {perSecond(t.records_per_second)}

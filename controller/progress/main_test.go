@@ -1,0 +1,9 @@
+package progress
+
+import (
+	"testing"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }

@@ -1,0 +1,124 @@
+package progress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// ErrInUse means that the group belongs to an application or to another route.
+var ErrInUse = errors.New("the group is in use")
+
+const (
+	tagPrefix = "causeway-progress "
+	timeout   = 30 * time.Second
+)
+
+// Tag returns the metadata string of the offsets that a route commits. It includes the ID of the target cluster, because
+// routes with default cluster names all have the same name.
+func Tag(r route.Route, targetClusterID string) string {
+	return tagPrefix + r.String() + " " + targetClusterID
+}
+
+// IsTag reports whether an offset with this metadata string was committed by the Publisher of any route.
+func IsTag(metadata string) bool { return strings.HasPrefix(metadata, tagPrefix) }
+
+// CheckUnused returns an error that wraps ErrInUse unless the route with the given tag may write to the group.
+func CheckUnused(g cluster.GroupContents, tag string) error {
+	if g.Joined {
+		return fmt.Errorf("%w: consumers have joined it", ErrInUse)
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(g.Metadata), route.Partition.Compare) {
+		switch metadata := g.Metadata[p]; {
+		case metadata == tag:
+		case IsTag(metadata):
+			return fmt.Errorf("%w: it holds the progress of another route (%s)", ErrInUse, strings.TrimPrefix(metadata, tagPrefix))
+		default:
+			return fmt.Errorf("%w: its offset for %s was committed by another client", ErrInUse, p)
+		}
+	}
+	return nil
+}
+
+// Source is the group API of the source cluster. *cluster.Admin implements it.
+type Source interface {
+	InspectGroup(ctx context.Context, group string) (cluster.GroupContents, error)
+	CommitTagged(ctx context.Context, group, metadata string, offsets map[route.Partition]route.Offset) error
+	DeleteGroupOffsets(ctx context.Context, group string, parts []route.Partition) error
+}
+
+// State is the progress of a route.
+type State struct {
+	// Tag is the result of the function Tag for the route.
+	Tag string
+	// Offsets has an entry for every mirrored partition: the next source offset to copy, or NoOffset if it is unknown.
+	Offsets map[route.Partition]route.Offset
+}
+
+// Publisher commits the progress of one route. It is not safe for concurrent use.
+type Publisher struct {
+	group    string
+	source   Source
+	events   *events.Log
+	reported map[string]bool // the kinds of failure that were reported since the last success
+}
+
+// NewPublisher returns a Publisher that commits to the named group, and reports failures to log.
+func NewPublisher(group string, source Source, log *events.Log) *Publisher {
+	return &Publisher{group: group, source: source, events: log, reported: map[string]bool{}}
+}
+
+// Publish commits all known offsets, and deletes the offsets of partitions that are no longer mirrored. Unchanged
+// offsets are committed too, so that offsets.retention.minutes never expires them. Each kind of failure is reported
+// once, until a call succeeds.
+func (p *Publisher) Publish(ctx context.Context, s State) {
+	request, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	message, err := p.publish(request, s)
+	if err == nil {
+		clear(p.reported)
+		return
+	}
+	kind := fmt.Sprint(message, cluster.Classify(err))
+	if ctx.Err() == nil && !p.reported[kind] {
+		p.reported[kind] = true
+		p.events.Emit(events.Event{
+			Type: events.ProgressGroupFailed, Severity: events.Warning, Message: message,
+			Reason: "route.progress_group " + p.group + ": " + strings.ReplaceAll(err.Error(), "\n", "; "),
+		})
+	}
+}
+
+// publish returns the message of the event together with an error.
+func (p *Publisher) publish(ctx context.Context, s State) (string, error) {
+	const notCommitted = "cannot commit the mirror's progress on the source; mirroring is not affected"
+	stored, err := p.source.InspectGroup(ctx, p.group)
+	if err != nil {
+		return notCommitted, err
+	}
+	if err = CheckUnused(stored, s.Tag); err != nil {
+		return "the mirror's progress is not committed; choose an unused name for the progress group", err
+	}
+	known := maps.Clone(s.Offsets)
+	maps.DeleteFunc(known, func(_ route.Partition, offset route.Offset) bool { return offset < 0 })
+	commitErr := p.source.CommitTagged(ctx, p.group, s.Tag, known)
+	removed := slices.DeleteFunc(slices.Collect(maps.Keys(stored.Metadata)), func(p route.Partition) bool {
+		_, mirrored := s.Offsets[p]
+		return mirrored
+	})
+	if len(removed) > 0 {
+		err = p.source.DeleteGroupOffsets(ctx, p.group, removed)
+	}
+	if commitErr != nil {
+		return notCommitted, commitErr
+	}
+	return "cannot delete the progress of topics that are no longer mirrored; their lag is shown until the offsets expire", err
+}

@@ -1,0 +1,206 @@
+package recoverypoint
+
+import (
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Unknown is the age of a partition whose recovery point cannot be determined.
+const Unknown time.Duration = -1
+
+// Progress describes how far one partition has been mirrored.
+type Progress struct {
+	Partition route.Partition
+	// Acked is the source offset before which all records are on the target, or NoOffset if it is unknown.
+	Acked route.Offset
+	// NeverStarted is true if the partition has no checkpoint. Its whole log then counts as missing from the target.
+	NeverStarted bool
+	// End is the log end offset of the source according to the worker, or NoOffset.
+	End route.Offset
+	// Oldest is the timestamp of the first record in the worker's queue. It is zero if there is none.
+	Oldest time.Time
+	// LaggingSince is when the worker first saw the current lag. It is zero if there is no lag.
+	LaggingSince time.Time
+	// CaughtUp is true if the worker is fetching and has copied all records up to the last stable offset.
+	CaughtUp bool
+	// Halted is true if the partition is halted. Acked may then refer to a deleted topic or to another target cluster.
+	Halted bool
+	// SourceUnreachable is true if a worker cannot reach the source.
+	SourceUnreachable bool
+	// At is the time at which the other fields were true.
+	At time.Time
+}
+
+// listing is a log end offset, with the first and the last time at which the source returned it.
+type listing struct {
+	end         route.Offset
+	first, last time.Time
+}
+
+const (
+	// maxListings limits the history of a partition.
+	maxListings = 32
+	// passedListings is how many listings are kept after the mirror has passed them. When a worker dies, the known
+	// progress of its partitions moves back to their checkpoints.
+	passedListings = 3
+	// maxListingAge is how long a listing proves that no record is missing. It matters when a controller becomes the
+	// leader again, and when its process was frozen.
+	maxListingAge = MaxInterval + listTimeout + readTimeout + 5*time.Second
+)
+
+// history is what the Monitor knows about one partition. It does no I/O.
+type history struct {
+	listings []listing    // in ascending order of offset and of time
+	failed   bool         // the latest ListOffsets request failed
+	offset   route.Offset // the progress at the latest measurement; NoOffset if unknown
+	// record is the first record at or after the offset recordFrom. recordFrom is NoOffset if no record has been read.
+	record     logscan.First
+	recordFrom route.Offset
+}
+
+func newHistory() *history { return &history{offset: route.NoOffset, recordFrom: route.NoOffset} }
+
+// observe adds a measurement. The progress must have been read before the log end offset was listed. end is NoOffset if
+// the listing failed. observe reports whether the record at h.offset should be read from the source.
+func (h *history) observe(p Progress, end route.Offset, now time.Time) (read bool) {
+	if p.Acked >= 0 || p.NeverStarted {
+		h.offset = max(p.Acked, 0)
+	}
+	if h.failed = end < 0; h.failed {
+		return false
+	}
+	// A worker that has caught up is usually a few records behind the log end offset, because of new records and short
+	// transactions. Only a record that is still missing after a whole interval is worth a Fetch request.
+	_, seen := h.bounds(h.offset)
+	h.addListing(end, now)
+	if !p.Oldest.IsZero() {
+		h.setRecord(h.offset, logscan.First{Offset: h.offset, Found: true, Time: p.Oldest})
+	}
+	offset := h.position(p)
+	return offset >= 0 && offset < end && !h.hasRecord(offset) && (!p.CaughtUp || !seen.IsZero())
+}
+
+func (h *history) setRecord(from route.Offset, r logscan.First) { h.recordFrom, h.record = from, r }
+
+func (h *history) hasRecord(offset route.Offset) bool {
+	return h.record.Found && h.record.Offset == offset
+}
+
+func (h *history) addListing(end route.Offset, now time.Time) {
+	last := len(h.listings) - 1
+	switch {
+	case last >= 0 && h.listings[last].end == end:
+		h.listings[last].last = now
+		return
+	case last >= 0 && h.listings[last].end > end: // the log was truncated or recreated, so its offsets have new records
+		h.listings = h.listings[:0]
+		h.setRecord(route.NoOffset, logscan.First{})
+	}
+	h.listings = append(h.listings, listing{end: end, first: now, last: now})
+	h.listings = slices.Delete(h.listings, 0, max(0, h.firstAfter(h.offset)-passedListings))
+	if len(h.listings) > maxListings {
+		h.dropDensest()
+	}
+}
+
+// dropDensest removes the listing whose neighbors are closest in time. Without a listing, the bounds of its records are
+// wider but still true.
+func (h *history) dropDensest() {
+	gap := func(i int) time.Duration { return h.listings[i+1].first.Sub(h.listings[i-1].last) }
+	densest := passedListings + 1
+	for i := densest; i < len(h.listings)-1; i++ {
+		if gap(i) < gap(densest) {
+			densest = i
+		}
+	}
+	h.listings = slices.Delete(h.listings, densest, densest+1)
+}
+
+// firstAfter returns the index of the first listing that includes the record at offset, or len(h.listings).
+func (h *history) firstAfter(offset route.Offset) int {
+	if i := slices.IndexFunc(h.listings, func(l listing) bool { return l.end > offset }); i >= 0 {
+		return i
+	}
+	return len(h.listings)
+}
+
+// bounds returns the last time at which the record at offset was absent from the source, and the first time at which it
+// was seen there. Each is zero if there is no such listing.
+func (h *history) bounds(offset route.Offset) (absent, seen time.Time) {
+	i := h.firstAfter(offset)
+	if i > 0 {
+		absent = h.listings[i-1].last
+	}
+	if i < len(h.listings) {
+		seen = h.listings[i].first
+	}
+	return absent, seen
+}
+
+// position returns the offset of the first record that may be missing from the target, or NoOffset. It skips offsets
+// that are known to hold only transaction markers.
+func (h *history) position(p Progress) route.Offset {
+	offset := p.Acked
+	if offset < 0 {
+		offset = h.offset
+	}
+	if h.recordFrom >= 0 && h.recordFrom <= offset {
+		return max(offset, h.record.Offset)
+	}
+	return offset
+}
+
+// age returns the recovery point at the time p.At, or Unknown.
+func (h *history) age(p Progress) time.Duration {
+	offset := h.position(p)
+	if offset < 0 {
+		return Unknown
+	}
+	if p.CaughtUp && !h.failed && !h.hasRecord(offset) {
+		return 0
+	}
+	absent, seen := h.bounds(offset)
+	if seen.IsZero() && p.End <= offset && p.Oldest.IsZero() {
+		return h.ageWithoutLag(p, offset)
+	}
+	if seen.IsZero() && !absent.IsZero() && !h.failed && p.LaggingSince.After(absent) {
+		absent = p.LaggingSince // the record is newer than the latest listing, and the worker knows its arrival better
+	}
+	return h.ageOfRecord(p, offset, absent, seen)
+}
+
+// ageOfRecord returns the age of the missing record at offset. absent and seen are the results of bounds.
+func (h *history) ageOfRecord(p Progress, offset route.Offset, absent, seen time.Time) time.Duration {
+	appended := p.Oldest
+	if appended.IsZero() && h.record.Offset <= offset { // an earlier record stands in until the next measurement
+		appended = h.record.Time
+	}
+	if appended.Before(absent) { // also true for a missing timestamp
+		appended = absent
+	}
+	if !seen.IsZero() && (appended.After(seen) || appended.IsZero() && h.hasRecord(offset)) {
+		appended = seen
+	}
+	if appended.IsZero() {
+		return Unknown
+	}
+	return max(p.At.Sub(appended), time.Millisecond) // 0 would mean that no record is missing
+}
+
+// ageWithoutLag returns the recovery point of a partition for which no missing record is known.
+func (h *history) ageWithoutLag(p Progress, offset route.Offset) time.Duration {
+	if len(h.listings) == 0 {
+		return Unknown
+	}
+	latest := h.listings[len(h.listings)-1]
+	switch since := p.At.Sub(latest.last); {
+	case h.failed || p.SourceUnreachable || since > maxListingAge:
+		return max(since, time.Millisecond)
+	case p.Halted && offset > 0, h.offset > latest.end: // the offset may not refer to the records that the source has now
+		return Unknown
+	}
+	return 0
+}

@@ -1,0 +1,140 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/recoverypoint"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// measureInterval returns the interval at which the recovery point is measured and the progress is committed. It
+// follows the lag interval, except that uReplicator's default of five minutes would be too long.
+func (s *settings) measureInterval() time.Duration {
+	return min(cmp.Or(s.controller.Lag.Interval, recoverypoint.MaxInterval), recoverypoint.MaxInterval)
+}
+
+// measureProgress adds the jobs that measure the recovery point and commit to the progress group.
+func (c *Controller) measureProgress(p *process.Process, s *settings, checkpoints controller.Checkpoints) {
+	if !s.source.known() {
+		return
+	}
+	r := routeProgress{view: c.view, checkpoints: checkpoints, log: p.Log.Named("progress")}
+	p.Go(func(ctx context.Context) {
+		source := newKafka(s.source, "source", false, p.Log)
+		defer source.close()
+		c.view.recovery.Run(ctx, s.measureInterval(), r, source, r.log)
+	})
+	if s.progressGroup != "" {
+		p.Go(func(ctx context.Context) { publishProgress(ctx, p, s, r) })
+	}
+}
+
+// progress converts the report of a partition's owner. Without a recent report, the result has no offsets.
+func (r *reports) progress(p route.Partition, owner string, now time.Time) recoverypoint.Progress {
+	out := recoverypoint.Progress{Partition: p, Acked: route.NoOffset, End: route.NoOffset, At: now}
+	w := r.byWorker[owner]
+	if w == nil || w.index[p] == nil || now.Sub(w.at) > maxReportAge {
+		return out
+	}
+	one := w.index[p]
+	out.Acked, out.End, out.Halted = one.Acked, one.SourceEnd, one.State == api.StateHalted
+	out.SourceUnreachable = w.Unreachable == "source"
+	out.CaughtUp = one.State == api.StateMirroring && one.LagRecords == 0
+	out.Oldest, out.LaggingSince = secondsBefore(w.at, one.RecoveryPointSeconds), secondsBefore(w.at, one.LagSeconds)
+	if one.State == api.StateMirroring { // the worker has probably copied more records since its report
+		out.At = w.at
+	}
+	return out
+}
+
+// secondsBefore converts an age to a time. It returns the zero time if the age is 0 or unknown.
+func secondsBefore(t time.Time, age float64) time.Time {
+	if age <= 0 {
+		return time.Time{}
+	}
+	return t.Add(-time.Duration(age * float64(time.Second)))
+}
+
+// recoveryPointSeconds returns the recovery point of a partition in the given state, or -1 if it is unknown.
+func (v *view) recoveryPointSeconds(state string, p recoverypoint.Progress) float64 {
+	if state == api.StateStopped { // the source topic was deleted
+		return 0
+	}
+	if age := v.recovery.Age(p); age != recoverypoint.Unknown {
+		return age.Round(time.Millisecond).Seconds()
+	}
+	return -1
+}
+
+// routeProgress implements recoverypoint.Route.
+type routeProgress struct {
+	view        *view
+	checkpoints controller.Checkpoints // may be nil
+	log         hclog.Logger
+}
+
+// PartitionCount implements recoverypoint.Route.
+func (r routeProgress) PartitionCount() (n int) {
+	if t, err := r.view.controller.Term(); err == nil {
+		for _, topic := range t.State().Topics {
+			n += int(topic.Partitions)
+		}
+	}
+	return n
+}
+
+// Progress implements recoverypoint.Route.
+func (r routeProgress) Progress(ctx context.Context) []recoverypoint.Progress {
+	t, err := r.view.controller.Term()
+	if err != nil {
+		return nil
+	}
+	return r.of(ctx, t)
+}
+
+// of returns the progress of all partitions. It reads only the checkpoints of partitions that no worker reports.
+func (r routeProgress) of(ctx context.Context, t *controller.Term) []recoverypoint.Progress {
+	s, known, now := t.State(), r.view.workers.current(), time.Now()
+	parts := s.Partitions()
+	all, unreported := make([]recoverypoint.Progress, len(parts)), map[route.Partition]*recoverypoint.Progress{}
+	for i, p := range parts {
+		if all[i] = known.progress(p, s.Topics[p.Topic].Owner(p.Partition), now); all[i].Acked < 0 {
+			unreported[p] = &all[i]
+		}
+	}
+	if len(unreported) == 0 || r.checkpoints == nil {
+		return all
+	}
+	ctx, cancel := context.WithTimeout(ctx, recoverypoint.MaxInterval)
+	defer cancel()
+	stored, err := r.checkpoints.Load(ctx, slices.Collect(maps.Keys(unreported)))
+	if err != nil { // the lag measurement reports this failure
+		r.log.Debug("failed to read checkpoints; retrying", "error", err)
+	}
+	for p, progress := range unreported {
+		if c, ok := stored[p]; ok {
+			progress.Acked = c.SourceOffset
+		}
+		progress.NeverStarted = progress.Acked < 0 && err == nil
+	}
+	return all
+}
+
+// FirstRecords implements recoverypoint.Source.
+func (k *kafka) FirstRecords(ctx context.Context, ranges map[route.Partition]logscan.Range) (map[route.Partition]logscan.First, error) {
+	client, leaders, err := k.leaders(ctx, slices.Collect(maps.Keys(ranges)))
+	if err != nil {
+		return nil, err
+	}
+	return logscan.FirstRecords(ctx, client, leaders, ranges)
+}

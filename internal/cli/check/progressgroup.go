@@ -1,0 +1,40 @@
+package check
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/controller/progress"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+)
+
+// checkProgressGroup checks that the mirror may commit to route.progress_group. It commits nothing. topic is any
+// selected source topic.
+func (p *checker) checkProgressGroup(ctx context.Context, source, target *clusterInfo, topic string) {
+	group := p.file.Route.ProgressGroup
+	if group == "" {
+		return
+	}
+	found := result{OK, "route.progress_group (--progress-group)", group, "the mirror may commit its progress to this group on the source", ""}
+	contents, err := source.admin.InspectGroup(ctx, group)
+	if err == nil {
+		if err = progress.CheckUnused(contents, progress.Tag(p.file.RouteName(), target.id)); err != nil {
+			p.add(result{Error, found.Key, group, err.Error(), "choose a name that no consumer and no other route uses"})
+			return
+		}
+		err = source.admin.TryCommit(ctx, group, topic)
+	}
+	switch {
+	case cluster.Classify(err) == cluster.Authorization:
+		found.Severity, found.Reason = Error, err.Error()
+		found.Fix = "grant Read and Delete on the group on the source, or remove this setting"
+	case err != nil:
+		found = source.failure(found, err)
+	default:
+		// The broker checks the ACL before it looks for the group, and a request without partitions deletes nothing.
+		if err = source.admin.DeleteGroupOffsets(ctx, group, nil); cluster.Classify(err) == cluster.Authorization {
+			found.Severity, found.Reason = Warning, err.Error()
+			found.Fix = "grant Delete on the group; otherwise topics that are no longer mirrored show lag until their offsets expire"
+		}
+	}
+	p.add(found)
+}

@@ -1,0 +1,9 @@
+// Package failover tests on real brokers what an operator relies on when the source is lost: the recovery point, the
+// progress group, and that a Java consumer group continues on the target with exactly the next record. The package
+// contains only tests.
+//
+// A long test runs the consumer group scenario with MirrorMaker 2 too. With -write, it updates the table in
+// docs/comparison.md:
+//
+//	CAUSEWAY_LONG=1 go test ./test/failover -run TestRecordsReadAgain -write
+package failover
