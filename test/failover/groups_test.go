@@ -1,0 +1,128 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/javaclient"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// syncingMirror returns a mirror of the scenario's topics. It syncs the groups whose names start with
+// kafkatest.Name(t, name), and its own progress group has such a name too.
+func (s *scenario) syncingMirror(t *testing.T, name string, clustered bool, interval string) *mirror {
+	t.Helper()
+	more := fmt.Sprintf("sync: {groups: {include: [\"%[1]s.*\"], interval: %[2]s}}\n  progress_group: %[1]s-progress", kafkatest.Name(t, name), interval)
+	return newMirror(t, name, clustered, routeSpec{s.source.Bootstrap(), s.target.Bootstrap(), s.topics(), more})
+}
+
+// awaitCheckpoints waits until the stored checkpoints of the mirror are at the end of the source's logs.
+func (s *scenario) awaitCheckpoints(t *testing.T, m *mirror) {
+	t.Helper()
+	s.awaitEnds(t, m, func(p api.Partition) int64 { return int64(p.Committed) })
+}
+
+func (s *scenario) awaitEnds(t *testing.T, m *mirror, offset func(api.Partition) int64) {
+	t.Helper()
+	ends, err := kadm.NewClient(s.source.Client(t)).ListEndOffsets(t.Context(), s.topics()...)
+	require.NoError(t, errors.Join(err, ends.Error()))
+	m.awaitPartitions(t, len(s.topics())*partitions, func(p api.Partition) bool { return offset(p) == ends[p.Topic][p.Partition].Offset })
+}
+
+func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	target := kafkatest.Shared(t, kafkatest.Kafka3)
+	s := newScenario(t, kafkatest.Start(t, kafkatest.Options{Config: map[string]string{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+	}}), target)
+	s.produceCompacted(t, 400)
+	s.produce(t, 0, 200)
+
+	// The killed mirrors store no checkpoint before the kill, so they must find the offsets of their copies on the target.
+	killed := []*mirror{s.syncingMirror(t, "killed", false, "1s"), s.syncingMirror(t, "cluster", true, "1s")}
+	mirrors := append([]*mirror{s.syncingMirror(t, "plain", false, "1s")}, killed...)
+	for _, m := range killed {
+		m.commitInterval = "1h"
+	}
+	for _, m := range mirrors {
+		m.start(t)
+	}
+	for _, m := range killed {
+		s.awaitEnds(t, m, func(p api.Partition) int64 { return int64(p.Acked) })
+		m.kill(t)
+		m.commitInterval = "200ms"
+	}
+	s.produce(t, 200, 400)
+	for _, m := range killed {
+		m.start(t)
+	}
+	s.requireCheckOfProgressGroup(t, mirrors[0])
+	for _, m := range mirrors {
+		s.awaitCheckpoints(t, m)
+	}
+	killed[0].kill(t) // the next process has only the stored offset map
+	killed[0].start(t)
+
+	// In the transactional topic, the group stops inside a transaction, at a marker that an aborted transaction follows,
+	// at a marker that a committed transaction follows, and in the records that were written after the kill.
+	limits := map[string][]int{"part": {7, txnRecords, 2 * txnRecords, 233}, "zero": make([]int, partitions)}
+	want, before := s.all(t), map[string][]javaclient.Record{}
+	eachGroup := func(do func(m *mirror, group string, limits []int)) {
+		for _, m := range mirrors {
+			for kind := range limits {
+				do(m, kafkatest.Name(t, m.name)+"-"+kind, limits[kind])
+			}
+		}
+	}
+	eachGroup(func(_ *mirror, group string, limits []int) {
+		before[group] = s.readOnSource(t, group, map[string][]int{s.dense: limits, s.transactional: limits, s.compacted: limits})
+	})
+	admin := kadm.NewClient(target.Client(t))
+	eachGroup(func(m *mirror, group string, _ []int) { // the first offsets that reach the target must already be exact
+		await(t, func() error { _, err := s.syncedOffsets(t, admin, m.name, group); return err })
+	})
+	require.NoError(t, s.source.Broker(0).Kill())
+
+	eachGroup(func(m *mirror, group string, limits []int) {
+		t.Log("group", group)
+		require.Len(t, before[group], len(s.topics())*(limits[0]+limits[1]+limits[2]+limits[3]))
+		requireExact(t, want, processed(before[group], s.readOnTarget(t, m.name, group, nil)))
+		progress, err := committed(t, admin, kafkatest.Name(t, m.name)+"-progress")
+		require.NoError(t, err)
+		require.Empty(t, progress, "the progress group was synced to the target")
+	})
+}
+
+// requireCheckOfProgressGroup runs `causeway check` against the source's authorizer, with a progress group that is
+// usable, and with one that the principal may only describe.
+func (s *scenario) requireCheckOfProgressGroup(t *testing.T, m *mirror) {
+	t.Helper()
+	admin := kadm.NewClient(s.source.Client(t))
+	_, err := admin.CreateACLs(t.Context(), kadm.NewACLs().Groups("denied").ResourcePatternType(kadm.ACLPatternLiteral).
+		Allow("User:ANONYMOUS").AllowHosts("*").Operations(kadm.OpDescribe))
+	require.NoError(t, err)
+	check := func(group string) ([]byte, error) {
+		return exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), "check", "--config", filepath.Join(m.worker.Dir, "causeway.yaml"),
+			"--progress-group", group).CombinedOutput()
+	}
+	out, err := check("allowed")
+	require.NoError(t, err, "%s", out)
+	offsets, _ := committed(t, admin, "allowed") // some brokers return an error for an unknown group
+	require.Empty(t, offsets, "the check has committed an offset")
+	await(t, func() error { // the broker applies a new ACL asynchronously
+		if out, err = check("denied"); err == nil {
+			return fmt.Errorf("the check has passed: %s", out)
+		}
+		return nil
+	})
+	require.Contains(t, string(out), "GROUP_AUTHORIZATION_FAILED")
+}
