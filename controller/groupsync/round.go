@@ -6,18 +6,15 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/progress"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
-
-// progressPrefix starts the metadata of the offsets in a route's progress group, which has no consumers.
-const progressPrefix = "causeway-progress "
 
 // memory is what the syncer remembers about a group between rounds.
 type memory struct {
@@ -163,7 +160,7 @@ func (r *round) track(name string) bool {
 		m = &memory{current: r.start, written: map[route.Partition]*marker{}, reported: reported{}}
 	}
 	read, err := r.source.group(name)
-	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return strings.HasPrefix(c.Metadata, progressPrefix) })
+	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return progress.IsTag(c.Metadata) })
 	listed, exists := r.source.listing.Groups[name]
 	tracked := len(read) > 0
 	if err != nil {

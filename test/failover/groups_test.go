@@ -7,10 +7,16 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/controller/progress"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/javaclient"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -69,6 +75,7 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 	for _, m := range mirrors {
 		s.awaitCheckpoints(t, m)
 	}
+	s.awaitProgressGroup(t, kafkatest.Name(t, "plain")+"-progress")
 	killed[0].kill(t) // the next process has only the stored offset map
 	killed[0].start(t)
 
@@ -86,6 +93,7 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 	eachGroup(func(_ *mirror, group string, limits []int) {
 		before[group] = s.readOnSource(t, group, map[string][]int{s.dense: limits, s.transactional: limits, s.compacted: limits})
 	})
+	s.requireRealGroupIsProtected(t, kafkatest.Name(t, "plain")+"-part")
 	admin := kadm.NewClient(target.Client(t))
 	eachGroup(func(m *mirror, group string, _ []int) { // the first offsets that reach the target must already be exact
 		await(t, func() error { _, err := s.syncedOffsets(t, admin, m.name, group); return err })
@@ -96,10 +104,26 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 		t.Log("group", group)
 		require.Len(t, before[group], len(s.topics())*(limits[0]+limits[1]+limits[2]+limits[3]))
 		requireExact(t, want, processed(before[group], s.readOnTarget(t, m.name, group, nil)))
-		progress, err := committed(t, admin, kafkatest.Name(t, m.name)+"-progress")
+		synced, err := committed(t, admin, kafkatest.Name(t, m.name)+"-progress")
 		require.NoError(t, err)
-		require.Empty(t, progress, "the progress group was synced to the target")
+		require.Empty(t, synced, "the progress group was synced to the target")
 	})
+}
+
+// requireRealGroupIsProtected names a stopped consumer group as the progress group.
+func (s *scenario) requireRealGroupIsProtected(t *testing.T, group string) {
+	t.Helper()
+	log := events.NewLog(route.Route{}, "", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
+	admin := cluster.NewAdmin(cluster.Config{Name: "source", Bootstrap: s.source.Bootstrap()}, hclog.NewNullLogger())
+	defer admin.Close()
+	before, err := admin.GroupOffsets(t.Context(), group)
+	require.NoError(t, err)
+	state := progress.State{Tag: progress.Tag(route.Route{}, "target"), Offsets: map[route.Partition]route.Offset{{Topic: s.dense}: 400}}
+	progress.NewPublisher(group, admin, log).Publish(t.Context(), state)
+	after, err := admin.GroupOffsets(t.Context(), group)
+	require.NoError(t, err)
+	require.Equal(t, before, after)
+	require.Len(t, log.Since(0), 1)
 }
 
 // requireCheckOfProgressGroup runs `causeway check` against the source's authorizer, with a progress group that is
@@ -125,4 +149,16 @@ func (s *scenario) requireCheckOfProgressGroup(t *testing.T, m *mirror) {
 		return nil
 	})
 	require.Contains(t, string(out), "GROUP_AUTHORIZATION_FAILED")
+}
+
+func (s *scenario) awaitProgressGroup(t *testing.T, group string) {
+	t.Helper()
+	onSource := kadm.NewClient(s.source.Client(t))
+	await(t, func() error {
+		offsets, err := committed(t, onSource, group)
+		if len(offsets) != len(s.topics()) {
+			return fmt.Errorf("the progress group has the offsets %v: %w", offsets, err)
+		}
+		return nil
+	})
 }

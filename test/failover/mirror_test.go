@@ -55,6 +55,8 @@ type mirror struct {
 	address string // of the API
 	// commitInterval applies from the next start.
 	commitInterval string
+	// spill has the keys of worker.spill.
+	spill string
 	// worker is the process that copies records. controller is nil in standalone mode.
 	worker, controller *kafkatest.Program
 }
@@ -113,10 +115,10 @@ func (m *mirror) start(t *testing.T) {
 		if m.controller != nil && p == m.worker {
 			listen = "127.0.0.1:0"
 		}
-		text := m.route + m.cluster + fmt.Sprintf(`worker: {id: w1, memory: 128MiB, commit_interval: %s}
+		text := m.route + m.cluster + fmt.Sprintf(`worker: {id: w1, memory: 128MiB, commit_interval: %s, spill: {%s}}
 controller: {id: c1, lag_interval: 500ms, rebalance: {settle_time: 1s}}
 server: {listen: %q}
-`, m.commitInterval, listen)
+`, m.commitInterval, m.spill, listen)
 		require.NoError(t, os.WriteFile(filepath.Join(p.Dir, "causeway.yaml"), []byte(text), 0o600))
 		require.NoError(t, p.Start())
 	}

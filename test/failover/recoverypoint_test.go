@@ -58,7 +58,7 @@ func (w *watched) awaitAge(t *testing.T, least time.Duration, start time.Time) {
 func TestRecoveryPointInStandaloneMode(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, false, "")
-
+	w.spill = "max_bytes: 64MiB, memory_capacity: 0, overflow_timeout: 100ms"
 	w.produce(t, time.Now())
 	w.start(t)
 	w.awaitCopied(t, 2)
@@ -86,8 +86,18 @@ func TestRecoveryPointInStandaloneMode(t *testing.T) {
 	w.target.Broker(0).Proxy().Refuse()
 	w.produce(t, time.Now().Add(-24*time.Hour))
 	w.awaitAge(t, time.Second, time.Now())
+	t.Log("the backlog is spilled")
+	end := int64(6)
+	w.awaitPartitions(t, 1, func(p api.Partition) bool {
+		if p.SpilledBytes == 0 {
+			w.produce(t, time.Now())
+			end += 2
+		}
+		return p.SpilledBytes > 0
+	})
+	w.awaitAge(t, 2*time.Second, time.Now())
 	require.NoError(t, w.target.Broker(0).Proxy().Heal())
-	w.awaitCopied(t, 6)
+	w.awaitCopied(t, end)
 
 	t.Log("the source of an idle partition becomes unreachable")
 	w.source.Broker(0).Proxy().Refuse()
