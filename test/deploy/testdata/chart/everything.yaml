@@ -538,6 +538,21 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} cannot reach a cluster of route {{ $labels.route }}, or is making no progress. Mirroring on this process has partly or completely stopped."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayroutedegraded
+        - alert: CausewayRecoveryPointHigh
+          # Replace 300 with your recovery point objective in seconds.
+          expr: max by (route, topic) (causeway_recovery_point_seconds) > 300
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "If the source of route {{ $labels.route }} were lost now, topic {{ $labels.topic }} could lose the records of the last {{ $value | humanizeDuration }}."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrecoverypointhigh
+        - alert: CausewayRecoveryPointUnknown
+          expr: max by (route) (causeway_recovery_point_unknown_partitions) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The recovery point of {{ $value }} partitions of route {{ $labels.route }} is unknown. Any number of their records may be missing from the target."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrecoverypointunknown
         - alert: CausewayLagGrows
           expr: >-
             max by (route, topic) (causeway_lag_seconds) > 60
