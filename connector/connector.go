@@ -160,7 +160,7 @@ func (c *Connector) buildComponents() {
 		newAdmin(deps.Source, "loops"), newAdmin(deps.Target, "loops"), deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
-		Log: deps.Log, Events: deps.Events, Handler: deps.Handler,
+		Log: deps.Log, Events: deps.Events, Handler: deps.Handler, Store: deps.Store,
 		Source: c.source, Target: c.target, SourceAdmin: c.sourceAdmin, TargetAdmin: targetAdmin,
 	})
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)

@@ -86,7 +86,12 @@ func (m *Manager) WatchedConfigs(ctx context.Context, targets []string) map[stri
 
 // ReportChanges emits an event if a target topic differs from its cached snapshot. sources must not be empty.
 func (m *Manager) ReportChanges(ctx context.Context, target string, sources []string, now Snapshot) {
-	changes, before := m.updateCache(target, now)
+	changed, before := m.updateCache(target, now)
+	changedKeys := slices.DeleteFunc(watchedConfigs(), func(key string) bool { return changed[key] == "" })
+	var changes []string
+	for _, key := range m.withoutSynced(ctx, target, sources, now, changedKeys) {
+		changes = append(changes, fmt.Sprintf("%s is %s instead of %s", key, now.Configs[key], changed[key]))
+	}
 	if now.Partitions > before && !m.grewWithSource(ctx, sources, now.Partitions) {
 		changes = append(changes, fmt.Sprintf("%d partitions instead of %d", now.Partitions, before))
 	}
@@ -98,8 +103,8 @@ func (m *Manager) ReportChanges(ctx context.Context, target string, sources []st
 	}
 }
 
-// updateCache returns the configs that have changed, and the previous number of partitions.
-func (m *Manager) updateCache(target string, now Snapshot) (changes []string, partitions int32) {
+// updateCache returns the previous values of the configs that have changed, and the previous number of partitions.
+func (m *Manager) updateCache(target string, now Snapshot) (changes map[string]string, partitions int32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	cached := m.cache[target]
@@ -111,14 +116,14 @@ func (m *Manager) updateCache(target string, now Snapshot) (changes []string, pa
 	if now.Configs == nil {
 		now.Configs = was.Configs
 	}
-	cached.last = now
+	cached.last, changes = now, map[string]string{}
 	for _, key := range watchedConfigs() {
 		switch from, to := was.Configs[key], now.Configs[key]; {
 		case from == "" || from == to:
 		case key == maxMessageBytes && to == cached.raisedTo:
 			cached.raisedTo = ""
 		default:
-			changes = append(changes, fmt.Sprintf("%s is %s instead of %s", key, to, from))
+			changes[key] = from
 		}
 	}
 	return changes, was.Partitions

@@ -49,12 +49,27 @@ type configState struct {
 	reporter  bool     // this worker emits the topic's events
 	compared  bool     // a comparison has succeeded
 	conflicts []topicconfig.Conflict
-	err       error  // why the latest comparison failed; if set, conflicts holds an earlier result
-	reported  string // the reason of the latest event, or "" after a comparison without conflicts
+	syncing   []string // the keys of the conflicts that config sync will resolve or report
+	err       error    // why the latest comparison failed; if set, conflicts holds an earlier result
+	reported  string   // the reason of the latest event, or "" after a comparison without conflicts
 }
 
 // pending reports whether the topic's configs have not been compared yet because of a retriable error.
 func (s configState) pending() bool { return !s.compared && !rejected(s.err) }
+
+// syncRecheckInterval is how often a conflict that config sync should resolve is checked. The topic's partitions are
+// degraded until the worker has seen the change.
+const syncRecheckInterval = 5 * time.Second
+
+// due reports whether the topic should be compared before the next regular comparison.
+func (s configState) due() bool {
+	return s.pending() || len(s.syncing) > 0 && time.Since(s.readAt) >= syncRecheckInterval
+}
+
+// unsynced returns the conflicts that config sync does not handle. Only those are reported by the worker.
+func (s configState) unsynced() []topicconfig.Conflict {
+	return slices.DeleteFunc(slices.Clone(s.conflicts), func(c topicconfig.Conflict) bool { return slices.Contains(s.syncing, c.Key) })
+}
 
 // risk returns why the target topic might delete records earlier than the source, or "".
 func (s configState) risk(target string) string {
@@ -71,7 +86,7 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 	defer w.mu.Unlock()
 	last := w.byTarget[target]
 	if next.readAt.Before(last.readAt) { // a starting partition and the periodic comparison can overlap
-		next.readAt, next.conflicts, next.err = last.readAt, last.conflicts, last.err
+		next.readAt, next.conflicts, next.syncing, next.err = last.readAt, last.conflicts, last.syncing, last.err
 	}
 	next.compared = next.err == nil || last.compared
 	if next.err != nil {
@@ -80,7 +95,7 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 	switch {
 	case !next.reporter:
 	case next.err == nil:
-		next.reported = topicconfig.Describe(target, next.conflicts)
+		next.reported = topicconfig.Describe(target, next.unsynced())
 	case rejected(next.err):
 		next.reported = next.err.Error()
 	default:
@@ -139,7 +154,7 @@ func (w *ConflictMonitor) Run(ctx context.Context, interval, retryInterval time.
 			w.forget(w.assigned().Groups, now)
 			w.compare(ctx, ctx, w.targets(func(configState) bool { return true }))
 		case <-retry.C:
-			w.compare(ctx, ctx, w.targets(configState.pending))
+			w.compare(ctx, ctx, w.targets(configState.due))
 		case <-ctx.Done():
 			return
 		}
@@ -212,18 +227,22 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 		groups[target] = local[target]
 	}
 	sources := m.describeSources(ctx, groups)
-	configs, errs := describeConfigs(ctx, m.deps.TargetAdmin, targets)
+	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, targets)
 	meta, err := m.deps.Target.Metadata(ctx, targets...)
-	states := make(map[string]configState, len(targets))
+	states, synced := make(map[string]configState, len(targets)), m.syncedTopics(ctx)
 	for _, target := range targets {
 		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, errs[target])}
 		switch {
 		case err == nil && len(meta.Topics[target].Partitions) == 0: // the topic is missing; its partitions report the details
 			state.err = fmt.Errorf("target topic %s: %w", target, ErrUnknown)
 		case state.err == nil:
-			state.conflicts = m.cfg.Policy.Conflicts(sources[target].topics, topicconfig.Target{
-				Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target],
-			})
+			have := topicconfig.Target{Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target]}
+			state.conflicts = m.cfg.Policy.Conflicts(sources[target].topics, have)
+			for _, c := range state.conflicts {
+				if m.cfg.Policy.Changes(sources[target].topics, have)[c.Key] != "" && synced(target, meta.Topics[target].ID) {
+					state.syncing = append(state.syncing, c.Key)
+				}
+			}
 		}
 		states[target] = state
 	}

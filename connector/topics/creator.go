@@ -22,6 +22,8 @@ type Creator struct {
 	Defaults map[string]string
 	// ValidateOnly makes the broker validate the topics without creating them.
 	ValidateOnly bool
+	// BeforeCreate, if set, is called before each request. If it returns an error, the topics are not created.
+	BeforeCreate func(ctx context.Context, specs []cluster.TopicSpec) error
 }
 
 // Topic is a target topic to create.
@@ -131,6 +133,14 @@ func (c Creator) send(ctx context.Context, attempts []*attempt) {
 	create := c.Admin.CreateTopics
 	if c.ValidateOnly {
 		create = c.Admin.TryTopics
+	}
+	if c.BeforeCreate != nil {
+		if err := c.BeforeCreate(ctx, specsOf(attempts)); err != nil {
+			for _, a := range attempts {
+				a.Err = err
+			}
+			return
+		}
 	}
 	failed := create(ctx, specsOf(attempts)...)
 	for _, a := range attempts {

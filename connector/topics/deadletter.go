@@ -36,7 +36,7 @@ func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string,
 	if t := meta.Topics[topic]; len(t.Partitions) == 0 && m.cfg.Create && cluster.Classify(t.Err) != cluster.Authorization {
 		policy, keepAll := m.cfg.Policy.DeadLetter()
 		spec := Topic{Name: topic, Partitions: int32(len(pair.Target.Partitions)), Sources: []topicconfig.Source{keepAll}}
-		if err := m.create(ctx, policy, []Topic{spec}, Groups{topic: {source.Topic}})[topic]; err != nil {
+		if err := m.create(ctx, Creator{Policy: policy}, []Topic{spec}, Groups{topic: {source.Topic}})[topic]; err != nil {
 			return creationError(err)
 		}
 		if meta, err = m.deps.Target.Metadata(ctx, topic); err != nil {

@@ -42,7 +42,7 @@ func (m *Manager) RestoreCleanupPolicy(ctx context.Context, source, target strin
 		}
 	}()
 	if !changed {
-		configs, errs := describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
+		configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
 		for key, value := range compactWithDeleteRecords() {
 			if configs[target][key] != value {
 				return errs[target]

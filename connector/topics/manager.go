@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Config configures a Manager.
@@ -40,6 +41,7 @@ type Deps struct {
 	Log                      hclog.Logger
 	Events                   *events.Log
 	Handler                  *handler.Handler
+	Store                    offsets.DocumentStore
 	Source, Target           *wire.Client
 	SourceAdmin, TargetAdmin *cluster.Admin
 }
@@ -121,24 +123,23 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 		}
 	}
 	if len(specs) > 0 {
-		maps.Copy(failed, m.create(ctx, m.cfg.Policy, specs, groups))
+		maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: m.recordCreation}, specs, groups))
 	}
 	return failed
 }
 
-// create creates topics, reports the configs that the target rejected, and returns the errors by topic.
-func (m *Manager) create(ctx context.Context, policy topicconfig.Policy, specs []Topic, groups Groups) map[string]error {
+// create creates topics, reports the configs that the target rejected, and returns the errors by topic. It fills in
+// the fields of the Creator that describe the target cluster.
+func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, groups Groups) map[string]error {
 	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx) // the ACL for this request is optional; the Creator also works without the broker defaults
-	creator := Creator{
-		Admin: m.deps.TargetAdmin, Policy: policy, ReplicationFactor: m.cfg.ReplicationFactor,
-		Defaults: topicconfig.BrokerDefaults(broker),
-	}
+	creator.Admin, creator.ReplicationFactor = m.deps.TargetAdmin, m.cfg.ReplicationFactor
+	creator.Defaults = topicconfig.BrokerDefaults(broker)
 	failed := map[string]error{}
 	var reports []events.Event
 	for name, result := range creator.Create(ctx, specs) {
 		if result.Err != nil {
 			failed[name] = result.Err
-		} else if len(result.Rejected) > 0 {
+		} else if len(result.Rejected) > 0 && !creator.Policy.Enabled { // otherwise config sync retries and reports them
 			reports = append(reports, conflictEvent(groups[name][0], "the target topic was created without some of its configs",
 				fmt.Sprintf("target topic %s: the target rejected %s", name, Describe(result.Rejected))))
 		}

@@ -37,7 +37,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 	var configs map[string]map[string]string
 	var errs map[string]error
 	if m.cfg.Policy.NeedsSource() {
-		configs, errs = describeConfigs(ctx, m.deps.SourceAdmin, names)
+		configs, errs = m.describeConfigs(ctx, m.deps.SourceAdmin, names)
 	}
 	for target, sources := range merged {
 		var set sourceSet
@@ -83,10 +83,10 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 }
 
 // describeConfigs returns the configs that a topicconfig.Policy needs, or an error, for every topic.
-func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) (map[string]map[string]string, map[string]error) {
+func (m *Manager) describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) (map[string]map[string]string, map[string]error) {
 	configs, errs := map[string]map[string]string{}, map[string]error{}
 	for chunk := range slices.Chunk(names, MaxPerRequest) {
-		described, failed := admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), chunk...)
+		described, failed := admin.DescribeTopicConfigs(ctx, m.cfg.Policy.Keys(), chunk...)
 		maps.Copy(configs, described)
 		maps.Copy(errs, failed)
 	}
@@ -98,7 +98,7 @@ func describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) 
 // determine that timestamp. It is also false if the source denies DescribeConfigs, which is reported separately by a
 // config_conflict event.
 func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Time) (since int64, known bool, err error) {
-	configs, errs := describeConfigs(ctx, m.deps.SourceAdmin, []string{source})
+	configs, errs := m.describeConfigs(ctx, m.deps.SourceAdmin, []string{source})
 	if rejected(errs[source]) {
 		return 0, false, nil
 	}

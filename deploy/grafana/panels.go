@@ -53,7 +53,7 @@ func from(value any, color string) object { return object{"value": value, "color
 
 // rows returns the dashboard's rows in display order.
 func rows() []row {
-	return []row{overview(), topics(), workers(), dataPath(), spill(), groupSync(), coordination(), process(), gateway()}
+	return []row{overview(), topics(), workers(), dataPath(), spill(), groupSync(), metaSync(), coordination(), process(), gateway()}
 }
 
 func overview() row {
@@ -140,6 +140,18 @@ func dataPath() row {
 			query{"sum by (instance) (increase(causeway_duplicates_avoided_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
 		graph("Slow partitions", "short", "Partitions that were moved to a separate connection because their responses were slow.",
 			query{"sum by (instance) (increase(causeway_slow_partitions_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
+	}}
+}
+
+func metaSync() row {
+	return row{"Topic config and ACL sync", []panel{
+		graph("Sync age", "s", "Time since the last successful round. Alert: CausewaySyncStale.",
+			query{"max by (route, kind) (causeway_sync_age_seconds" + ofRoute + ")", "{{route}}: {{kind}}"}),
+		graph("Remaining differences", "short", "By status. Blocked changes need an operator. Alert: CausewaySyncBlocked.",
+			query{"sum by (kind, status) (causeway_sync_pending_changes" + ofRoute + ")", "{{kind}}: {{status}}"}),
+		graph("Sync changes and failures", "short", "Applied changes and failed rounds per interval.",
+			query{"sum by (kind) (increase(causeway_sync_changes_total" + ofRoute + rate + "))", "{{kind}}: changes"},
+			query{"sum by (kind) (increase(causeway_sync_failures_total" + ofRoute + rate + "))", "{{kind}}: failed rounds"}),
 	}}
 }
 

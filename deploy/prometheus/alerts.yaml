@@ -78,6 +78,22 @@ groups:
         annotations:
           summary: "Topic {{ $labels.topic }} of route {{ $labels.route }} is being mirrored, but its data on the target is at risk ({{ $labels.kind }})."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataatrisk
+      - alert: CausewaySyncStale
+        # The second condition keeps the alert quiet if a long discover_interval is the only reason for the age.
+        expr: >-
+          max by (route, kind) (causeway_sync_age_seconds) > 600
+          and sum by (route, kind) (increase(causeway_sync_failures_total[30m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Route {{ $labels.route }} has not synced its {{ $labels.kind }} for more than 10 minutes. Changes on the source are missing on the target."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaysyncstale
+      - alert: CausewaySyncBlocked
+        expr: max by (route, kind) (causeway_sync_pending_changes{status="blocked"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Route {{ $labels.route }} cannot apply {{ $value }} changes to the {{ $labels.kind }} of its target. The target differs from the source until an operator acts."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaysyncblocked
       - alert: CausewayPartitionUnmirrored
         expr: >-
           count by (route) (causeway_controller_lag_records > 0 unless on (route, topic, partition) causeway_lag_records) > 0

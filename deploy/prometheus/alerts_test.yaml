@@ -255,6 +255,25 @@ tests:
           - {labels: '{alertname="CausewayNoLeader"}', value: 2}
           - {labels: '{alertname="CausewaySuspended"}', value: 1}
 
+  - name: config sync is blocked and ACL sync fails, but withheld ACLs and a long interval are normal
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="c1"}', values: "1x30"}
+      - {series: 'causeway_sync_age_seconds{route="r",instance="c1",kind="acls"}', values: "0+60x30"}
+      - {series: 'causeway_sync_failures_total{route="r",instance="c1",kind="acls"}', values: "0+2x30"}
+      - {series: 'causeway_sync_age_seconds{route="r",instance="c1",kind="configs"}', values: "0+60x30"}
+      - {series: 'causeway_sync_failures_total{route="r",instance="c1",kind="configs"}', values: "0x30"}
+      - {series: 'causeway_sync_pending_changes{route="r",instance="c1",kind="configs",status="blocked"}', values: "2x30"}
+      - {series: 'causeway_sync_pending_changes{route="r",instance="c1",kind="acls",status="withheld"}', values: "9x30"}
+    promql_expr_test:
+      - eval_time: 5m
+        expr: 'count by (alertname, kind) (ALERTS{alertstate="firing"})'
+        exp_samples: []
+      - eval_time: 15m
+        expr: 'count by (alertname, kind) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewaySyncStale",kind="acls"}', value: 1}
+          - {labels: '{alertname="CausewaySyncBlocked",kind="configs"}', value: 1}
   - name: expiring certificates, a full disk, restarts and missing metrics
     interval: 1m
     input_series:

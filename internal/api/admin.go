@@ -167,6 +167,7 @@ func (s *Server) adminRoutes(mux *router) {
 		"POST " + partition + "/reset":            onPartition(s.resetPartition),
 		"GET /api/v1/dead-letters/{topic}":        s.listDeadLetters,
 		"POST /api/v1/dead-letters/{topic}/retry": s.retryDeadLetters,
+		"GET /api/v1/sync/plan":                   s.syncPlan,
 		"GET /api/v1/backup":                      backup,
 		"POST /api/v1/restore":                    command(restore),
 	} {

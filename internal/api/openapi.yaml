@@ -290,6 +290,29 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/sync/plan:
+    get:
+      operationId: getSyncPlan
+      summary: List the differences in topic configs and ACLs between the source and the target, also if sync is disabled. Both clusters are read again for each page.
+      tags: [read]
+      x-roles: [standalone, controller]
+      parameters:
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/after'}
+        - name: sort
+          in: query
+          description: The field to sort by. Prefix it with - for descending order.
+          allowEmptyValue: true
+          schema:
+            type: string
+            enum:
+              [status, -status]
+        - {$ref: '#/components/parameters/filter'}
+      responses:
+        '200': {description: 'A page of the plan. If a cluster cannot be read, the error field of configs or acls is set.', content: {application/json: {schema: {$ref: '#/components/schemas/SyncPlan'}}}}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/dead-letters/{topic}:
     parameters: [{$ref: '#/components/parameters/topic'}]
     get:
@@ -656,6 +679,33 @@ components:
         target_offset: {$ref: '#/components/schemas/Offset'}
         exact: {type: boolean, description: 'True if target_offset is exactly the offset of the first record at or after the source offset (or of the next record to be written). If false, target_offset may be too low but is never too high.'}
         reason: {type: string, description: Why the target offset is unknown or not exact.}
+    SyncPlan:
+      type: object
+      required: [items, next, configs, acls]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/SyncChange'}}
+        next: {$ref: '#/components/schemas/Next'}
+        configs: {$ref: '#/components/schemas/SyncState'}
+        acls: {$ref: '#/components/schemas/SyncState'}
+    SyncState:
+      type: object
+      required: [enabled, error]
+      properties:
+        enabled: {type: boolean}
+        last_sync: {type: string, format: date-time, description: The end of the last successful round. Absent if the current leader has had none.}
+        error: {type: string, description: 'Why the differences are unknown, or empty.'}
+    SyncChange:
+      type: object
+      required: [kind, action, topic, name, current, desired, status, reason]
+      properties:
+        kind: {type: string, enum: [configs, acls]}
+        action: {type: string, enum: [set, create, delete]}
+        topic: {type: string, description: The target topic of a config. Empty for an ACL.}
+        name: {type: string, description: 'The config key, * for all configs of the topic, or the ACL as text.'}
+        current: {type: string, description: The value of the config on the target.}
+        desired: {type: string, description: The value that the config should have.}
+        status: {type: string, enum: [pending, waiting, withheld, skipped, blocked], description: The next round applies a pending change if sync is enabled. A blocked change needs an operator.}
+        reason: {type: string, description: Why the change is not pending.}
     DeadLetterList:
       type: object
       required: [items, next]
@@ -853,7 +903,7 @@ components:
         [topic_discovered, partitions_added, topic_deleted, route_degraded, route_recovered, disk_full, source_truncated, range_skipped,
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, offsets_diverged, lease_lost, worker_joined, worker_lost,
-         rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, group_sync_failed,
+         rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, acl_sync_failed, group_sync_failed,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
          pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed]

@@ -147,6 +147,9 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		deps.Leadership = cmp.Or[Leadership](lead, leader{fakeAdmin{}})
 		l, _ := deps.Leadership.(leader)
 		deps.DeadLetters, _ = l.admin.(DeadLetterStore)
+		if admin, _ := l.admin.(fakeAdmin); admin.err == nil {
+			deps.SyncPlanner = fakeSyncPlanner{}
+		}
 	}
 	deps.Translator, deps.Groups = fakeTranslator{}, fakeGroups{}
 	s, err := New(cfg, deps)
@@ -396,6 +399,7 @@ func TestSortKeysMatchOpenAPI(t *testing.T) {
 	for path, names := range map[string][]string{
 		"/api/v1/topics": topicLister().sortNames(), "/api/v1/partitions": partitionLister().sortNames(),
 		"/api/v1/excluded-topics": excludedLister().sortNames(), "/api/v1/workers": workerLister().sortNames(),
+		"/api/v1/sync/plan":            changeLister().sortNames(),
 		"/api/v1/dead-letters/{topic}": deadLetterLister().sortNames(), "/api/v1/offsets/translate": translationLister().sortNames(),
 		"/api/v1/groups": groupLister().sortNames(),
 	} {

@@ -89,6 +89,8 @@ type Deps struct {
 	Groups GroupSyncer
 	// CommitCheckpoints makes the worker commit its checkpoints now. It is set only on a worker of a cluster.
 	CommitCheckpoints func(context.Context)
+	// SyncPlanner is nil if the controller has no configuration file.
+	SyncPlanner SyncPlanner
 	// Translator translates source offsets to target offsets. If it is nil, the endpoint is not registered.
 	Translator Translator
 	// Session returns the worker's current ZooKeeper session, or "" while the worker is not a cluster member. Every

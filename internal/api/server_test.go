@@ -127,7 +127,7 @@ func TestResponses(t *testing.T) {
 		{"wait too long", "GET", "/api/v1/wait?topic=orders&timeout=24h", 422, []string{`10m0s`}, nil},
 		{"bad since", "GET", "/api/v1/events?since=x&wait=y&sort=type", 422, []string{`since`, `wait`, `sort`}, nil},
 		{"bad after", "GET", "/api/v1/events?after=x", 422, []string{`after`}, nil},
-		{"unknown type", "GET", "/api/v1/events?type=partition_haltd&limit=x", 422, []string{`"code":"invalid"`, `type \"partition_haltd\": must be one of acl_synced, `, `partition_halted`, `limit \"x\"`}, nil},
+		{"unknown type", "GET", "/api/v1/events?type=partition_haltd&limit=x", 422, []string{`"code":"invalid"`, `type \"partition_haltd\": must be one of acl_sync_failed, `, `partition_halted`, `limit \"x\"`}, nil},
 		{"known type without events", "GET", "/api/v1/events?type=lease_lost", 200, []string{`"items":[]`}, nil},
 		{"two errors", "GET", "/api/v1/topics?limit=x&sort=colour", 422, []string{`limit`, `colour`}, nil},
 		{"no such path", "GET", "/api/v1/nothing", 404, []string{`"code":"not_found"`}, nil},

@@ -37,6 +37,7 @@ type routeFlags struct {
 	progressGroup              string
 	createTopics               bool
 	preserveOffsets            bool
+	syncACLs                   bool
 }
 
 // workerFlags holds the flags that configure the process.
@@ -90,6 +91,7 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	set.DurationVar(&f.commitInterval, "commit-interval", d.Worker.CommitInterval.Duration(), "how often checkpoints are committed")
 	set.BoolVar(&f.createTopics, "create-topics", d.Route.Topics.Create, "create missing topics on the target")
 	set.BoolVar(&f.preserveOffsets, "preserve-offsets", false, "give records the same offsets on the target as on the source, by padding empty target partitions")
+	set.BoolVar(&f.syncACLs, "sync-acls", d.Route.Sync.ACLs.Enabled, "copy topic and group ACLs to the target; write permissions are withheld")
 	choices(cmd, "start", "earliest", "latest")
 	choices(cmd, "delivery", "exactly-once", "at-least-once")
 	choices(cmd, "isolation", "read_committed", "read_uncommitted")
@@ -203,6 +205,7 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "commit-interval", conf.Duration(f.commitInterval), &s.Worker.CommitInterval)
 	override(f, "create-topics", f.createTopics, &s.Route.Topics.Create)
 	override(f, "preserve-offsets", f.preserveOffsets, &s.Route.PreserveOffsets)
+	override(f, "sync-acls", f.syncACLs, &s.Route.Sync.ACLs.Enabled)
 	override(f, "log-level", f.logLevel, &s.Log.Level)
 	override(f, "log-format", f.logFormat, &s.Log.Format)
 	return errors.Join(f.size("memory", f.memory, &s.Worker.Memory), f.size("spill-max", f.spillMax, &s.Worker.Spill.MaxBytes),

@@ -69,7 +69,13 @@ type Route struct {
 // Sync defines what the route copies in addition to records.
 type Sync struct {
 	Groups  GroupSync          `yaml:"groups"`
-	Configs topicconfig.Policy `yaml:"configs"` // exceptions to the [topic configs](topic-configs.md) that are copied and compared
+	Configs topicconfig.Policy `yaml:"configs"` // which [topic configs](topic-configs.md) are copied, synced and compared
+	ACLs    ACLSync            `yaml:"acls"`
+}
+
+// ACLSync configures [ACL sync](acl-sync.md).
+type ACLSync struct {
+	Enabled bool `yaml:"enabled"` // whether to copy the ACLs of mirrored topics and of consumer groups to the target
 }
 
 // GroupSync selects the consumer groups whose [offsets are synced](consumer-groups.md) to the target.
@@ -212,7 +218,7 @@ func Default() File {
 			Start:  "earliest", Isolation: "read_committed", Delivery: route.ExactlyOnce, On: defaultPolicies(), DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
 
 			TransactionStallTimeout: seconds(30),
-			Sync:                    Sync{Groups: GroupSync{Interval: seconds(5)}},
+			Sync:                    Sync{Configs: topicconfig.Policy{Enabled: true}, Groups: GroupSync{Interval: seconds(5)}},
 		},
 		Worker: Worker{
 			Streams: 4, Fetchers: 4, Memory: 256 << 20, InFlight: "auto", AckWindow: 1,

@@ -48,6 +48,7 @@ func (f *File) ValidateRoute() error {
 		TopicErrors(r.Topics.Validate()),
 		validateReplicationFactor(r.Topics.ReplicationFactor),
 		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
+		r.validateExistingTopics(),
 		f.ValidateModes(),
 		r.Sync.Groups.validate(),
 		Positive("route.transaction_stall_timeout", r.TransactionStallTimeout),
@@ -355,4 +356,19 @@ func validateStart(text string) error {
 // SameCluster reports whether two lists of bootstrap servers have an address in common.
 func SameCluster(a, b []string) bool {
 	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
+}
+
+// validateExistingTopics rejects the values of route.sync.configs.existing_topics that have no effect, or that would
+// make two routes overwrite each other's changes.
+func (r *Route) validateExistingTopics() error {
+	const key = "route.sync.configs.existing_topics"
+	switch {
+	case !r.Sync.Configs.ExistingTopics:
+	case !r.Sync.Configs.Enabled:
+		return InvalidValue(key, "true", "has no effect, because route.sync.configs.enabled is false")
+	case r.Loops == LoopsDrop:
+		return InvalidValue(key, "true", "cannot be combined with route.loops: drop, because the routes in both directions "+
+			"would overwrite each other's topic configs")
+	}
+	return nil
 }

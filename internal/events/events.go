@@ -71,6 +71,7 @@ const (
 	ConfigSynced      Type = "config_synced"
 	ConfigConflict    Type = "config_conflict"
 	ACLSynced         Type = "acl_synced"
+	ACLSyncFailed     Type = "acl_sync_failed"
 	GroupSyncFailed   Type = "group_sync_failed"
 )
 
@@ -82,7 +83,7 @@ func Types() []Type {
 		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
 		LoopRejected, LoopsUnseen, OffsetsDiverged,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
-		GroupSyncFailed,
+		ACLSyncFailed, GroupSyncFailed,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
 	}

@@ -29,6 +29,11 @@ const rewriteHeadroom = 64 << 10
 // For a new topic, pass the result of BrokerDefaults, or nil if the defaults are unknown.
 func (p Policy) Desired(sources []Source, target Target) map[string]string {
 	desired := merge(sources, target.Partitions)
+	for _, key := range p.Include {
+		if value := commonValue(sources, key); value != "" && !slices.Contains(copiedKeys(), key) {
+			desired[key] = value
+		}
+	}
 	policy, overridden := p.Overrides[CleanupPolicy]
 	mayDelete := p.excludes(CleanupPolicy) || overridden && parseCleanup(policy).deletes
 	// The source topic uses only compaction, so its retention configs have no effect. The target topic may delete by
@@ -52,6 +57,14 @@ func (p Policy) Desired(sources []Source, target Target) map[string]string {
 	maps.DeleteFunc(desired, func(key, _ string) bool { return p.excludes(key) })
 	maps.Copy(desired, p.Overrides)
 	return desired
+}
+
+// commonValue returns the value of a config if all source topics have the same one, and otherwise "".
+func commonValue(sources []Source, key string) string {
+	if len(sources) == 0 || slices.ContainsFunc(sources, func(s Source) bool { return s.Configs[key] != sources[0].Configs[key] }) {
+		return ""
+	}
+	return sources[0].Configs[key]
 }
 
 func (s Source) reencoded() bool { return s.Rewritten || legacyFormat(s.Configs) }

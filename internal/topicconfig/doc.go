@@ -3,7 +3,8 @@
 //
 // Policy.Desired returns the configs for a new target topic. Policy.Conflicts lists the configs of an existing target
 // topic that differ from the source in a dangerous way. A topic with the desired configs has no conflict, unless an
-// override causes the conflict.
+// override causes the conflict. Policy.Changes returns what config sync must change on an existing topic, and a Record
+// shows whether the route created that topic.
 //
 // All inputs are effective values, as DescribeConfigs returns them for a topic: the broker has already resolved its
 // defaults and their synonyms. BrokerDefaults does the same for a topic that does not exist yet. A key that is missing

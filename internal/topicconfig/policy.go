@@ -13,7 +13,14 @@ import (
 
 // Policy holds the exceptions to the rule that a target topic has the configs of its source topic.
 type Policy struct {
-	// Overrides are topic configs, such as min.insync.replicas, that are set on every created topic. They replace the
+	// Enabled keeps the configs of the topics that the route created in step with the source. If it is false, configs
+	// are copied only when a topic is created.
+	Enabled bool `yaml:"enabled"`
+	// ExistingTopics also changes the configs of target topics that the route did not create.
+	ExistingTopics bool `yaml:"existing_topics"`
+	// Include lists topic configs, such as segment.ms, that are copied in addition to the default ones.
+	Include []string `yaml:"include"`
+	// Overrides are topic configs, such as min.insync.replicas, that are set on every created or synced topic. They replace the
 	// source's values. A difference from the source is not reported as a conflict if the target topic has the
 	// override's value.
 	Overrides map[string]string `yaml:"overrides"`
@@ -39,10 +46,39 @@ func (p Policy) Validate() error {
 				i, key, strings.Join(Keys(), ", ")))
 		}
 	}
+	for i, key := range p.Include {
+		if reason := p.invalidInclude(key); reason != "" {
+			errs = append(errs, fmt.Errorf("include[%d] %q: %s", i, key, reason))
+		}
+	}
 	return errors.Join(errs...)
 }
 
-// ownedByTarget matches the Apache Kafka topic configs that are never copied from the source. Excluding such a config
+// invalidInclude returns why a config cannot be copied from the source, or "" if it can.
+func (p Policy) invalidInclude(key string) string {
+	switch {
+	case p.excludes(key):
+		return "the config is also listed in exclude; remove one of the two entries"
+	case slices.Contains(copiedKeys(), key):
+		return ""
+	case neverCopied.MatchString(key):
+		return "the config is never copied, because the right value depends on the target cluster; set it in overrides"
+	case !ownedByTarget.MatchString(key):
+		return "not a topic config of Apache Kafka (patterns are not supported); set a vendor's config in overrides"
+	}
+	return ""
+}
+
+// neverCopied matches the configs that depend on the target's brokers, and the configs that Desired chooses itself.
+var neverCopied = regexp.MustCompile(`^(min\.insync\.replicas|unclean\.leader\.election\.enable|` +
+	`(local\.retention|remote|(leader|follower)\.replication|message\.timestamp|message\.format)\.[a-z.]+)$`)
+
+// Keys lists every config of a source topic that the policy reads.
+func (p Policy) Keys() []string {
+	return slices.Compact(slices.Sorted(slices.Values(append(Keys(), p.Include...))))
+}
+
+// ownedByTarget matches the Apache Kafka topic configs that are not copied by default. Excluding such a config
 // is harmless.
 var ownedByTarget = regexp.MustCompile(`^(min\.insync\.replicas|unclean\.leader\.election\.enable|preallocate|` +
 	`min\.cleanable\.dirty\.ratio|index\.interval\.bytes|file\.delete\.delay\.ms|message\.downconversion\.enable|` +
@@ -83,7 +119,7 @@ func (p Policy) excludes(key string) bool { return slices.Contains(p.Exclude, ke
 // NeedsSource reports whether any config of the target topic is copied from the source topic. If none is copied, the
 // source's configs need not be read.
 func (p Policy) NeedsSource() bool {
-	return slices.ContainsFunc(copiedKeys(), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
+	return slices.ContainsFunc(append(copiedKeys(), p.Include...), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
 }
 
 // RetainedSince returns the oldest record timestamp, in milliseconds, that the target's time-based retention must keep.

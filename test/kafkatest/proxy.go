@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/causeway-mirror/causeway/internal/kafkad"
 )
 
@@ -29,6 +31,7 @@ type Proxy struct {
 	ended bool               // guarded by mu
 
 	newest     map[int16]int16 // guarded by mu; see LimitVersions
+	observe    func(kmsg.Key)  // see CountRequests
 	brokerPort int             // guarded by mu; see advertiseInsteadOf
 }
 

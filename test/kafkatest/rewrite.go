@@ -7,7 +7,9 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,6 +20,20 @@ func (p *Proxy) LimitVersions(newest map[int16]int16) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.newest = newest
+}
+
+// CountRequests counts the requests with the given API keys on new plaintext connections. It replaces an earlier
+// counter.
+func (p *Proxy) CountRequests(keys ...kmsg.Key) *atomic.Int64 {
+	count := &atomic.Int64{}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.observe = func(key kmsg.Key) {
+		if slices.Contains(keys, key) {
+			count.Add(1)
+		}
+	}
+	return count
 }
 
 // advertiseInsteadOf makes the proxy replace the broker's port with the proxy's port in responses. Clients then keep
@@ -43,12 +59,13 @@ func (p *Proxy) rewriting(client, server net.Conn) (c, s net.Conn) {
 		replace := replacePort(p.brokerPort, int(netip.MustParseAddrPort(p.addr).Port()))
 		rewriters[kmsg.Metadata], rewriters[kmsg.FindCoordinator], rewriters[kmsg.DescribeCluster] = replace, replace, replace
 	}
+	observe := p.observe
 	p.mu.Unlock()
-	if len(rewriters) == 0 {
+	if len(rewriters) == 0 && observe == nil {
 		return client, server
 	}
 	pending := &sync.Map{} // correlation ID (uint32) to func([]byte) []byte
-	return &requestTap{Conn: client, in: bufio.NewReader(client), rewriters: rewriters, pending: pending},
+	return &requestTap{Conn: client, in: bufio.NewReader(client), rewriters: rewriters, pending: pending, observe: observe},
 		&responseTap{Conn: server, in: bufio.NewReader(server), pending: pending}
 }
 
@@ -58,6 +75,7 @@ type requestTap struct {
 
 	in        *bufio.Reader
 	rewriters map[kmsg.Key]rewriter
+	observe   func(kmsg.Key) // may be nil
 	pending   *sync.Map
 	left      int // bytes of the current frame that were not read yet
 }
@@ -70,6 +88,9 @@ func (r *requestTap) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		r.left = 4 + int(binary.BigEndian.Uint32(head))
+		if r.observe != nil {
+			r.observe(kmsg.Key(binary.BigEndian.Uint16(head[4:])))
+		}
 		if rewrite := r.rewriters[kmsg.Key(binary.BigEndian.Uint16(head[4:]))]; rewrite != nil {
 			version := int16(binary.BigEndian.Uint16(head[6:]))
 			r.pending.Store(binary.BigEndian.Uint32(head[8:]), func(frame []byte) []byte { return rewrite(frame, version) })

@@ -134,6 +134,14 @@ await check("add, move, reset and remove", CLUSTER, "topics", async (page) => {
   await see(page, "offset reset by an operator: latest");
 });
 
+await check("the sync plan shows why a change is blocked, and can be filtered", CLUSTER, "sync", async (page) => {
+  await page.locator("tbody tr", { hasText: "blocked" }).getByText("POLICY_VIOLATION").waitFor();
+  await page.getByLabel("Filter").fill("withheld");
+  await page.keyboard.press("Enter");
+  await page.getByText("POLICY_VIOLATION").waitFor({ state: "hidden" });
+  await see(page, "User:shop WRITE");
+});
+
 await check("drain and enable a worker, and list rebalances", CLUSTER, "workers", async (page) => {
   await press(page, "Drain mirror-2");
   await press(page, "Drain");
@@ -278,7 +286,7 @@ await check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
 });
 
-for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["groups", "groups"], ["group", "groups/shipping"], ["workers", "workers"], ["events", "events"]]) {
+for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["groups", "groups"], ["group", "groups/shipping"], ["sync", "sync"], ["workers", "workers"], ["events", "events"]]) {
   await check("on a phone, dark: " + name, CLUSTER, hash, async (page) => {
     await page.locator(".panel").first().waitFor();
     await page.locator("tbody tr, .event").first().waitFor();
@@ -310,6 +318,7 @@ async function screenshots(directory) {
     ["groups", UNHEALTHY, "groups", {}],
     ["group", UNHEALTHY, "groups/analytics", {}],
     ["workers", UNHEALTHY, "workers", {}],
+    ["sync", UNHEALTHY, "sync", {}],
     ["events", UNHEALTHY, "events", {}],
   ]) {
     await check("screenshot: " + name, site, hash, async (page) => {

@@ -252,7 +252,8 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 	cfg.ProtectReads = access.protectReads
 	deps := api.Deps{
 		Log: hclog.NewNullLogger(), Mirror: c, Events: c.log, Registry: reg, Leadership: lead, DeadLetters: c, Groups: &fakeGroups{},
-		Identity: api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
+		SyncPlanner: fakeSyncPlanner{},
+		Identity:    api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
 	}
 	if role == "standalone" {
 		deps.Leadership = leader{c}

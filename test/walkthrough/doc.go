@@ -6,6 +6,8 @@
 // cluster commands in docs/cli.md. These run against in-memory clusters: the README, docs/cli.md, docs/api.md,
 // docs/consumer-groups.md, docs/gateway.md, docs/troubleshooting.md and docs/events.md.
 //
+// docs/acl-sync.md runs against two real brokers that have authorizers.
+//
 // Other packages cover the rest:
 //   - test/deploy runs the commands in docs/runbook.md, and the command lines in the files of docs/deploy.md and in the
 //     Helm chart.

@@ -126,9 +126,10 @@ func (s *site) do(t *testing.T, b block) {
 func (s *site) runToCompletion(t *testing.T, c command) {
 	t.Helper()
 	args := strings.Split(s.localize(strings.Join(c.words[1:], "\x00")), "\x00")
+	program := s.binary(t, c.words[0]) // the build must not count against the timeout
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	run := exec.CommandContext(ctx, s.binary(t, c.words[0]), args...)
+	run := exec.CommandContext(ctx, program, args...)
 	run.Dir = s.dir // shared, so that a command can read files that an earlier command wrote
 	run.Env = append(os.Environ(), s.environ...)
 	out, err := run.CombinedOutput()

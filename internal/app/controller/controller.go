@@ -40,6 +40,7 @@ type Controller struct {
 	deadLetters *deadLetterStore
 	groups      api.GroupSyncer // nil if group sync is off
 	offsets     translator
+	syncPlanner api.SyncPlanner // nil without a configuration file
 }
 
 // New adds a controller to a process. The caller must have called p.LoadHandler and validated f. New does no network
@@ -79,7 +80,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	if s.chaperone != "" {
 		inputs.Workload = &chaperone{address: s.chaperone, tier: s.route.Source, client: &http.Client{Timeout: workerTimeout}, topics: c.topics}
 	}
-	err := c.addGroupSync(p, s, deps.Checkpoints, &inputs)
+	err := errors.Join(c.addGroupSync(p, s, deps.Checkpoints, &inputs), c.addMetaSync(p, s, deps.Checkpoints, &inputs))
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +109,10 @@ func (c *Controller) topics() map[string]int32 {
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	return api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Groups: c.groups, Translator: c.offsets, Peers: c.peers}
+	return api.Deps{
+		Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Groups: c.groups, Translator: c.offsets,
+		SyncPlanner: c.syncPlanner, Peers: c.peers,
+	}
 }
 
 // Run takes part in leader election until ctx ends. Unreachable services are retried, so any error is an internal

@@ -65,6 +65,7 @@ func fromOptions(args []string) (settings, error) {
 		return settings{}, legacyflags.Invalid("federated_enabled", "true", "federated mode is not supported yet; remove this option and start separate workers for each route")
 	}
 	s := settings{File: config.Default(), hostname: v.String("worker_hostname")}
+	s.Route.Sync.Configs.Enabled = false // a controller with uReplicator's options does not sync, so the worker reports all conflicts
 	for _, name := range withoutEffect() {
 		if v.IsSet(name) {
 			v.Warn("-%s has no effect", name)

@@ -220,7 +220,7 @@ func TestCheckReportsMissingACLs(t *testing.T) {
 	l := newFixture(t,
 		append(opts(on("healthy", read, describe, configs), on("unread", describe, configs), on("unwritten", read, describe, configs),
 			on("no-configs", read, describe), on("fresh", read, describe, configs)), kfake.SeedTopics(2, "fresh")),
-		opts(on("healthy", read, write, describe, configs), on("unread", read, write, describe, configs), on("unwritten", describe, configs),
+		opts(on("healthy", read, write, describe, configs, kmsg.ACLOperationAlterConfigs), on("unread", read, write, describe, configs), on("unwritten", describe, configs),
 			on("no-configs", read, write, describe, configs)))
 	sasl := ", sasl: {mechanism: SCRAM-SHA-256, username: mirror, password: s3cret}"
 	r := l.check(t, l.file(t, `include: [healthy, unread, unwritten, no-configs, fresh, hidden]`, sasl, ""))
@@ -230,6 +230,7 @@ func TestCheckReportsMissingACLs(t *testing.T) {
 	requireFinding(t, r, Error, targetACLKey, "no Write", "unwritten")
 	requireFinding(t, r, Error, targetACLKey, "no Read", "unwritten")
 	requireFinding(t, r, Warning, sourceACLKey, "no DescribeConfigs", "no-configs")
+	requireFinding(t, r, Warning, targetACLKey, "no AlterConfigs", "no-configs", "unread", "unwritten")
 	requireFinding(t, r, Error, targetACLKey, "no Describe", "fresh")
 	require.NotContains(t, fmt.Sprint(r.Findings), "healthy")
 	require.NotContains(t, fmt.Sprint(r.Findings), "s3cret")

@@ -87,6 +87,8 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		p.checkClocks(ctx, source, target, pairs)
 		p.checkProgressGroup(ctx, source, target, pairs[0].Source)
 		p.checkLoops(ctx, source, target, pairs)
+		p.checkConfigSync(pairs)
+		p.checkACLSync(ctx, source, target, pairs)
 		p.checkIDExpiration(ctx, target)
 		p.add(result{OK, "route.topics", strconv.Itoa(len(pairs)), "topics checked", ""})
 	}

@@ -95,7 +95,7 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 
 // replaceTopicConfigs changes configs on a broker before Kafka 2.3. Its AlterConfigs request resets every config that
 // the request omits, so the request must repeat the topic's other overrides. They are read immediately before the
-// write, because a change that somebody else makes in between is lost.
+// write, because a change that another client makes in between is lost.
 func (s *session) replaceTopicConfigs(topic string, changes map[string]string, validateOnly bool) error {
 	resource := &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic}
 	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{resource}, sarama.DescribeConfigsOptions{})

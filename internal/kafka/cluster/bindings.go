@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,6 +35,23 @@ func (b Binding) String() string {
 		pattern = "prefix "
 	}
 	return fmt.Sprintf("%s %s %s on %s %s%s from host %s", permission, b.Principal, b.Operation, b.Resource, pattern, b.Name, b.Host)
+}
+
+// Prefix returns the prefix of a prefixed ACL, and "" for a wildcard ACL. It returns false for an ACL that names one
+// resource.
+func (b Binding) Prefix() (string, bool) {
+	if !b.Prefixed {
+		return "", b.Name == "*"
+	}
+	return b.Name, true
+}
+
+// Matches reports whether the ACL applies to the resource with the given name.
+func (b Binding) Matches(name string) bool {
+	if prefix, isPattern := b.Prefix(); isPattern {
+		return strings.HasPrefix(name, prefix)
+	}
+	return b.Name == name
 }
 
 func (b Binding) creation() *sarama.AclCreation {

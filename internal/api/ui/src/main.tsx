@@ -14,6 +14,7 @@ import { clusters } from "./diagram";
 import { Placeholder, attentionStates } from "./components";
 import { type ViewLocation, useLocation } from "./router";
 import "./style.css";
+import { Sync } from "./sync";
 import { Topic } from "./topic";
 import { Topics } from "./topics";
 import { now } from "./api";
@@ -23,6 +24,7 @@ const views: [string, string][] = [
   ["", "Overview"],
   ["topics", "Topics"],
   ["groups", "Groups"],
+  ["sync", "Sync"],
   ["events", "Events"],
   ["workers", "Workers"],
 ];
@@ -122,6 +124,7 @@ function View({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Eleme
   if (view === "topics") return <Topics status={status} loc={loc} />;
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;
   if (view === "groups") return <Groups status={status} loc={loc} />;
+  if (view === "sync") return <Sync status={status} loc={loc} />;
   if (view === "events") return <Events events={events} loc={loc} />;
   if (view === "workers") return <Workers status={status} workers={workers} events={events} />;
   return <p>This page does not exist.</p>;

@@ -1,0 +1,204 @@
+package metasync
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+)
+
+// acl parses text such as "allow alice read topic orders". A name that ends with "+" is a prefix.
+func acl(text string) cluster.Binding {
+	f := strings.Fields(text)
+	b := cluster.Binding{Deny: f[0] == "deny", Principal: "User:" + f[1], Host: "*"}
+	b.Operation, _ = kmsg.ParseACLOperation(f[2])
+	b.Resource, _ = kmsg.ParseACLResourceType(f[3])
+	b.Name, b.Prefixed = strings.CutSuffix(f[4], "+")
+	return b
+}
+
+// acls parses a list that is separated by semicolons.
+func acls(text string) (all []cluster.Binding) {
+	for one := range strings.SplitSeq(text, ";") {
+		if strings.TrimSpace(one) != "" {
+			all = append(all, acl(one))
+		}
+	}
+	return all
+}
+
+// renamedRoute mirrors orders and orders2 to a.orders and a.orders2.
+func renamedRoute() *aclInput {
+	in := &aclInput{
+		principal: "User:mirror", owned: map[cluster.Binding]bool{}, origins: map[string][]string{"local": nil},
+		prefixes: map[string]string{"": "a.", "ord": "a.ord"},
+	}
+	for _, name := range []string{"orders", "orders2"} {
+		in.topics = append(in.topics, &mirrored{name: "a." + name, sources: []Topic{{Source: name}}})
+		in.origins["a."+name] = []string{name}
+	}
+	return in
+}
+
+func TestACLPlan(t *testing.T) {
+	t.Parallel()
+	const literals = "pending create allow u read topic a.orders; pending create allow u read topic a.orders2"
+	merge := func(in *aclInput) {
+		in.topics[0].sources = append(in.topics[0].sources, Topic{Source: "secret"})
+		in.origins["a.orders"] = []string{"orders", "secret"}
+	}
+	for name, tc := range map[string]struct {
+		source, owned, foreign, want string
+		change                       func(*aclInput)
+	}{
+		"a literal ACL is renamed, and other resources are ignored": {
+			source: "allow u read topic orders; allow u read topic other; allow u alter cluster kafka-cluster",
+			want:   "pending create allow u read topic a.orders",
+		},
+		"writes are withheld": {
+			source: "allow u all topic orders; allow v write topic ord+",
+			want: `pending create allow u read topic a.orders; pending create allow u describeconfigs topic a.orders;
+				withheld create allow u all topic a.orders; withheld create allow v write topic a.ord+`,
+		},
+		"promotion releases the writes of its own topic only": {
+			source: "allow v write topic ord+", change: func(in *aclInput) { in.topics[0].sources[0].Promoted = true },
+			want: "pending create allow v write topic a.orders; withheld create allow v write topic a.ord+",
+		},
+		"a prefix and a wildcard get the prefix of the rename": {
+			source: "allow u read topic ord+; deny v read topic *",
+			want:   "pending create allow u read topic a.ord+; pending create deny v read topic a.+",
+		},
+		"a prefix that matches a foreign topic is replaced": {
+			source: "allow u read topic ord+", owned: "allow u read topic a.ord+",
+			change: func(in *aclInput) { in.origins["a.ordinary"] = nil },
+			want:   literals + "; pending delete allow u read topic a.ord+",
+		},
+		"a prefix that matches the copy of another source topic": {
+			source: "allow u read topic ord+", change: func(in *aclInput) { in.origins["a.ordinary"] = []string{"secret"} }, want: literals,
+		},
+		"a wildcard without a target prefix": {
+			source: "allow u read topic *", change: func(in *aclInput) { in.prefixes = nil }, want: literals,
+		},
+		"a prefix with an exception for a topic that is not mirrored yet": {
+			source: "allow u read topic ord+; deny u read topic orders3", want: literals,
+		},
+		"a DENY follows a topic that is mapped out of the prefix": {
+			source: "deny u read topic ord+", change: func(in *aclInput) { in.topics[1].name = "mapped" },
+			want: "pending create deny u read topic a.ord+; pending create deny u read topic mapped",
+		},
+		"a merged topic needs the ALLOW on every source": {
+			source: "allow u read topic orders; allow v read topic orders; allow v read topic secret; deny w read topic secret", change: merge,
+			want: `skipped create allow u read topic a.orders; pending create allow v read topic a.orders;
+				pending create deny w read topic a.orders`,
+		},
+		"a DENY never locks the mirror out, and leaving it out grants nothing": {
+			source: "deny mirror write topic orders; deny * read topic orders; allow u read topic orders; allow u read topic orders2",
+			want: `skipped create deny mirror write topic a.orders; skipped create deny * read topic a.orders;
+				blocked create allow u read topic a.orders; pending create allow u read topic a.orders2`,
+		},
+		"a topic that is being padded is not readable": {
+			source: "allow u read topic ord+", change: func(in *aclInput) { in.topics[0].waiting = "padding" },
+			want: "waiting create allow u read topic a.orders; pending create allow u read topic a.orders2",
+		},
+		"group ACLs keep their names": {
+			source: "allow u read group bill+; allow u read group __causeway.route", want: "pending create allow u read group bill+",
+		},
+		"an old target gets no prefixed group ACL, and no ALLOW without its DENY": {
+			source: "deny u read group bill+; allow u read group billing", change: func(in *aclInput) { in.literalOnly = true },
+			want: "skipped create deny u read group bill+; blocked create allow u read group billing",
+		},
+		"only revoked ACLs of this route are deleted": {
+			source: "allow keep read topic orders", foreign: "allow w read topic a.orders",
+			owned: "allow keep read topic a.orders; allow u read topic a.orders; allow u read group g; allow u read topic a.unmirrored",
+			want:  "pending delete allow u read topic a.orders; pending delete allow u read group g",
+		},
+		"an empty source deletes nothing": {owned: "allow u read topic a.orders", want: "blocked delete allow u read topic a.orders"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := renamedRoute()
+			in.source, in.target = acls(tc.source), acls(tc.owned+";"+tc.foreign)
+			for _, b := range acls(tc.owned) {
+				in.owned[b] = true
+			}
+			if tc.change != nil {
+				tc.change(in)
+			}
+			var want, got []string
+			for line := range strings.SplitSeq(tc.want, ";") {
+				f := strings.Fields(line)
+				want = append(want, fmt.Sprint(f[0], " ", f[1], " ", acl(strings.Join(f[2:], " "))))
+			}
+			for _, c := range planACLs(in) {
+				got = append(got, fmt.Sprint(c.Status, " ", c.Action, " ", c.binding))
+			}
+			require.ElementsMatch(t, want, got)
+		})
+	}
+}
+
+// Each route of a ring copies group ACLs to the next cluster. A revoked ACL must disappear everywhere, also if all
+// routes read before any of them writes.
+func TestRevokedACLIsNotCopiedBackByAnotherRoute(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{2, 3} {
+		for _, simultaneous := range []bool{false, true} {
+			clusters, owned := make([]map[cluster.Binding]bool, size), make([]map[cluster.Binding]bool, size)
+			for i := range size {
+				clusters[i] = map[cluster.Binding]bool{acl("allow admin alter cluster kafka-cluster"): true}
+				owned[i] = map[cluster.Binding]bool{}
+			}
+			first, second := acl("allow u read group g"), acl("allow v read group h")
+			clusters[0][first], clusters[1][second] = true, true
+			settleRing(clusters, owned, simultaneous)
+			require.True(t, clusters[1][first] || clusters[0][second], "one of the routes must copy group ACLs")
+			delete(clusters[0], first)
+			delete(clusters[1], second)
+			settleRing(clusters, owned, simultaneous)
+			for i := range size {
+				require.False(t, clusters[i][first] || clusters[i][second], "cluster %d of %d, simultaneous: %t", i, size, simultaneous)
+			}
+		}
+	}
+}
+
+// settleRing runs several rounds of the routes from each cluster to the next.
+func settleRing(clusters, owned []map[cluster.Binding]bool, simultaneous bool) {
+	list := func(i int) []cluster.Binding { return slices.Collect(maps.Keys(clusters[i])) }
+	for range 10 {
+		var writes []func()
+		for from := range slices.Backward(clusters) {
+			to := (from + 1) % len(clusters)
+			changes := planACLs(&aclInput{
+				source: list(from), target: list(to), sourceID: strconv.Itoa(from), targetID: strconv.Itoa(to), owned: owned[from],
+			})
+			writes = append(writes, func() { applyTo(clusters[to], owned[from], changes) })
+			if !simultaneous {
+				writes[len(writes)-1]()
+			}
+		}
+		for _, write := range writes {
+			write()
+		}
+	}
+}
+
+func applyTo(target, owned map[cluster.Binding]bool, changes []Change) {
+	for i := range changes {
+		switch c := &changes[i]; {
+		case c.Status != Pending:
+		case c.Action == Create:
+			target[c.binding], owned[c.binding] = true, true
+		default:
+			delete(target, c.binding)
+			delete(owned, c.binding)
+		}
+	}
+}

@@ -1,0 +1,205 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// ownedFormat is the key of an ACL in the table of the ACLs that the route has created. docs/formats.md describes it.
+const ownedFormat = "%d %t %q %q %q %d %t"
+
+func ownedKey(b cluster.Binding) string {
+	return fmt.Sprintf(ownedFormat, b.Resource, b.Prefixed, b.Name, b.Principal, b.Host, b.Operation, b.Deny)
+}
+
+func (s *Syncer) ownedTable() offsets.Table[struct{}] {
+	return offsets.Table[struct{}]{Store: s.deps.Store, Name: "created-acls"}
+}
+
+// readOwned returns the ACLs that the route has created.
+func (s *Syncer) readOwned(ctx context.Context) (map[cluster.Binding]bool, error) {
+	owned := map[cluster.Binding]bool{}
+	if s.deps.Store == nil {
+		return owned, nil
+	}
+	rows, err := s.ownedTable().Load(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read which ACLs the route created: %w", err)
+	}
+	for key := range rows {
+		var b cluster.Binding
+		if _, err := fmt.Sscanf(key, ownedFormat, &b.Resource, &b.Prefixed, &b.Name, &b.Principal, &b.Host, &b.Operation, &b.Deny); err != nil {
+			return nil, fmt.Errorf("read which ACLs the route created: row %s: %w: %w", key, offsets.ErrCorrupt, err)
+		}
+		owned[b] = true
+	}
+	return owned, nil
+}
+
+// setOwned adds ACLs to the table of created ACLs, or removes them.
+func (s *Syncer) setOwned(ctx context.Context, bindings []cluster.Binding, owned bool) error {
+	keys := make([]string, len(bindings))
+	for i, b := range bindings {
+		keys[i] = ownedKey(b)
+	}
+	if err := s.ownedTable().Update(ctx, keys, func(string, struct{}, bool) (struct{}, bool) { return struct{}{}, owned }); err != nil {
+		return fmt.Errorf("store which ACLs the route created: %w", err)
+	}
+	return nil
+}
+
+// aclRound is one round of ACL sync.
+type aclRound struct {
+	*Syncer
+
+	changes []Change
+	failed  map[string]bool // the principals for which a change has failed
+}
+
+// planAllACLs reads the ACLs of both clusters and plans the changes.
+func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) {
+	source, err := s.deps.Source.Admin.Bindings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	target, err := s.deps.Target.Admin.Bindings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	in := &aclInput{
+		source: source.All, target: target.All, sourceID: now.source.ClusterID, targetID: now.target.ClusterID,
+		topics: now.topics, origins: now.origins(), principal: s.deps.Principal(), dropLoops: s.cfg.DropLoops,
+		literalOnly: target.LiteralOnly,
+	}
+	if in.owned, err = s.readOwned(ctx); err != nil {
+		return nil, err
+	}
+	if !target.LiteralOnly {
+		if in.prefixes, err = s.targetPrefixes(ctx, source.All); err != nil {
+			return nil, err
+		}
+	}
+	return &aclRound{Syncer: s, changes: planACLs(in), failed: map[string]bool{}}, nil
+}
+
+// origins returns aclInput.origins.
+func (now *snapshot) origins() map[string][]string {
+	origins := make(map[string][]string, len(now.target.Topics))
+	for name := range now.target.Topics {
+		origins[name] = slices.Collect(maps.Keys(now.records[name].Sources))
+	}
+	for _, m := range now.topics {
+		for _, t := range m.sources {
+			origins[m.name] = append(origins[m.name], t.Source)
+		}
+	}
+	return origins
+}
+
+// targetPrefixes returns aclInput.prefixes. It omits a prefix if the rename does not keep prefixes. It also omits a
+// prefix under which the mirror may not describe every topic, because such a prefix could match topics that the
+// mirror cannot see. A broker denies a Metadata request for such a name even if the topic does not exist.
+func (s *Syncer) targetPrefixes(ctx context.Context, source []cluster.Binding) (map[string]string, error) {
+	const probe = "causeway-prefix-probe"
+	probes := map[string]string{}
+	for _, b := range source {
+		if prefix, isPattern := b.Prefix(); isPattern && b.Resource == kmsg.ACLResourceTypeTopic {
+			if name := s.deps.TargetName(prefix + probe); strings.HasSuffix(name, probe) && name != probe {
+				probes[prefix] = name
+			}
+		}
+	}
+	prefixes := map[string]string{}
+	if len(probes) == 0 {
+		return prefixes, nil
+	}
+	meta, err := s.deps.Target.Client.Metadata(ctx, slices.Compact(slices.Sorted(maps.Values(probes)))...)
+	if err != nil {
+		return nil, err
+	}
+	for prefix, name := range probes {
+		if cluster.Classify(meta.Topics[name].Err) != cluster.Authorization {
+			prefixes[prefix] = strings.TrimSuffix(name, probe)
+		}
+	}
+	return prefixes, nil
+}
+
+func (r *aclRound) plan() []Change { return r.changes }
+
+// apply changes the ACLs in an order in which no principal has more access than it has before or afterwards, and in
+// which an ACL is replaced without a gap. After a failure, the later steps for that principal wait for the next round.
+func (r *aclRound) apply(ctx context.Context) (err error) {
+	for _, step := range []struct {
+		action Action
+		deny   bool
+	}{{Create, true}, {Create, false}, {Delete, false}, {Delete, true}} {
+		var changes []*Change
+		for i := range r.changes {
+			if c := &r.changes[i]; c.Status == Pending && c.Action == step.action && c.binding.Deny == step.deny && !r.mustWait(c) {
+				changes = append(changes, c)
+			}
+		}
+		if step.action == Create {
+			err = cmp.Or(err, r.create(ctx, changes))
+		} else {
+			err = cmp.Or(err, r.delete(ctx, changes))
+		}
+		for _, c := range changes {
+			if c.Status != applied {
+				r.failed[c.binding.Principal] = true
+			}
+		}
+	}
+	return err
+}
+
+func (r *aclRound) mustWait(c *Change) bool {
+	return r.failed[c.binding.Principal] || r.failed[anyPrincipal] || c.binding.Principal == anyPrincipal && len(r.failed) > 0
+}
+
+func bindingsOf(changes []*Change) []cluster.Binding {
+	bindings := make([]cluster.Binding, len(changes))
+	for i, c := range changes {
+		bindings[i] = c.binding
+	}
+	return bindings
+}
+
+// create records ACLs and then creates them, so that a crash cannot leave an ACL that the route would never delete. If
+// the target rejects an ACL, its record is removed, so that the route does not claim an ACL that an operator creates
+// instead.
+func (r *aclRound) create(ctx context.Context, changes []*Change) (err error) {
+	if err = r.setOwned(ctx, bindingsOf(changes), true); err != nil {
+		return err
+	}
+	failed := r.deps.Target.Admin.CreateBindings(ctx, bindingsOf(changes))
+	var rejected []cluster.Binding
+	for _, c := range changes {
+		if err = cmp.Or(err, c.finish(failed[c.binding])); c.Status == Blocked {
+			rejected = append(rejected, c.binding)
+		}
+	}
+	return cmp.Or(r.setOwned(ctx, rejected, false), err)
+}
+
+// delete deletes ACLs and then removes their records.
+func (r *aclRound) delete(ctx context.Context, changes []*Change) (err error) {
+	failed := r.deps.Target.Admin.DeleteBindings(ctx, bindingsOf(changes))
+	var deleted []cluster.Binding
+	for _, c := range changes {
+		if err = cmp.Or(err, c.finish(failed[c.binding])); c.Status == applied {
+			deleted = append(deleted, c.binding)
+		}
+	}
+	return cmp.Or(r.setOwned(ctx, deleted, false), err)
+}

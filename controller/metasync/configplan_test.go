@@ -1,0 +1,126 @@
+package metasync
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// configs returns the effective configs of a topic with the given key=value overrides.
+func configs(text string) map[string]string {
+	all := map[string]string{}
+	for pair := range strings.FieldsSeq(`cleanup.policy=delete retention.ms=1000 retention.bytes=-1 max.message.bytes=100
+		message.timestamp.type=CreateTime min.insync.replicas=1 segment.ms=50 min.cleanable.dirty.ratio=0.5 ` + text) {
+		key, value, _ := strings.Cut(pair, "=")
+		all[key] = value
+	}
+	return all
+}
+
+func createdTopic(source, target string) *topicConfigs {
+	ids := map[string]route.TopicID{"orders": {1}}
+	return &topicConfigs{
+		mirrored: &mirrored{name: "copy", sources: []Topic{{Source: "orders"}}, copied: ids},
+		from:     []topicconfig.Source{{Partitions: 1, Configs: configs(source)}}, sourceIDs: ids,
+		target: topicconfig.Target{Partitions: 1, Configs: configs(target)}, targetID: route.TopicID{2},
+		record: topicconfig.Record{Created: route.TopicID{2}, Sources: ids},
+	}
+}
+
+func statuses(changes []Change) (all []string) {
+	for i := range changes {
+		all = append(all, string(changes[i].Status)+":"+changes[i].Name+"="+changes[i].Desired)
+	}
+	return all
+}
+
+func TestConfigPlan(t *testing.T) {
+	t.Parallel()
+	recreateSource := func(t *topicConfigs) { t.sourceIDs = map[string]route.TopicID{"orders": {9}} }
+	creating := func(overrides map[string]string) func(*topicConfigs) {
+		return func(t *topicConfigs) {
+			t.record, t.overrides = topicconfig.Record{Creating: []string{"cleanup.policy", "retention.ms"}}, overrides
+		}
+	}
+	for name, tc := range map[string]struct {
+		source, target, want string
+		cfg                  Config
+		change               func(*topicConfigs)
+	}{
+		"the target's own configs stay":   {source: "segment.ms=7 message.timestamp.type=LogAppendTime", target: "min.insync.replicas=2"},
+		"a shorter retention is followed": {source: "retention.ms=5", want: "pending:retention.ms=5"},
+		"another spelling is no difference": {
+			source: "cleanup.policy=compact,delete", target: "cleanup.policy=delete,compact",
+			cfg: Config{Configs: topicconfig.Policy{Overrides: map[string]string{"min.cleanable.dirty.ratio": "0.50"}}},
+		},
+		"include, exclude and overrides": {
+			source: "segment.ms=7 retention.ms=5", want: "pending:min.insync.replicas=2 pending:segment.ms=7",
+			cfg: Config{Configs: topicconfig.Policy{
+				Include: []string{"segment.ms"}, Exclude: []string{"retention.ms"}, Overrides: map[string]string{"min.insync.replicas": "2"},
+			}},
+		},
+		"a recreated target topic belongs to its owner": {
+			source: "retention.ms=5", change: func(t *topicConfigs) { t.targetID = route.TopicID{9} }, want: "skipped:retention.ms=5",
+		},
+		"a topic is owned after a crash that followed its creation": {
+			source: "retention.ms=5", change: creating(configs("")), want: "pending:retention.ms=5",
+		},
+		"a topic that an operator created after a failed creation is not owned": {
+			source: "retention.ms=5", change: creating(map[string]string{"retention.ms": "1000"}), want: "skipped:retention.ms=5",
+		},
+		"an existing topic keeps its timestamp type": {
+			source: "retention.ms=5", target: "message.timestamp.type=LogAppendTime", change: creating(nil),
+			cfg: Config{Configs: topicconfig.Policy{ExistingTopics: true}}, want: "pending:retention.ms=5",
+		},
+		"a topic that is being padded waits": {
+			source: "cleanup.policy=compact", change: func(t *topicConfigs) { t.waiting = "padding" }, want: "waiting:cleanup.policy=compact",
+		},
+		"a recreated source topic does not delete the old records": {
+			source: "retention.ms=5 max.message.bytes=200", change: recreateSource, want: "pending:max.message.bytes=200 blocked:retention.ms=5",
+		},
+		"two changes that are destructive only together": {
+			source: "retention.ms=5 cleanup.policy=compact,delete", target: "retention.ms=-1 cleanup.policy=compact", change: recreateSource,
+			want: "blocked:cleanup.policy=compact,delete pending:retention.ms=5",
+		},
+		"a source topic without an ID was seen to be missing": {
+			source: "retention.ms=5", want: "blocked:retention.ms=5", change: func(t *topicConfigs) {
+				t.sourceIDs, t.copied = map[string]route.TopicID{"orders": {}}, nil
+				t.record.Sources = t.sourceIDs
+				t.record = sourceMissing(t.record, "orders")
+			},
+		},
+		"the size limit is not lowered": {source: "max.message.bytes=50", want: "withheld:max.message.bytes=50"},
+		"promotion applies the rest": {
+			source: "max.message.bytes=50 message.timestamp.type=LogAppendTime", change: func(t *topicConfigs) { t.sources[0].Promoted = true },
+			want: "pending:max.message.bytes=50 pending:message.timestamp.type=LogAppendTime",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			topic := createdTopic(tc.source, tc.target)
+			if tc.change != nil {
+				tc.change(topic)
+			}
+			for range 2 { // storing the record must not change the plan
+				var changes []Change
+				changes, topic.record = planConfigs(tc.cfg, topic)
+				require.ElementsMatch(t, strings.Fields(tc.want), statuses(changes))
+				topic.copied = topic.sourceIDs // the workers resume in a recreated topic
+			}
+		})
+	}
+}
+
+func TestSyncFollowsARecreatedSourceAfterTheOperatorHasAgreed(t *testing.T) {
+	t.Parallel()
+	agreed := createdTopic("retention.ms=5", "retention.ms=5")
+	agreed.record.Sources = map[string]route.TopicID{"orders": {9}}
+	later := createdTopic("retention.ms=3", "retention.ms=5")
+	_, later.record = planConfigs(Config{}, agreed)
+	changes, _ := planConfigs(Config{}, later)
+	require.Equal(t, []string{"pending:retention.ms=3"}, statuses(changes))
+}

@@ -1,0 +1,232 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// topicsPerRequest limits the size of a DescribeConfigs response.
+const topicsPerRequest = 500
+
+// configRound is one round of config sync.
+type configRound struct {
+	*Syncer
+
+	now     *snapshot
+	changes []Change
+	inputs  map[string]*topicConfigs      // by target topic
+	records map[string]topicconfig.Record // the next records of the mirrored topics
+	err     error                         // the first retriable error of a single topic
+}
+
+// described holds the configs of some topics, or the reasons why they are unknown.
+type described struct {
+	settings map[string]cluster.TopicSettings
+	failed   map[string]error
+}
+
+func describe(ctx context.Context, admin *cluster.Admin, keys, topics []string) described {
+	d := described{settings: map[string]cluster.TopicSettings{}, failed: map[string]error{}}
+	for chunk := range slices.Chunk(topics, topicsPerRequest) {
+		settings, failed := admin.DescribeTopicSettings(ctx, keys, chunk...)
+		maps.Copy(d.settings, settings)
+		maps.Copy(d.failed, failed)
+	}
+	return d
+}
+
+// planAllConfigs reads the configs of both clusters and plans the changes.
+func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot) (round, error) {
+	var sources, targets []string
+	for _, m := range now.topics {
+		if len(now.target.Topics[m.name].Partitions) == 0 {
+			continue
+		}
+		targets = append(targets, m.name)
+		for _, t := range m.sources {
+			sources = append(sources, t.Source)
+		}
+	}
+	// All configs of the target are read, because a record can list configs that the current policy no longer sets.
+	to, from := describe(ctx, s.deps.Target.Admin, nil, targets), described{}
+	if s.cfg.Configs.NeedsSource() {
+		from = describe(ctx, s.deps.Source.Admin, s.cfg.Configs.Keys(), sources)
+	}
+	// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could be
+	// taken for those of the old topic.
+	var err error
+	if now.source, err = s.deps.Source.Client.Metadata(ctx); err != nil {
+		return nil, err
+	}
+	r := &configRound{Syncer: s, now: now, inputs: map[string]*topicConfigs{}, records: map[string]topicconfig.Record{}}
+	for _, m := range now.topics {
+		r.records[m.name] = now.records[m.name]
+		if t := r.input(m, from, to); t != nil {
+			changes, next := planConfigs(s.cfg, t)
+			r.changes, r.inputs[m.name], r.records[m.name] = append(r.changes, changes...), t, next
+		}
+	}
+	return r, nil
+}
+
+// input returns the input for planning one topic. If a part of it is unknown, input lists the reason in the plan and
+// returns nil.
+func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
+	target := r.now.target.Topics[m.name]
+	t := &topicConfigs{
+		mirrored: m, record: r.now.records[m.name], sourceIDs: map[string]route.TopicID{},
+		target:   topicconfig.Target{Partitions: int32(len(target.Partitions)), Configs: to.settings[m.name].Effective},
+		targetID: target.ID, overrides: to.settings[m.name].Overrides,
+	}
+	if len(target.Partitions) == 0 {
+		r.changes = append(r.changes, m.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
+		return nil
+	}
+	err := to.failed[m.name]
+	for _, topic := range m.sources {
+		source := r.now.source.Topics[topic.Source]
+		if len(source.Partitions) == 0 {
+			r.records[m.name] = sourceMissing(t.record, topic.Source)
+			reason := "source topic " + topic.Source + " does not exist, or the principal may not describe it"
+			r.changes = append(r.changes, m.change("*", Skipped, reason))
+			return nil
+		}
+		err = cmp.Or(err, from.failed[topic.Source])
+		t.sourceIDs[topic.Source] = source.ID
+		t.from = append(t.from, topicconfig.Source{
+			Name: topic.Source, Partitions: int32(len(source.Partitions)), Rewritten: topic.Rewritten,
+			Configs: from.settings[topic.Source].Effective,
+		})
+	}
+	if err != nil {
+		r.unreadable(t, err)
+		return nil
+	}
+	return t
+}
+
+// unreadable lists a topic whose configs cannot be read. It causes no event, because the topic's worker cannot compare
+// the configs either, and reports that.
+func (r *configRound) unreadable(t *topicConfigs, err error) {
+	status := Blocked
+	switch {
+	case !needsOperator(err):
+		status, r.err = Waiting, cmp.Or(r.err, err)
+	case !r.cfg.Configs.ExistingTopics && !t.record.MayOwn(t.targetID):
+		status = Skipped
+	}
+	r.changes = append(r.changes, t.change("*", status, err.Error()))
+}
+
+func (r *configRound) plan() []Change { return r.changes }
+
+// apply stores the records and alters the topics. If the target rejects a topic's changes, it applies those that the
+// target accepts.
+func (r *configRound) apply(ctx context.Context) error {
+	// The records are stored first, so that the ID of a source topic is known before its configs are followed.
+	if err := r.storeRecords(ctx); err != nil {
+		return fmt.Errorf("store which topics the route created: %w", err)
+	}
+	pending := map[string][]*Change{}
+	for i := range r.changes {
+		if c := &r.changes[i]; c.Status == Pending {
+			pending[c.Topic] = append(pending[c.Topic], c)
+		}
+	}
+	failed := r.alter(ctx, pending, false)
+	for topic, changes := range pending {
+		err := failed[topic]
+		if len(changes) > 1 && cluster.Classify(err) == cluster.Invalid {
+			changes = r.accepted(ctx, topic, changes)
+			err = r.alter(ctx, map[string][]*Change{topic: changes}, false)[topic]
+		}
+		for _, c := range changes {
+			r.err = cmp.Or(r.err, c.finish(err))
+		}
+	}
+	return r.err
+}
+
+// finish records the target's response to a change. It returns the error if the next round should simply retry.
+func (c *Change) finish(err error) error {
+	switch {
+	case err == nil:
+		c.Status = applied
+	case needsOperator(err):
+		c.block(err.Error())
+	default:
+		return err
+	}
+	return nil
+}
+
+func (r *configRound) alter(ctx context.Context, byTopic map[string][]*Change, validateOnly bool) map[string]error {
+	request := map[string]map[string]string{}
+	for topic, changes := range byTopic {
+		if len(changes) > 0 {
+			request[topic] = valuesOf(changes)
+		}
+	}
+	return r.deps.Target.Admin.AlterTopicConfigs(ctx, request, validateOnly)
+}
+
+func valuesOf(changes []*Change) map[string]string {
+	values := make(map[string]string, len(changes))
+	for _, c := range changes {
+		values[c.Name] = c.Desired
+	}
+	return values
+}
+
+// accepted returns the changes of a topic that the target accepts and that are safe without the others. The broker's
+// error does not identify the config, so the changes are added one at a time to a validate-only request.
+func (r *configRound) accepted(ctx context.Context, topic string, changes []*Change) (accepted []*Change) {
+	for _, c := range changes {
+		attempt := append(slices.Clone(accepted), c)
+		if err := r.alter(ctx, map[string][]*Change{topic: attempt}, true)[topic]; err != nil {
+			r.err = cmp.Or(r.err, c.finish(err))
+		} else {
+			accepted = attempt
+		}
+	}
+	unsafe := r.inputs[topic].unsafeWithout(r.cfg.Configs, valuesOf(accepted))
+	return slices.DeleteFunc(accepted, func(c *Change) bool {
+		if slices.Contains(unsafe, c.Name) {
+			c.block("the target rejects another config of the topic, and without that config this change could delete " +
+				"records that the source keeps")
+		}
+		return c.Status == Blocked
+	})
+}
+
+// storeRecords stores the records that have changed. It deletes the records of topics that are no longer mirrored and
+// no longer exist. A record that a worker has changed in the meantime is left for the next round.
+func (r *configRound) storeRecords(ctx context.Context) error {
+	var keys []string
+	for name, next := range r.records {
+		if !reflect.DeepEqual(next, r.now.records[name]) {
+			keys = append(keys, name)
+		}
+	}
+	for name := range r.now.records {
+		_, mirrored := r.records[name]
+		if _, exists := r.now.target.Topics[name]; !mirrored && !exists {
+			keys = append(keys, name)
+		}
+	}
+	return topicconfig.Records(r.deps.Store).Update(ctx, keys, func(name string, old topicconfig.Record, found bool) (topicconfig.Record, bool) {
+		if !reflect.DeepEqual(old, r.now.records[name]) {
+			return old, found
+		}
+		next, mirrored := r.records[name]
+		return next, mirrored
+	})
+}

@@ -1,0 +1,17 @@
+// Package metasync keeps the topic configs and the ACLs of a route's target in step with its source.
+//
+// A Syncer runs on the leading controller. In each round it reads both clusters, computes a Plan, applies only the
+// differences and emits an event for each change. The planners (configplan.go and aclplan.go) do no I/O. Syncer.Plan
+// computes the same plan without applying it, also for a feature that is disabled.
+//
+// The package guarantees the following:
+//   - A failed read changes nothing. ACLs are not deleted either if the source lists no ACL at all.
+//   - Configs change only on topics that the route created, unless topicconfig.Policy.ExistingTopics is set.
+//   - Only ACLs that the route created are deleted. An ACL is recorded in the checkpoint store before it is created.
+//   - A target topic does not delete data earlier because its source topic was recreated, or because the target
+//     rejected one of several changes.
+//   - A principal gets no access to a target topic that it lacks on the topic's source, and no write access before the
+//     topic is promoted.
+//
+// docs/adr/023-config-and-acl-sync.md explains the design.
+package metasync

@@ -1,0 +1,105 @@
+package metasync
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+)
+
+// Kind is one of the two things that a Syncer syncs.
+type Kind string
+
+// The kinds. They are the values of the metric label "kind".
+const (
+	Configs Kind = "configs"
+	ACLs    Kind = "acls"
+)
+
+// Action is what a Change does on the target.
+type Action string
+
+// The actions.
+const (
+	Set    Action = "set" // a topic config
+	Create Action = "create"
+	Delete Action = "delete"
+)
+
+// Status shows whether a Change will be applied.
+type Status string
+
+// The statuses.
+const (
+	// Pending means that the next round applies the change, if sync is enabled.
+	Pending Status = "pending"
+	// Waiting means that the change is applied when the mirroring of its topic has started.
+	Waiting Status = "waiting"
+	// Withheld means that the change is applied when its topic is promoted.
+	Withheld Status = "withheld"
+	// Skipped means that the change is not applied, by design.
+	Skipped Status = "skipped"
+	// Blocked means that the change needs an operator: the target rejects it, or it is not safe.
+	Blocked Status = "blocked"
+
+	applied Status = "applied" // used only during a round
+)
+
+// Change is one difference between the source and the target.
+type Change struct {
+	Kind    Kind   `json:"kind"`
+	Action  Action `json:"action"`
+	Topic   string `json:"topic"`   // the target topic of a config; empty for an ACL
+	Name    string `json:"name"`    // the config key, or the ACL as text; "*" means all configs of the topic
+	Current string `json:"current"` // the config's value on the target
+	Desired string `json:"desired"`
+	Status  Status `json:"status"`
+	Reason  string `json:"reason"` // why the status is not Pending
+
+	source  string          // a source topic of Topic, for events
+	binding cluster.Binding // the ACL
+	warn    bool            // the operator gets an event with Reason
+}
+
+// ID identifies a change within a plan, and defines the order of the plan.
+func (c *Change) ID() string {
+	kind := "1"
+	if c.Kind == ACLs {
+		kind = "2"
+	}
+	return strings.Join([]string{kind, c.Topic, c.Name, string(c.Action), c.Desired}, " ")
+}
+
+// String describes the change, such as "set retention.ms=7200000 on topic orders (was 3600000)".
+func (c *Change) String() string {
+	if c.Kind == ACLs {
+		return string(c.Action) + " " + c.Name
+	}
+	return "set " + c.Name + "=" + c.Desired + " on target topic " + c.Topic + " (was " + cmp.Or(c.Current, "unset") + ")"
+}
+
+// block marks a change as needing an operator.
+func (c *Change) block(reason string) { c.Status, c.Reason, c.warn = Blocked, reason, true }
+
+func sortChanges(changes []Change) {
+	slices.SortFunc(changes, func(a, b Change) int { return strings.Compare(a.ID(), b.ID()) })
+}
+
+// State is the state of config sync or of ACL sync.
+type State struct {
+	Enabled bool `json:"enabled"`
+	// LastSync is the end of the last round that read both clusters and got a response to every change. It is nil if
+	// there has been no such round since this controller became the leader.
+	LastSync *time.Time `json:"last_sync,omitempty"`
+	// Error describes why the differences are unknown. The plan then has no changes of this kind.
+	Error string `json:"error"`
+}
+
+// Plan lists the differences between the source and the target.
+type Plan struct {
+	Configs State    `json:"configs"`
+	ACLs    State    `json:"acls"`
+	Changes []Change `json:"items"`
+}

@@ -1,0 +1,166 @@
+package metasync
+
+import (
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+)
+
+// maxEvents limits the events of one type in one round, so that a change to thousands of topics does not push all other
+// events out of the event list. The remaining changes are logged.
+const maxEvents = 100
+
+// eventTemplates returns the event for an applied change and the event for a problem.
+func eventTemplates(kind Kind) (synced, failed events.Event) {
+	if kind == Configs {
+		return events.Event{Type: events.ConfigSynced, Severity: events.Info, Message: "a config of the target topic was changed"},
+			events.Event{Type: events.ConfigConflict, Severity: events.Warning, Message: "topic configs cannot be synced"}
+	}
+	return events.Event{Type: events.ACLSynced, Severity: events.Info, Message: "an ACL on the target was changed"},
+		events.Event{Type: events.ACLSyncFailed, Severity: events.Warning, Message: "ACLs cannot be synced"}
+}
+
+// reportChanges emits an event for each applied change and for each new problem. Changes with the same problem share
+// one event. It returns result.counts and result.warnings.
+func (s *Syncer) reportChanges(kind Kind, changes []Change, reported map[string]string) (map[Status]int, map[string]string) {
+	synced, failed := eventTemplates(kind)
+	counts, warnings := map[Status]int{}, map[string]string{}
+	var done, problems []events.Event
+	affected := map[string]int{} // by reason
+	var examples []*Change
+	for i := range changes {
+		c := &changes[i]
+		counts[c.Status]++
+		switch id := c.ID(); {
+		case c.Status == applied:
+			synced.Topic = c.source
+			done = append(done, synced.Because(c.String()))
+		case c.warn:
+			if warnings[id] = c.Reason; reported[id] != c.Reason {
+				if affected[c.Reason]++; affected[c.Reason] == 1 {
+					examples = append(examples, c)
+				}
+			}
+		case c.Status == Pending && reported[id] != "": // the change was not tried, so its problem may still exist
+			warnings[id] = reported[id]
+		}
+	}
+	for _, c := range examples {
+		others := ""
+		if n := affected[c.Reason]; n > 1 {
+			others = fmt.Sprintf(" and %d more", n-1)
+		}
+		failed.Topic = c.source
+		problems = append(problems, failed.Because(fmt.Sprintf("did not %s%s: %s", c, others, c.Reason)))
+	}
+	s.emit(done)
+	s.emit(problems)
+	s.metrics.changes.WithLabelValues(string(kind)).Add(float64(len(done)))
+	return counts, warnings
+}
+
+func (s *Syncer) emit(all []events.Event) {
+	for i, e := range all {
+		switch {
+		case i < maxEvents:
+			s.deps.Events.Emit(e)
+		case i == len(all)-1:
+			e.Topic = ""
+			s.deps.Events.Emit(e.Because(fmt.Sprintf("%d more events of this round are only in the log", len(all)-maxEvents)))
+			fallthrough
+		default:
+			s.deps.Log.Info("event: "+all[i].Message, "type", string(e.Type), "topic", all[i].Topic, "reason", all[i].Reason)
+		}
+	}
+}
+
+// reportError counts a failed round, and reports its error unless that has been done. It returns result.problem.
+func (s *Syncer) reportError(kind Kind, err error, reported string) string {
+	if err == nil {
+		return ""
+	}
+	s.metrics.failures.WithLabelValues(string(kind)).Inc()
+	problem := err.Error()
+	if !needsOperator(err) { // the text of a network error changes with every attempt
+		problem = cluster.Classify(err).String()
+	}
+	switch _, failed := eventTemplates(kind); {
+	case problem == reported:
+	case needsOperator(err):
+		s.deps.Events.Emit(failed.Because(problem))
+	default: // the route reports an unreachable cluster itself
+		s.deps.Log.Warn("sync failed; retrying", "kind", kind, "error", err)
+	}
+	return problem
+}
+
+// metrics are the metrics of a Syncer. Only the leader reports the gauges.
+type metrics struct {
+	syncer            *Syncer
+	changes, failures *prometheus.CounterVec
+	age, pending      *prometheus.Desc
+}
+
+func newMetrics(s *Syncer) *metrics {
+	with, labels := promauto.With(s.deps.Registerer), prometheus.Labels{"route": s.deps.Route.String()}
+	m := &metrics{
+		syncer: s,
+		changes: with.NewCounterVec(prometheus.CounterOpts{
+			Name: "causeway_sync_changes_total", Help: "Topic configs and ACLs that were changed on the target.", ConstLabels: labels,
+		}, []string{"kind"}),
+		failures: with.NewCounterVec(prometheus.CounterOpts{
+			Name: "causeway_sync_failures_total", Help: "Failed rounds of topic config sync and ACL sync.", ConstLabels: labels,
+		}, []string{"kind"}),
+		age: prometheus.NewDesc("causeway_sync_age_seconds",
+			"Time since the last successful round of topic config sync or ACL sync, or since the election of the leader.",
+			[]string{"kind"}, labels),
+		pending: prometheus.NewDesc("causeway_sync_pending_changes",
+			"Differences in topic configs or ACLs that remained after the last round, by status.", []string{"kind", "status"}, labels),
+	}
+	for _, kind := range []Kind{Configs, ACLs} { // create the counters at 0, so that increase() detects the first change
+		m.changes.WithLabelValues(string(kind))
+		m.failures.WithLabelValues(string(kind))
+	}
+	if s.deps.Registerer != nil {
+		s.deps.Registerer.MustRegister(m)
+	}
+	return m
+}
+
+// Describe implements prometheus.Collector.
+func (m *metrics) Describe(to chan<- *prometheus.Desc) {
+	to <- m.age
+	to <- m.pending
+}
+
+// Collect implements prometheus.Collector.
+func (m *metrics) Collect(to chan<- prometheus.Metric) {
+	for kind, r := range m.syncer.leaderResults() {
+		since := r.lastSync
+		if since.IsZero() {
+			since = r.termStart
+		}
+		to <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, time.Since(since).Seconds(), string(kind))
+		for _, status := range []Status{Pending, Waiting, Withheld, Skipped, Blocked} {
+			to <- prometheus.MustNewConstMetric(m.pending, prometheus.GaugeValue, float64(r.counts[status]), string(kind), string(status))
+		}
+	}
+}
+
+// leaderResults returns the results of the current term, or nil if this controller is not the leader.
+func (s *Syncer) leaderResults() map[Kind]result {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-s.term:
+		return nil
+	default:
+		return maps.Clone(s.results)
+	}
+}

@@ -1,0 +1,235 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Config configures a Syncer.
+type Config struct {
+	Configs topicconfig.Policy
+	ACLs    bool // whether ACL sync is enabled
+	// Interval is the time between two rounds. A round starts earlier if the mirrored topics have changed.
+	Interval time.Duration
+	// Timeout limits the reads and the writes of one kind in one round.
+	Timeout time.Duration
+	// RaisesSizeLimit is true if workers raise max.message.bytes for oversized records.
+	RaisesSizeLimit bool
+	// DropLoops is true if another route may mirror the same topics in the opposite direction.
+	DropLoops bool
+}
+
+// Topic is a mirrored source topic.
+type Topic struct {
+	Source, Target string
+	Partitions     int32 // the number of mirrored partitions
+	Rewritten      bool  // a filter or a transform re-encodes the records
+	// Promoted is true if applications have moved to the target topic. It releases the changes that are Withheld.
+	Promoted bool
+}
+
+// Cluster holds the clients of one Kafka cluster.
+type Cluster struct {
+	Client *wire.Client
+	Admin  *cluster.Admin
+}
+
+// Store is the route's checkpoint store. offsets.Store implements it.
+type Store interface {
+	offsets.DocumentStore
+	Route(ctx context.Context) (offsets.Route, error)
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+}
+
+// Deps are the dependencies of a Syncer. The caller closes them. A Syncer that is only used for Plan needs no Log,
+// Events, Registerer or Store. Without a Store, it plans for a route that has not created anything yet.
+type Deps struct {
+	Log            hclog.Logger
+	Events         *events.Log
+	Registerer     prometheus.Registerer
+	Route          route.Route
+	Source, Target Cluster
+	Store          Store
+	// Topics lists the mirrored topics, sorted by source topic. It does no I/O.
+	Topics func() []Topic
+	// TargetName returns the name that a source topic would have on the target, or "" if it is unknown.
+	TargetName func(source string) string
+	// Principal returns the mirror's principal on the target.
+	Principal func() string
+}
+
+// Syncer syncs the topic configs and the ACLs of one route. It is safe for concurrent use.
+type Syncer struct {
+	cfg     Config
+	deps    Deps
+	metrics *metrics
+
+	syncing sync.Mutex // allows one round at a time; lock it before mu
+
+	mu      sync.Mutex
+	results map[Kind]result // by enabled kind
+	term    <-chan struct{} // closed when the last term of leadership has ended; nil before the first term
+}
+
+// round is the plan for one kind, ready to be applied.
+type round interface {
+	// plan returns the changes. apply updates their statuses.
+	plan() []Change
+	// apply applies the pending changes. An error means that some of them have an unknown result or were not tried.
+	apply(ctx context.Context) error
+}
+
+// result is the outcome of the rounds of one kind in the current term of leadership.
+type result struct {
+	termStart time.Time
+	lastSync  time.Time         // zero if no round has succeeded
+	counts    map[Status]int    // the changes that remained after the last round that could be planned
+	warnings  map[string]string // the reported problems of that round: reasons by Change.ID
+	problem   string            // the reported error of the last round
+}
+
+// New returns a Syncer. It does no I/O.
+func New(cfg Config, deps Deps) *Syncer {
+	s := &Syncer{cfg: cfg, deps: deps, results: map[Kind]result{}}
+	s.metrics = newMetrics(s)
+	return s
+}
+
+func (s *Syncer) enabled(kind Kind) bool {
+	return kind == Configs && s.cfg.Configs.Enabled || kind == ACLs && s.cfg.ACLs
+}
+
+// planKind plans one kind. The two kinds read the clusters separately, so that they fail separately.
+func (s *Syncer) planKind(ctx context.Context, kind Kind) (round, error) {
+	now, err := s.read(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case kind == Configs:
+		return s.planAllConfigs(ctx, now)
+	}
+	return s.planAllACLs(ctx, now)
+}
+
+// Plan reads both clusters and returns their differences. It changes nothing. A change that the target rejected in the
+// last round is listed as Blocked.
+func (s *Syncer) Plan(ctx context.Context) Plan {
+	plan := Plan{Changes: []Change{}}
+	for _, kind := range []Kind{Configs, ACLs} {
+		last := s.result(kind)
+		state := State{Enabled: s.enabled(kind)}
+		if !last.lastSync.IsZero() {
+			state.LastSync = &last.lastSync
+		}
+		if r, err := s.planKind(ctx, kind); err != nil {
+			state.Error = err.Error()
+		} else {
+			for _, c := range r.plan() {
+				if reason := last.warnings[c.ID()]; c.Status == Pending && reason != "" {
+					c.block(reason)
+				}
+				plan.Changes = append(plan.Changes, c)
+			}
+		}
+		if kind == Configs {
+			plan.Configs = state
+		} else {
+			plan.ACLs = state
+		}
+	}
+	return plan
+}
+
+func (s *Syncer) result(kind Kind) result {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.results[kind]
+}
+
+// Sync runs one round now, for each enabled kind. It reports changes and problems as events. It returns whether all
+// topics were ready, and the errors that the next round may not have. Changes that are Blocked are not errors.
+func (s *Syncer) Sync(ctx context.Context) (ready bool, err error) {
+	s.syncing.Lock()
+	defer s.syncing.Unlock()
+	ready = true
+	for _, kind := range []Kind{Configs, ACLs} {
+		if s.enabled(kind) {
+			changes, kindErr := s.syncKind(ctx, kind)
+			ready = ready && !slices.ContainsFunc(changes, func(c Change) bool { return c.Status == Waiting })
+			err = errors.Join(err, kindErr)
+		}
+	}
+	return ready, err
+}
+
+func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err error) {
+	limited, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	next := s.result(kind)
+	r, err := s.planKind(limited, kind)
+	if err == nil {
+		err = r.apply(limited)
+		changes = r.plan()
+		next.counts, next.warnings = s.reportChanges(kind, changes, next.warnings)
+	}
+	if ctx.Err() != nil { // the term has ended
+		return changes, err
+	}
+	if next.problem = s.reportError(kind, err, next.problem); err == nil {
+		next.lastSync = time.Now()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.results[kind] = next
+	return changes, err
+}
+
+// CheckInterval returns how often the function that Lead returns must be called.
+func (s *Syncer) CheckInterval() time.Duration {
+	const longest = 2 * time.Second
+	return min(s.cfg.Interval, longest)
+}
+
+// Lead starts a term of leadership, which ends with ctx. The returned function runs a round if one is due. It returns
+// no errors, because Sync reports each problem only once.
+//
+// New topics should not wait a whole interval for their ACLs. A round is therefore also due when the topics have
+// changed, and a round that failed or found topics that were not ready is repeated with exponential backoff.
+func (s *Syncer) Lead(ctx context.Context) func(context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.term = ctx.Done()
+	for _, kind := range []Kind{Configs, ACLs} {
+		if s.enabled(kind) {
+			s.results[kind] = result{termStart: time.Now()}
+		}
+	}
+	var due time.Time
+	var synced []Topic
+	delay := s.CheckInterval()
+	return func(ctx context.Context) error {
+		if topics := s.deps.Topics(); !slices.Equal(topics, synced) {
+			synced, delay = topics, s.CheckInterval()
+		} else if time.Now().Before(due) {
+			return nil
+		}
+		if ready, err := s.Sync(ctx); ready && err == nil {
+			delay = s.cfg.Interval
+		}
+		due, delay = time.Now().Add(delay), min(2*delay, s.cfg.Interval)
+		return nil
+	}
+}

@@ -1,0 +1,249 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+)
+
+// fixture is a Syncer for the topic "orders", between two in-memory clusters.
+type fixture struct {
+	*Syncer
+
+	t              *testing.T
+	source, target *kfake.Cluster
+	store          *faultyStore
+}
+
+// faultyStore has a checkpoint for every partition. Its writes can be made to fail.
+type faultyStore struct {
+	*bolt.Store
+
+	padding, failing atomic.Bool
+}
+
+func (s *faultyStore) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	found := map[route.Partition]offsets.Checkpoint{}
+	for _, p := range parts {
+		if found[p] = (offsets.Checkpoint{}); s.padding.Load() {
+			found[p] = offsets.Checkpoint{SourceOffset: route.NoOffset}
+		}
+	}
+	return found, nil
+}
+
+func (s *faultyStore) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	if s.failing.Load() {
+		return offsets.ErrUnavailable
+	}
+	return s.Store.SwapDocument(ctx, name, old, next)
+}
+
+func newFixture(t *testing.T, cfg Config, source, target map[string]string) *fixture {
+	t.Helper()
+	connect := func(id string, configs map[string]string) (*kfake.Cluster, Cluster) {
+		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id))
+		require.NoError(t, err)
+		t.Cleanup(fake.Close)
+		require.NoError(t, fake.CreateTopic("orders", 1, configs))
+		at := cluster.Config{Name: id, Bootstrap: fake.ListenAddrs()}
+		client, err := wire.NewClient(at, hclog.NewNullLogger())
+		require.NoError(t, err)
+		admin := cluster.NewAdmin(at, hclog.NewNullLogger())
+		t.Cleanup(func() {
+			client.Close()
+			require.NoError(t, admin.Close())
+		})
+		return fake, Cluster{Client: client, Admin: admin}
+	}
+	store, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, store.Close()) })
+	f := &fixture{t: t, store: &faultyStore{Store: store}}
+	deps := Deps{
+		Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry(), Store: f.store,
+		Events:     events.NewLog(route.Route{}, "", 1000, hclog.NewNullLogger(), prometheus.NewRegistry()),
+		Topics:     func() []Topic { return []Topic{{Source: "orders", Target: "orders", Partitions: 1}} },
+		TargetName: func(name string) string { return name }, Principal: func() string { return "User:mirror" },
+	}
+	f.source, deps.Source = connect("a", source)
+	f.target, deps.Target = connect("b", target)
+	cfg.Interval, cfg.Timeout = time.Hour, time.Minute
+	f.Syncer = New(cfg, deps)
+	return f
+}
+
+func (f *fixture) sync() error {
+	_, err := f.Sync(f.t.Context())
+	return err
+}
+
+func (f *fixture) count(kind events.Type) int {
+	return len(slices.DeleteFunc(f.deps.Events.Since(0), func(e events.Event) bool { return e.Type != kind }))
+}
+
+func (f *fixture) targetConfigs() map[string]string {
+	f.t.Helper()
+	all, err := f.deps.Target.Admin.TopicConfigs(f.t.Context(), "orders")
+	require.NoError(f.t, err)
+	return all["orders"]
+}
+
+func (f *fixture) grant(on Cluster, text string) {
+	f.t.Helper()
+	require.Empty(f.t, on.Admin.CreateBindings(f.t.Context(), acls(text)))
+}
+
+func (f *fixture) revoke(text string) {
+	f.t.Helper()
+	require.Empty(f.t, f.deps.Source.Admin.DeleteBindings(f.t.Context(), acls(text)))
+}
+
+// requireTargetACLs compares the target's ACLs, except for the marker.
+func (f *fixture) requireTargetACLs(text string) {
+	f.t.Helper()
+	found, err := f.deps.Target.Admin.Bindings(f.t.Context())
+	require.NoError(f.t, err)
+	require.ElementsMatch(f.t, acls(text), slices.DeleteFunc(found.All, func(b cluster.Binding) bool { return b == marker("a") }))
+}
+
+// rejectConfig makes the target reject every change of a key, as an AlterConfigPolicy does.
+func (f *fixture) rejectConfig(key string) {
+	f.target.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		f.target.KeepControl()
+		resource := r.(*kmsg.IncrementalAlterConfigsRequest).Resources[0]
+		resp := r.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+		resp.Resources = []kmsg.IncrementalAlterConfigsResponseResource{
+			{ResourceType: resource.ResourceType, ResourceName: resource.ResourceName, ErrorCode: kerr.PolicyViolation.Code},
+		}
+		return resp, nil, slices.ContainsFunc(resource.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool { return c.Name == key })
+	})
+}
+
+// failCreations makes the target respond to CreateAcls with an error code until the returned flag is cleared.
+func (f *fixture) failCreations(code int16) *atomic.Bool {
+	on := &atomic.Bool{}
+	on.Store(true)
+	f.target.ControlKey(int16(kmsg.CreateACLs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		f.target.KeepControl()
+		resp := r.ResponseKind().(*kmsg.CreateACLsResponse)
+		for range r.(*kmsg.CreateACLsRequest).Creations {
+			resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code})
+		}
+		return resp, nil, on.Load()
+	})
+	return on
+}
+
+func syncExisting() Config {
+	return Config{Configs: topicconfig.Policy{Enabled: true, ExistingTopics: true}}
+}
+
+func TestRejectedConfigIsReportedOnceAndDoesNotBlockTheOthers(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, syncExisting(), map[string]string{"retention.ms": "-1", "compression.type": "zstd"}, nil)
+	f.rejectConfig("compression.type")
+	require.NoError(t, errors.Join(f.sync(), f.sync()))
+	require.Subset(t, f.targetConfigs(), map[string]string{"retention.ms": "-1", "compression.type": "producer"})
+	require.Equal(t, 1, f.count(events.ConfigConflict))
+	require.Equal(t, []string{"blocked:compression.type=zstd"}, statuses(f.Plan(t.Context()).Changes))
+}
+
+func TestCleanupPolicyIsNotChangedWithoutTheRetentionThatItNeeds(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, syncExisting(), map[string]string{"retention.ms": "-1"}, map[string]string{"cleanup.policy": "compact"})
+	f.rejectConfig("retention.ms")
+	require.NoError(t, f.sync())
+	require.Equal(t, "compact", f.targetConfigs()["cleanup.policy"])
+}
+
+func TestPlanChangesNothingAndPaddingDelaysBothKinds(t *testing.T) {
+	t.Parallel()
+	cfg := syncExisting()
+	cfg.ACLs = true
+	f := newFixture(t, cfg, map[string]string{"cleanup.policy": "compact"}, nil)
+	f.grant(f.deps.Source, "allow u read topic orders")
+	require.Contains(t, statuses(f.Plan(t.Context()).Changes), "pending:cleanup.policy=compact")
+	f.store.padding.Store(true)
+	ready, err := f.Sync(t.Context())
+	require.NoError(t, err)
+	require.False(t, ready)
+	require.Equal(t, "delete", f.targetConfigs()["cleanup.policy"])
+	f.requireTargetACLs("")
+	f.store.padding.Store(false)
+	require.NoError(t, f.sync())
+	require.Equal(t, "compact", f.targetConfigs()["cleanup.policy"])
+	f.requireTargetACLs("allow u read topic orders")
+}
+
+func TestACLIsNotCreatedBeforeItIsRecorded(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, "allow u read topic orders")
+	f.store.failing.Store(true)
+	require.ErrorIs(t, f.sync(), offsets.ErrUnavailable)
+	f.requireTargetACLs("")
+}
+
+func TestACLIsOwnedAfterATimeoutButNotAfterARejection(t *testing.T) {
+	t.Parallel()
+	const granted = "allow u read topic orders"
+	for code, remains := range map[*kerr.Error]string{kerr.RequestTimedOut: "", kerr.ClusterAuthorizationFailed: granted} {
+		f := newFixture(t, Config{ACLs: true}, nil, nil)
+		f.grant(f.deps.Source, granted+"; allow admin alter cluster kafka-cluster")
+		failing := f.failCreations(code.Code)
+		require.Equal(t, code.Retriable, f.sync() != nil)
+		failing.Store(false)
+		f.grant(f.deps.Target, granted) // the request took effect late, or an operator created the ACL
+		f.revoke(granted)
+		require.NoError(t, f.sync())
+		f.requireTargetACLs(remains)
+	}
+}
+
+func TestSourceWithoutAuthorizerDeletesNothingAndIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	cfg := syncExisting()
+	cfg.ACLs = true
+	f := newFixture(t, cfg, nil, nil)
+	term, resign := context.WithCancel(t.Context())
+	defer resign()
+	f.grant(f.deps.Source, "allow u read topic ord+")
+	require.NoError(t, f.Lead(term)(term))
+	f.source.ControlKey(int16(kmsg.DescribeACLs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		f.source.KeepControl()
+		resp := r.ResponseKind().(*kmsg.DescribeACLsResponse)
+		resp.ErrorCode = kerr.SecurityDisabled.Code
+		return resp, nil, true
+	})
+	require.NoError(t, f.deps.Source.Admin.SetTopicConfig(t.Context(), "orders", "retention.ms", "-1"))
+	require.ErrorIs(t, f.sync(), cluster.ErrNoAuthorizer)
+	require.ErrorIs(t, f.sync(), cluster.ErrNoAuthorizer)
+	f.requireTargetACLs("allow u read topic ord+")
+	require.Equal(t, "-1", f.targetConfigs()["retention.ms"], "config sync must continue")
+	require.Equal(t, 1, f.count(events.ACLSyncFailed))
+	require.NotEmpty(t, f.Plan(t.Context()).ACLs.Error)
+	require.InDelta(t, 2, testutil.ToFloat64(f.metrics.failures.WithLabelValues("acls")), 0)
+	require.Equal(t, 2, testutil.CollectAndCount(f.metrics, "causeway_sync_age_seconds"))
+	resign()
+	require.Zero(t, testutil.CollectAndCount(f.metrics), "a former leader must not report a growing age")
+}

@@ -1,0 +1,118 @@
+// The sync view: the differences in topic configs and ACLs between the clusters, and what sync does about each.
+import type { JSX } from "preact";
+import { type List, type Status, now } from "./api";
+import { Badge, Pager, Panel, Placeholder, Stat } from "./components";
+import { duration } from "./format";
+import { usePoll } from "./polling";
+import { type ViewLocation, setQuery } from "./router";
+
+interface Change {
+  kind: "configs" | "acls";
+  action: string;
+  topic: string;
+  name: string;
+  current: string;
+  desired: string;
+  status: string;
+  reason: string;
+}
+
+interface SyncState {
+  enabled: boolean;
+  last_sync?: string;
+  error: string;
+}
+
+interface Plan extends List<Change> {
+  configs: SyncState;
+  acls: SyncState;
+}
+
+const size = 100;
+const pollMs = 15_000; // every request makes the leader read both clusters
+
+export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
+  const filter = loc.query.get("filter") ?? "";
+  const pages = (loc.query.get("after") ?? "").split("\n").filter(Boolean); // cursors of the pages visited so far
+  const query = new URLSearchParams({ limit: String(size), filter, sort: "status", after: pages.at(-1) ?? "" });
+  const { data, error } = usePoll<Plan>(status.role === "worker" ? null : "sync/plan?" + query.toString(), pollMs);
+  if (status.role === "worker") return <p class="quiet">This is one worker of a cluster. Open a controller's web UI to see the sync plan.</p>;
+  const empty = filter ? "No differences match the filter." : "No differences were found.";
+  return (
+    <Panel title="Sync plan" id="sync">
+      {data && (
+        <>
+          <dl class="stats">
+            <Stat name="Topic configs" value={summary(data.configs)} note={data.configs.enabled ? undefined : "route.sync.configs.enabled"} />
+            <Stat name="ACLs" value={summary(data.acls)} note={data.acls.enabled ? undefined : "route.sync.acls.enabled"} />
+          </dl>
+          <ReadError name="Topic configs" of={data.configs} />
+          <ReadError name="ACLs" of={data.acls} />
+        </>
+      )}
+      <div class="filter">
+        <label>
+          Filter{" "}
+          <input type="search" defaultValue={filter} placeholder="text, then Enter" onChange={(e) => setQuery(loc, { filter: e.currentTarget.value, after: "" }, true)} />
+        </label>
+      </div>
+      {data && error && <p class="error-text">Failed to refresh the plan: {error.message}. Retrying.</p>}
+      {data && data.items.length > 0 ? <Changes plan={data} /> : <Placeholder error={data ? undefined : error} empty={data && empty} />}
+      <Pager
+        back={pages.length > 0}
+        next={Boolean(data?.next)}
+        onBack={() => setQuery(loc, { after: pages.slice(0, -1).join("\n") })}
+        onNext={() => setQuery(loc, { after: [...pages, data!.next].join("\n") })}
+      />
+    </Panel>
+  );
+}
+
+function summary(s: SyncState): string {
+  if (!s.enabled) return "sync is disabled";
+  return s.last_sync ? `synced ${duration(Math.round((now() - Date.parse(s.last_sync)) / 1000))} ago` : "not synced yet";
+}
+
+function ReadError({ name, of }: { name: string; of: SyncState }): JSX.Element | null {
+  if (!of.error) return null;
+  return (
+    <p class={of.enabled ? "error-text" : "quiet"}>
+      {name} cannot be compared: {of.error}
+    </p>
+  );
+}
+
+function Changes({ plan }: { plan: Plan }): JSX.Element {
+  return (
+    <div class="scroll">
+      <table class="wide changes">
+        <thead>
+          <tr>
+            {["On the target", "Change", "Status"].map((name) => (
+              <th key={name} scope="col">
+                {name}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {plan.items.map((c) => (
+            <tr key={`${c.topic} ${c.name} ${c.action}`}>
+              <th scope="row">{c.kind === "acls" ? "ACL" : "Topic " + c.topic}</th>
+              <td data-label="Change">{describe(c)}</td>
+              <td data-label="Status">
+                <Badge state={c.status} />
+                <small class="reason">{c.reason || (plan[c.kind].enabled ? "" : "applied if sync is enabled")}</small>
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function describe(c: Change): string {
+  if (c.kind === "acls") return `${c.action} ${c.name}`;
+  return c.name === "*" ? "all configs" : `${c.name}: ${c.current || "unset"} → ${c.desired}`;
+}

@@ -1,0 +1,99 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+)
+
+// checkConfigSync warns about existing target topics whose configs the mirror's principal may not alter. Only a running
+// mirror knows which topics it created, and the ACL is not needed until a config changes, so this is not an error.
+func (p *checker) checkConfigSync(pairs []*topicPair) {
+	if !p.file.Route.Sync.Configs.Enabled {
+		return
+	}
+	for _, t := range pairs {
+		if ops := t.target.operations; t == t.merged[0] && t.target.partitions > 0 && ops != unknownOperations &&
+			!allows(ops, kmsg.ACLOperationAlterConfigs) {
+			p.add(result{
+				Warning, targetACLKey, "no AlterConfigs",
+				p.denial(cluster.RoleTarget, onTopic("AlterConfigs")) + ": config sync cannot follow a change on the source",
+				"grant AlterConfigs on the topic, or set route.sync.configs.enabled to false",
+			}, t.Target)
+		}
+	}
+}
+
+const aclSyncKey = "route.sync.acls.enabled (--sync-acls)"
+
+// checkACLSync checks that both clusters have an authorizer, and that the mirror's principal may use it.
+func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
+	if !p.file.Route.Sync.ACLs.Enabled {
+		return
+	}
+	_, sourceOK := p.listACLs(ctx, source, sourceACLKey)
+	existing, targetOK := p.listACLs(ctx, target, targetACLKey)
+	if !targetOK {
+		return
+	}
+	if allowed, known := target.allowsOnCluster(ctx, kmsg.ACLOperationAlter); known && !allowed {
+		p.add(result{
+			Error, targetACLKey, "no Alter", p.denial(cluster.RoleTarget, cluster.ACLOnCluster("Alter")) + ": ACLs cannot be created",
+			"grant Alter on the cluster",
+		})
+		return
+	}
+	for _, t := range pairs {
+		if !slices.ContainsFunc(existing, func(b cluster.Binding) bool { return b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(t.Target) }) {
+			p.add(result{
+				Warning, aclSyncKey, "true", "the target topic has no ACL; if the brokers set allow.everyone.if.no.acl.found, " +
+					"the first copied ACL locks out the mirror and all other clients",
+				"grant the mirror's principal its ACLs on the topic, unless it is a super user",
+			}, t.Target)
+		}
+	}
+	if sourceOK {
+		p.add(result{OK, aclSyncKey, "true", "both clusters have an authorizer; `causeway sync plan` lists the ACLs", ""})
+	}
+}
+
+// listACLs returns the ACLs of a cluster. If they cannot be listed, it adds a finding and returns false.
+func (p *checker) listACLs(ctx context.Context, s *clusterInfo, key string) ([]cluster.Binding, bool) {
+	found, err := s.admin.Bindings(ctx)
+	switch {
+	case err == nil:
+		return found.All, true
+	case errors.Is(err, cluster.ErrNoAuthorizer):
+		p.add(result{
+			Error, aclSyncKey, "true", "the " + s.role + " cluster has no authorizer, so no ACL would be copied",
+			"set authorizer.class.name on its brokers, or disable ACL sync",
+		})
+	case cluster.Classify(err) == cluster.Authorization:
+		p.add(result{
+			Error, key, "no Describe", p.denial(s.role, cluster.ACLOnCluster("Describe")) + ": ACLs cannot be listed",
+			"grant Describe on the cluster",
+		})
+	default:
+		p.add(s.failure(result{Key: aclSyncKey, Value: "true"}, err))
+	}
+	return nil, false
+}
+
+// allowsOnCluster reports whether the principal may perform an operation on the cluster resource. Brokers report that
+// in Metadata from Kafka 2.3, and in DescribeCluster from Kafka 2.8 (KIP-700).
+func (s *clusterInfo) allowsOnCluster(ctx context.Context, op kmsg.ACLOperation) (allowed, known bool) {
+	operations := s.operations
+	if operations == unknownOperations {
+		request := kmsg.NewPtrDescribeClusterRequest()
+		request.IncludeClusterAuthorizedOperations = true
+		response, _ := s.client.Request(ctx, -1, request) // the result is unknown after an error
+		if described, ok := response.(*kmsg.DescribeClusterResponse); ok && described.ErrorCode == 0 {
+			operations = described.ClusterAuthorizedOperations
+		}
+	}
+	return allows(operations, op), operations != unknownOperations
+}

@@ -1,0 +1,48 @@
+package topicconfig
+
+import (
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Record is what a route stores about one target topic. docs/formats.md describes the format.
+//
+// A worker stores Creating before it sends CreateTopics, so a crash cannot leave a created topic without a record. The
+// request may still fail, and an operator may then create the topic. The topic therefore counts as created by the route
+// only if it has an explicit value for every config in Creating. The controller then replaces Creating with Created.
+type Record struct {
+	// Creating lists the configs of the CreateTopics request. It stays set if the target has no topic IDs.
+	Creating []string `json:"creating,omitempty"`
+	// Created is the ID of the target topic that the route created. A recreated topic has another ID.
+	Created route.TopicID `json:"created,omitzero"`
+	// Sources are the IDs of the source topics whose records the target topic holds, by name.
+	Sources map[string]route.TopicID `json:"sources,omitempty"`
+}
+
+// Records returns the table of a route's records. Its keys are the names of target topics.
+func Records(store offsets.DocumentStore) offsets.Table[Record] {
+	return offsets.Table[Record]{Store: store, Name: "target-topics"}
+}
+
+// BeforeCreate returns the record to store before a CreateTopics request with the given configs. Several workers may
+// send different requests for one topic, so only the configs that all of the requests set are kept.
+func (r Record) BeforeCreate(keys []string) Record {
+	if len(r.Creating) > 0 {
+		keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !slices.Contains(r.Creating, key) })
+	}
+	r.Creating = keys
+	return r
+}
+
+// Owns reports whether the route created the topic that has the given ID and topic-level configs.
+func (r Record) Owns(id route.TopicID, overrides map[string]string) bool {
+	if id != (route.TopicID{}) && id == r.Created {
+		return true
+	}
+	return len(r.Creating) > 0 && !slices.ContainsFunc(r.Creating, func(key string) bool { return overrides[key] == "" })
+}
+
+// MayOwn is like Owns, for a caller that does not know the topic-level configs. It assumes that they match.
+func (r Record) MayOwn(id route.TopicID) bool { return len(r.Creating) > 0 || r.Owns(id, nil) }
