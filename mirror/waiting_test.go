@@ -22,6 +22,7 @@ causeway_partitions{route="r",state="degraded"} 0
 causeway_partitions{route="r",state="draining"} 0
 causeway_partitions{route="r",state="halted"} 2
 causeway_partitions{route="r",state="mirroring"} 0
+causeway_partitions{route="r",state="padding"} 0
 causeway_partitions{route="r",state="paused"} 0
 causeway_partitions{route="r",state="starting"} 0
 causeway_partitions{route="r",state="stopped"} 0

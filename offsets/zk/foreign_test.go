@@ -108,7 +108,8 @@ func TestForeignOffsetWins(t *testing.T) {
 	c := storetest.Checkpoint("orders", 3, 1200)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	o.set(o.offsetPath("orders", 3), "1200") // rewriting the same offset does not count as an external change
-	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}))
+	c = advanced(c, 1)
+	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{c}))
 
 	for _, offset := range []int{700, 2500} {
 		o.set(o.offsetPath("orders", 3), strconv.Itoa(offset))
