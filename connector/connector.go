@@ -165,7 +165,8 @@ func (c *Connector) buildComponents() {
 	})
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
 	c.padder = padding.New(cfg.Padding, padding.Deps{
-		Log: deps.Log.Named("padding"), Source: c.source, Target: c.fillerTarget, Policies: c.topics, Held: c.held, Wake: c.requestStart,
+		Log: deps.Log.Named("padding"), Source: c.source, Target: c.fillerTarget, Policies: c.topics, Codecs: cfg.TargetCodecs,
+		Held: c.held, Wake: c.requestStart,
 	})
 	c.recovery = recovery.New(cfg.recovery(deps.Worker, deps.Source.Name), recovery.Deps{
 		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,20 +23,18 @@ type format struct {
 	timestamp int64 // Unix milliseconds
 }
 
-// codecFor returns the codec that needs no recompression on the broker. compression is the topic's compression.type.
-func codecFor(compression string, noZstd bool) batch.Codec {
-	if compression == "uncompressed" {
-		return batch.None
-	}
-	for _, codec := range []batch.Codec{batch.Gzip, batch.Snappy, batch.Lz4} {
-		if compression == codec.String() {
-			return codec
+// codecFor returns the accepted codec that makes the smallest batches. An empty list accepts all codecs. If the topic's
+// compression.type names a codec, that codec comes first, so that the broker need not recompress the batches.
+func codecFor(compression string, accepted []batch.Codec, noZstd bool) batch.Codec {
+	usable := slices.DeleteFunc([]batch.Codec{batch.Zstd, batch.Gzip, batch.Lz4, batch.Snappy, batch.None}, func(c batch.Codec) bool {
+		return c == batch.Zstd && noZstd || len(accepted) > 0 && !slices.Contains(accepted, c)
+	})
+	for _, c := range usable {
+		if compression == c.String() || c == batch.None && compression == "uncompressed" {
+			return c
 		}
 	}
-	if noZstd {
-		return batch.Gzip
-	}
-	return batch.Zstd
+	return append(usable, batch.Gzip)[0]
 }
 
 // build returns a batch of n fillers without a producer ID. A filler has a null value and an empty key, because a

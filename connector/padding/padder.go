@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -34,7 +35,7 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Concurrency: 4, BatchRecords: 100_000, RoundBatches: 200, RoundBytes: 32 << 20,
+		Concurrency: 4, BatchRecords: 100_000, RoundBatches: 400, RoundBytes: 32 << 20,
 		MaxOffsetAge: 5 * time.Second, SequenceTimeout: time.Minute, RetryBackoffMax: 5 * time.Second,
 	}
 }
@@ -53,6 +54,8 @@ type Deps struct {
 	Log            hclog.Logger
 	Source, Target *wire.Client
 	Policies       CleanupPolicies
+	// Codecs are the compression codecs that the target accepts. If the list is empty, it accepts all codecs.
+	Codecs []batch.Codec
 	// Held reports whether a partition must not be written to, because it is paused or the worker is suspended.
 	Held func(source route.Partition) bool
 	// Wake is called when a result is ready. It must not block.

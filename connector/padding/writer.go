@@ -39,7 +39,7 @@ type writer struct {
 
 func newWriter(j *job) writer {
 	return writer{job: j, rejectedAt: route.NoOffset, format: format{
-		records: j.cfg.BatchRecords, codec: codecFor(j.Configs[topicconfig.CompressionType], j.NoZstd),
+		records: j.cfg.BatchRecords, codec: codecFor(j.Configs[topicconfig.CompressionType], j.deps.Codecs, j.NoZstd),
 	}}
 }
 
@@ -212,7 +212,7 @@ func (w *writer) fence(ctx context.Context, log targetLog) error {
 	if err := w.chooseTimestamp(ctx); err != nil { // the source topic may have been deleted
 		w.format.timestamp = time.Now().UnixMilli()
 	}
-	b, err := format{timestamp: w.format.timestamp}.build(1)
+	b, err := w.format.build(1)
 	if err != nil {
 		return err
 	}

@@ -135,15 +135,9 @@ func (f *File) validateLoops() error {
 }
 
 func (f *File) validatePreserveOffsets() error {
-	const key = "route.preserve_offsets (--preserve-offsets)"
-	switch {
-	case !f.Route.PreserveOffsets:
-		return nil
-	case f.Route.Loops == LoopsDrop:
-		return InvalidValue(key, "true", "cannot be combined with route.loops: drop, because the opposite route would copy the filler records, "+
-			"and offsets differ when producers write to both clusters")
-	case f.Route.Delivery == "at-least-once":
-		return InvalidValue(key, "true", "needs route.delivery: exactly-once, because a record that is stored twice shifts all later offsets")
+	if f.Route.PreserveOffsets && f.Route.Loops == LoopsDrop {
+		return InvalidValue("route.preserve_offsets (--preserve-offsets)", "true", "cannot be combined with route.loops: drop, because "+
+			"the opposite route would copy the filler records, and offsets differ when producers write to both clusters")
 	}
 	return nil
 }

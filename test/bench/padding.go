@@ -37,15 +37,13 @@ func (l *testEnv) padding(ctx context.Context) (rep *report, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("floor: %w", err)
 		}
-		if run == 0 { // this run warms up the target broker's just-in-time compiler
-			continue
-		}
 		floor = append(floor, rate)
 		if rate, err = l.measureCausewayPadding(ctx, r, offsets); err != nil {
 			return nil, fmt.Errorf("causeway: %w", err)
 		}
 		causeway = append(causeway, rate)
 	}
+	floor, causeway = floor[1:], causeway[1:] // the first runs warm up the target broker's just-in-time compiler
 	rep = &report{
 		about: fmt.Sprintf("One partition is padded to offset %s, with one replica. The time runs from the first filler to the last deletion.",
 			thousands(float64(offsets))),
