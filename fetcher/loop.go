@@ -19,6 +19,9 @@ const (
 	minHotBytes     = 512 << 10
 	// minThrottledBytes is the smallest limit for fetches while a quota applies.
 	minThrottledBytes = 64 << 10
+	// budgetPerBatch limits a response to about one batch for each budgetPerBatch bytes of the memory budget. A lane
+	// needs memory for each batch, and a fetch cannot reserve that memory in advance.
+	budgetPerBatch = 16 << 10
 )
 
 // loop fetches either the active (hot) or the idle (cold) partitions of one fetcher, over its own connection. Other
@@ -375,16 +378,19 @@ func (l *loop) hotBytes() int64 {
 	return min(sum, l.hotLimit, int64(l.f.cfg.MaxBytes))
 }
 
-// resize adapts the size limit of fetches to the size of the last response. A throttled response
+// resize adapts the size limit of fetches to the size and the batch count of the last response. A throttled response
 // halves the limit. The throttle time grows with the size of a response, and brokers from Kafka 2.0 to 2.5 never
 // return a response that exceeds the quota by itself (KAFKA-9677).
 func (l *loop) resize(s *slab.Slab, throttled bool) {
 	if s == nil {
 		return
 	}
-	switch n := int64(len(s.Bytes())); {
+	most := max(l.f.deps.Pool.Budget().Max()/budgetPerBatch, 1)
+	switch n, batches := int64(len(s.Bytes())), int64(l.progress.batches); {
 	case throttled:
 		l.hotLimit = max(l.hotLimit/2, minThrottledBytes)
+	case batches > most/2: // twice the size would bring too many batches
+		l.hotLimit = min(max(n*most/batches, minThrottledBytes), int64(l.f.cfg.MaxBytes))
 	case n >= l.hotLimit/2:
 		l.hotLimit = min(2*l.hotLimit, int64(l.f.cfg.MaxBytes))
 	case n < l.hotLimit/8:

@@ -20,7 +20,6 @@ func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, s *
 	}
 	l.succeeded()
 	l.session.advance(resp.SessionID)
-	l.resize(s, resp.ThrottleMillis > 0)
 	now := time.Now()
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -37,6 +36,7 @@ func (l *loop) handleResponse(ctx context.Context, resp *kmsg.FetchResponse, s *
 			l.handlePartition(sl, rp, s, now)
 		}
 	}
+	l.resize(s, resp.ThrottleMillis > 0)
 	if broughtData := l.lastData.Equal(now); broughtData && !l.hot {
 		l.warmWaiting(now)
 	}
@@ -104,6 +104,7 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 	}
 	from := max(s.sent.at.Offset, s.probe.position)
 	end, err := l.filter(from, rp)
+	l.progress.batches += len(l.batches)
 	l.progress.add(end.Offset > from, end.Offset < s.limit)
 	if end.Offset > from {
 		if !s.m.append(l, delivery{s.generation, sl, l.batches, end, x, l.marks}) {

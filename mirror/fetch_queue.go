@@ -136,6 +136,9 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 		bytes += int64(len(b))
 		records += int64(b.Records())
 	}
+	if kept := len(in.entries) - before; kept > freeEntries {
+		s.Charge(int64(kept) * batch.PieceOverhead) // the entry of a tiny batch can be larger than the batch
+	}
 	for _, p := range l.limiters {
 		p.charge(records, bytes)
 	}

@@ -29,9 +29,9 @@ type preparer struct {
 	queued   int64 // bytes used by the partition's prepared batches, including the output so far
 }
 
-// keptEntries is the largest capacity that an empty fetch queue keeps. One fetch can bring thousands of tiny batches,
-// and their entries are not charged to the memory budget.
-const keptEntries = 512
+// freeEntries is the number of fetch queue entries that a lane may use without charging them to the memory budget. One
+// fetch can bring thousands of tiny batches.
+const freeEntries = 64
 
 // handle prepares the lane's fetched batches and appends them to its send queue. It does the expensive work without the
 // lane's lock. The order is preserved because only one goroutine handles a lane, and it takes all fetched batches at
@@ -39,9 +39,7 @@ const keptEntries = 512
 func (l *Lane) handle(h *preparer) {
 	l.lock()
 	l.queued = false
-	h.in = append(h.in[:0], l.in.entries...)
-	clear(l.in.entries)
-	if l.in.entries = l.in.entries[:0]; cap(l.in.entries) > keptEntries {
+	if h.in, l.in.entries = l.in.entries, h.in[:0]; cap(l.in.entries) > freeEntries {
 		l.in.entries = nil
 	}
 	generation, merge := l.in.generation, l.mergeRuleLocked()

@@ -17,7 +17,7 @@ const (
 type Slab struct {
 	pool     *Pool
 	class    int
-	reserved int64
+	reserved atomic.Int64
 	refs     atomic.Int32
 	full     []byte
 	n        int
@@ -53,9 +53,13 @@ func Copy[B ~[]byte](s *Slab, parts []B) *Slab {
 // ChargeCapacity charges the buffer's full capacity to the memory budget, not only the requested length. The smallest
 // buffer has 4 KiB, so many small, long-lived slabs would otherwise use more memory than the budget allows. The caller
 // must hold the only reference.
-func (s *Slab) ChargeCapacity() {
-	s.pool.budget.Force(int64(len(s.full)) - s.reserved)
-	s.reserved = int64(len(s.full))
+func (s *Slab) ChargeCapacity() { s.Charge(int64(len(s.full)) - s.reserved.Load()) }
+
+// Charge charges n more bytes to the memory budget until the last Release, even if the budget is full. It is for memory
+// that the caller needs to keep track of the buffer's contents. The caller must hold a reference.
+func (s *Slab) Charge(n int64) {
+	s.pool.budget.Force(n)
+	s.reserved.Add(n)
 }
 
 // Release drops one reference. When the last reference is dropped, the buffer returns to its pool and its bytes return
@@ -118,7 +122,8 @@ func (p *Pool) Get(n int, reserved int64) *Slab {
 	if s == nil {
 		s = &Slab{pool: p, class: c, full: make([]byte, size(c))}
 	}
-	s.n, s.reserved = n, int64(n)
+	s.n = n
+	s.reserved.Store(int64(n))
 	s.refs.Store(1)
 	return s
 }
@@ -129,7 +134,7 @@ func (p *Pool) put(s *Slab) {
 			s.full[i] = 0xdb
 		}
 	}
-	reserved := s.reserved
+	reserved := s.reserved.Load()
 	p.mu.Lock()
 	if p.idleBytes+int64(len(s.full)) <= p.maxIdle {
 		p.idle[s.class] = append(p.idle[s.class], s)
