@@ -7,7 +7,7 @@ import (
 
 // progress summarizes one Fetch response.
 type progress struct {
-	batches int // number of batches that were passed to lanes
+	batches int  // number of batches that were passed to lanes
 	data    bool // some partition received records
 	backlog bool // some partition has records that did not fit into the response
 }

@@ -209,3 +209,13 @@ func TestOwnersThatMergeDifferentlyStoreEveryRecordOnce(t *testing.T) {
 		})
 	}
 }
+
+// The queue entry of a tiny batch is larger than the batch.
+func TestEntriesOfTinyBatchesAreChargedToTheMemoryBudget(t *testing.T) {
+	t.Parallel()
+	const n = 1000
+	r := newRig(t, firstAt(0), 1, Plan{})
+	r.respond(fresh)
+	r.feed(n, singles(0, n, 0)...)
+	require.Greater(t, r.pool.Budget().Used(), int64(n*batch.PieceOverhead))
+}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,6 +29,7 @@ type Conn struct {
 	format     *kmsg.RequestFormatter
 	versions   versions
 	nc         net.Conn
+	socket     syscall.RawConn // nil for TLS
 	in         *bufio.Reader
 	produceBuf []byte // reused for Produce responses; owned by the reader goroutine
 
@@ -114,7 +116,7 @@ type login struct {
 func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	clientID := client.clientID()
 	c := &Conn{
-		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc,
+		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc, socket: plainSocket(nc),
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
 		in:     bufio.NewReaderSize(nc, readBufferBytes),
 		sem:    make(chan struct{}, 1),

@@ -124,7 +124,7 @@ func (c *Conn) readBody(w *waiter, n int) ([]byte, error) {
 func (c *Conn) readFull(b []byte, timeout time.Duration) error {
 	for {
 		n := min(len(b), readChunkBytes)
-		if _, err := io.ReadFull(c.in, b[:n]); err != nil {
+		if err := c.fill(b[:n]); err != nil {
 			return err
 		}
 		if b = b[n:]; len(b) == 0 {
