@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"sync"
 	"testing"
@@ -165,6 +166,7 @@ func (r *rig) mirrored(partition int32, source, target route.Offset, n int64) {
 	b.Add(source, target, n)
 	r.checkpoints[orders(partition)] = offsets.Checkpoint{
 		Partition: orders(partition), SourceOffset: source + route.Offset(n), TargetOffset: target + route.Offset(n),
+		Fingerprint:   fmt.Sprint(offsets.TargetMark, int(partition)%len(r.target.topics["orders"].Logs)),
 		SourceTopicID: r.source.topics["orders"].ID, TargetTopicID: r.target.topics["orders"].ID,
 	}.WithMap(&b)
 }

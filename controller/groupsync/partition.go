@@ -61,9 +61,10 @@ func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
 	case err != nil:
 		return failure(TargetUnavailable, fmt.Errorf("describe target topic %s: %w", topic.Target, err))
 	}
-	n, reported := topic.Targets[p.Partition]
-	if !reported {
-		n = p.Partition % int32(len(onTarget.Logs))
+	// The checkpoint names the partition that its offset map describes, even if the target topic has grown since.
+	n := p.Partition % int32(len(onTarget.Logs))
+	if c, stored := r.checkpoints[p]; stored && !c.Foreign && c.SourceOffset >= 0 {
+		n = c.TargetPartition()
 	}
 	if int(n) >= len(onTarget.Logs) {
 		return resultOf(NotMirroring, fmt.Sprintf("target topic %s has no partition %d", topic.Target, n))

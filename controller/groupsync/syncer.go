@@ -67,9 +67,6 @@ type Mirror interface {
 type Topic struct {
 	Target     string // the name on the target; empty if it is not known yet
 	Partitions int32  // 0 if unknown, which happens if the process has started while the source is down
-	// Targets holds the target partitions that the workers report. For other source partitions, the target partition
-	// is the source partition modulo the target's partition count.
-	Targets map[int32]int32
 	// Suspended holds the partitions whose offsets must not be synced now, with the reasons.
 	Suspended map[int32]string
 }

@@ -176,6 +176,8 @@ func TestSharedTargetPartitionGetsLowestOffset(t *testing.T) {
 	r.source.err, r.topic.Partitions = nil, 2
 	r.source.commit("billing", orders(1), 70)
 	r.expect(70, Earlier)
+	r.target.topics = newFakeCluster("b", 2).topics // the worker has not moved partition 1 to the new partition yet
+	r.expect(70, Earlier)
 }
 
 func TestOppositeRoutesDoNotFight(t *testing.T) {

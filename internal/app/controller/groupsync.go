@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -69,15 +70,14 @@ func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
 			continue
 		}
 		topic := groupsync.Topic{
-			Target: m.controller.view.mapped(name), Partitions: assigned.Partitions, Targets: map[int32]int32{}, Suspended: map[int32]string{},
+			Target: m.controller.view.mapped(name), Partitions: assigned.Partitions, Suspended: map[int32]string{},
 		}
 		for n := range assigned.Partitions {
-			switch status := reports.partition(route.Partition{Topic: name, Partition: n}, assigned.Owner(n)); {
-			case status.State == api.StateHalted || status.State == api.StateStopped:
+			status := reports.partition(route.Partition{Topic: name, Partition: n}, assigned.Owner(n))
+			topic.Target = cmp.Or(status.TargetTopic, topic.Target) // the controller may lack the mapping file
+			if status.State == api.StateHalted || status.State == api.StateStopped {
 				// The cause may be a diverged log, for which the offset map is wrong.
 				topic.Suspended[n] = fmt.Sprintf("the partition is %s: %s", status.State, status.Reason)
-			case status.TargetTopic != "" && status.Acked >= 0:
-				topic.Target, topic.Targets[n] = status.TargetTopic, status.TargetPartition
 			}
 		}
 		topics[name] = topic
