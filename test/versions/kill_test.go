@@ -41,25 +41,42 @@ func TestOldReleasesAreMirroredThroughAKill(t *testing.T) {
 			runCauseway(t, "check", flags...)
 
 			// Nothing is committed before the kill, so the second process must find all copied records on the target.
-			flags = slices.Clip(flags)
-			standalone := append(flags, "--state", t.TempDir(), "--commit-interval", "1h")
+			standalone := slices.Concat(flags, []string{"--state", t.TempDir(), "--commit-interval", "1h"})
 			killed, api := startStandalone(t, standalone)
 			runCauseway(t, "wait", "--api", api, "--topic", topic, "--lag", "0", "--timeout", "2m")
 			load(1000)
 			require.NoError(t, killed.Kill())
 			load(300)
-			_, api = startStandalone(t, standalone)
+			group := kafkatest.Name(t, "g")
+			_, api = startStandalone(t, slices.Concat(standalone, []string{"--commit-interval", "100ms", "--groups", group, "--sync-interval", "1s"}))
 			runCauseway(t, "wait", "--api", api, "--topic", topic, "--lag", "0", "--timeout", "2m")
 
 			d := kafkatest.Compare(t, src.Bootstrap(), dst.Bootstrap(), topic, topic)
 			require.True(t, d.Equal(), d.String())
 			require.EqualValues(t, written, d.Records)
 			runCauseway(t, "verify", flags...)
+			requireGroupSynced(t, src, dst, group, topic)
 			if pair[0] == kafkatest.Kafka0 {
 				requireKeepsAllRecords(t, dst, topic)
 			}
 		})
 	}
+}
+
+// requireGroupSynced commits an offset on the source and waits for it on the target. The topics have equal offsets.
+func requireGroupSynced(t *testing.T, src, dst *kafkatest.Cluster, group, topic string) {
+	t.Helper()
+	const offset = 7
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, 0, offset, -1)
+	from, to := kadm.NewClient(src.Client(t)), kadm.NewClient(dst.Client(t))
+	require.Eventually(t, func() bool { // both requests fail while a coordinator starts
+		if from.CommitAllOffsets(t.Context(), group, offsets) != nil {
+			return false
+		}
+		synced, err := to.FetchOffsets(t.Context(), group)
+		return err == nil && synced[topic][0].At == offset
+	}, 2*time.Minute, 5*pollTick)
 }
 
 // requireKeepsAllRecords checks the topic that is created for a source without DescribeConfigs.

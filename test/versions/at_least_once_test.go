@@ -1,0 +1,64 @@
+package versions_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// A topic in message format 1 cannot store producer IDs.
+func TestTargetWithAnOldMessageFormatNeedsAtLeastOnceDelivery(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	onVersions(t, []string{kafkatest.Kafka1}, func(r *rig) {
+		r.source, r.target = r.source+"-old", r.source+"-old-copy"
+		r.kafka.CreateTopic(r.t, r.source, 1, nil)
+		r.kafka.CreateTopic(r.t, r.target, 1, map[string]string{"message.format.version": "0.10.2"})
+		r.produce(0, 30)
+		r.start()
+		r.awaitState(mirror.Halted)
+		require.Contains(r.t, r.status().Reason, route.AtLeastOnceHint)
+		r.stop()
+		r.cfg.AtLeastOnce = true
+		r.start()
+		r.awaitCopied(30)
+		r.awaitTarget(values(0, 30))
+	})
+}
+
+func TestAtLeastOnceDeliveryAppliesTheErrorPolicies(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	onVersions(t, []string{kafkatest.Kafka2}, func(r *rig) {
+		t := r.t
+		r.cfg.AtLeastOnce, r.cfg.On.Oversized, r.cfg.On.TargetLost = true, mirror.DeadLetter, mirror.Resend
+		r.deadline = 2 * time.Minute
+		r.produce(0, 10)
+		r.start()
+		r.awaitCopied(10)
+
+		r.stop()
+		r.kafka.DeleteTopic(t, r.target)
+		r.kafka.CreateTopic(t, r.target, 1, map[string]string{"max.message.bytes": "1000"})
+		r.start()
+		r.awaitEvent(events.TargetChanged)
+		r.awaitTarget(values(0, 10))
+
+		oversized := strings.Repeat("x", 2000)
+		cl := r.kafka.Client(t, kgo.DefaultProduceTopic(r.source), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		require.NoError(t, cl.ProduceSync(t.Context(), kgo.StringRecord(oversized)).FirstErr())
+		r.produce(10, 10)
+		r.awaitCopied(21)
+		r.awaitTarget(values(0, 20))
+		require.Equal(t, []string{oversized}, r.read(r.source+".dead-letter"))
+	})
+}
