@@ -15,6 +15,7 @@ func TestUnchangedCheckpointIsRejectedAfterAnotherWorkerBumpedTheEpoch(t *testin
 	cfg := config(t, newChroot())
 	former, next := open(t, cfg), open(t, cfg)
 	old := storetest.Checkpoint("t", 0, 5)
+	old.ProducerID = -1
 	require.NoError(t, former.Begin(t.Context(), nil, old))
 	require.NoError(t, former.Save(t.Context(), []offsets.Checkpoint{old}))
 	bumped := old

@@ -100,9 +100,9 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 			s.cache.forget(c.next.Partition) // the next attempt reads this partition from ZooKeeper
 		case err != nil:
 			c.done, c.err = true, err
-		// A cached checkpoint is written even if it is unchanged. Only the write shows that no other worker has
-		// replaced it, and at-least-once delivery relies on that.
-		case !now.cached && now.checkpoint != nil && now.checkpoint.Equal(next):
+		// An unchanged checkpoint without a producer ID is written if it was compared only with the cache. Its commit
+		// renews a lease, and only the write shows that no other worker has replaced the checkpoint.
+		case now.checkpoint != nil && now.checkpoint.Equal(next) && (next.Idempotent() || !now.cached):
 			c.done = true
 		default:
 			text, err := json.Marshal(next)
