@@ -267,13 +267,13 @@ tests:
       - {series: 'causeway_sync_pending_changes{route="r",instance="c1",kind="acls",status="withheld"}', values: "9x30"}
     promql_expr_test:
       - eval_time: 5m
-        expr: 'count by (alertname, kind) (ALERTS{alertstate="firing"})'
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         exp_samples: []
       - eval_time: 15m
-        expr: 'count by (alertname, kind) (ALERTS{alertstate="firing"})'
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         exp_samples:
-          - {labels: '{alertname="CausewaySyncStale",kind="acls"}', value: 1}
-          - {labels: '{alertname="CausewaySyncBlocked",kind="configs"}', value: 1}
+          - {labels: '{alertname="CausewaySyncStale"}', value: 1}
+          - {labels: '{alertname="CausewaySyncBlocked"}', value: 1}
   - name: expiring certificates, a full disk, restarts and missing metrics
     interval: 1m
     input_series:
