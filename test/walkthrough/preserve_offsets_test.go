@@ -41,6 +41,7 @@ func TestPreserveOffsets(t *testing.T) {
 		p := status().Padding
 		return p != nil && p.Offsets == start && p.RemainingOffsets < start && p.SecondsRemaining > 0
 	}, waitTimeout, pollInterval)
+	require.Eventually(t, func() bool { return status().RecoveryPointSeconds > 0 }, waitTimeout, pollInterval, "the records wait for the padding")
 	s.do(t, s.tagged(t, "watch", 1)[0])
 	for _, path := range []string{"/readyz", "/api/v1/wait?timeout=10ms"} {
 		code, body := fetch(t, http.MethodGet, "http://"+address+path, "")

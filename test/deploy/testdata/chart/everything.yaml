@@ -522,6 +522,22 @@ spec:
           annotations:
             summary: "Topic {{ $labels.topic }} of route {{ $labels.route }} is being mirrored, but its data on the target is at risk ({{ $labels.kind }})."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydataatrisk
+        - alert: CausewaySyncStale
+          # The second condition keeps the alert quiet if a long discover_interval is the only reason for the age.
+          expr: >-
+            max by (route, kind) (causeway_sync_age_seconds) > 600
+            and sum by (route, kind) (increase(causeway_sync_failures_total[30m])) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: "Route {{ $labels.route }} has not synced its {{ $labels.kind }} for more than 10 minutes. Changes on the source are missing on the target."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaysyncstale
+        - alert: CausewaySyncBlocked
+          expr: max by (route, kind) (causeway_sync_pending_changes{status="blocked"}) > 0
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "Route {{ $labels.route }} cannot apply {{ $value }} changes to the {{ $labels.kind }} of its target. The target differs from the source until an operator acts."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaysyncblocked
         - alert: CausewayPartitionUnmirrored
           expr: >-
             count by (route) (causeway_controller_lag_records > 0 unless on (route, topic, partition) causeway_lag_records) > 0
@@ -630,6 +646,20 @@ spec:
           annotations:
             summary: "{{ $value }} partitions of route {{ $labels.route }} are in the Helix ERROR state and have not recovered. They may not be mirrored."
             runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaypartitioninerror
+        - alert: CausewayGroupSyncStale
+          expr: causeway_group_sync_age_seconds > 300
+          for: 1m
+          labels: {severity: warning}
+          annotations:
+            summary: "A consumer group of route {{ $labels.route }} has not been synced for {{ $value | humanizeDuration }}. After a failover, it would continue at an old offset or have none."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygroupsyncstale
+        - alert: CausewayGroupPatternUnmatched
+          expr: causeway_group_sync_unmatched_patterns > 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "A consumer group pattern of route {{ $labels.route }} matches no group. The groups that it was meant to select have no offsets on the target."
+            runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygrouppatternunmatched
         - alert: CausewayControllerTaskFails
           expr: sum by (route, instance, task) (increase(causeway_controller_job_errors_total[10m])) > 1
           for: 10m
