@@ -122,7 +122,7 @@ func TestForeignOffsetWins(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, offsets.Checkpoint{
 			Partition: c.Partition, SourceOffset: route.Offset(offset), TargetOffset: -1, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
-			SourceTopicID: c.SourceTopicID, TargetTopicID: c.TargetTopicID, LeaderEpoch: -1, Foreign: true, Map: advanced(c, 1).CurrentMap(),
+			SourceTopicID: c.SourceTopicID, TargetTopicID: c.TargetTopicID, LeaderEpoch: -1, Foreign: true, Map: c.CurrentMap(),
 		}, got)
 
 		next := c

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -58,6 +59,9 @@ func TestOldReleasesAreMirroredThroughAKill(t *testing.T) {
 			requireGroupSynced(t, src, dst, group, topic)
 			if pair[0] == kafkatest.Kafka0 {
 				requireKeepsAllRecords(t, dst, topic)
+				plan := runCauseway(t, "sync", "plan", "--api", api, "-o", "json")
+				require.Contains(t, plan, cluster.ErrUnsupported.Error())
+				require.NotContains(t, plan, `"blocked"`)
 			}
 		})
 	}
@@ -91,11 +95,12 @@ func requireKeepsAllRecords(t *testing.T, k *kafkatest.Cluster, topic string) {
 	require.Subset(t, configs, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"})
 }
 
-// runCauseway runs a command, which must succeed.
-func runCauseway(t *testing.T, command string, flags ...string) {
+// runCauseway runs a command, which must succeed, and returns its output.
+func runCauseway(t *testing.T, command string, flags ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), program, append([]string{command}, flags...)...).CombinedOutput()
 	require.NoError(t, err, "%s: %s", command, out)
+	return string(out)
 }
 
 // startStandalone starts a mirror, and returns it with the address of its API.
