@@ -1,0 +1,199 @@
+package statelog_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+const timeout, poll = 90 * time.Second, 20 * time.Millisecond
+
+func config(t *testing.T, bootstrap []string) statelog.Config {
+	t.Helper()
+	cfg := statelog.DefaultConfig()
+	cfg.Cluster, cfg.Topic = cluster.Config{Name: "state", Bootstrap: bootstrap}, kafkatest.Name(t, "state")
+	return cfg
+}
+
+func open(t *testing.T, cfg statelog.Config) *statelog.Log {
+	t.Helper()
+	l, err := statelog.Open(t.Context(), cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(l.Close)
+	return l
+}
+
+func increment(ctx context.Context, l *statelog.Log, keys ...string) error {
+	return l.Update(ctx, keys, func(_ string, old []byte) ([]byte, error) {
+		n, _ := strconv.Atoi(string(old)) // an absent key counts as 0
+		return strconv.AppendInt(nil, int64(n+1), 10), nil
+	})
+}
+
+func value(t *testing.T, l *statelog.Log, key string) string {
+	t.Helper()
+	found, err := l.Get(t.Context(), key)
+	require.NoError(t, err)
+	return string(found[key].Value)
+}
+
+// awaitDamage waits until an operation reports the damage. No operation may return a wrong value before that.
+func awaitDamage(t *testing.T, l *statelog.Log) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		found, err := l.Get(t.Context(), "n")
+		if err == nil && string(found["n"].Value) != "1" {
+			t.Error("lost state was reported as absent")
+		}
+		return errors.Is(err, statelog.ErrDamaged)
+	}, timeout, poll)
+	require.ErrorIs(t, increment(t.Context(), l, "n"), statelog.ErrDamaged)
+	require.ErrorIs(t, l.Problem(), statelog.ErrDamaged)
+}
+
+func TestCompetingWritersLoseNoUpdateWhileTheLogCleanerRuns(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	cfg := config(t, k.Bootstrap())
+	cfg.TopicConfigs = map[string]string{"segment.ms": "100", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0"}
+	writers, total := []*statelog.Log{open(t, cfg), open(t, cfg), open(t, cfg)}, 0
+	require.NoError(t, writers[0].Sync(t.Context()))
+	// Compete until the cleaner has removed most records. Each round ends with a new process that reads the whole topic.
+	for deadline := time.Now().Add(timeout); ; {
+		var group errgroup.Group
+		for i := range 12 {
+			group.Go(func() error { return increment(t.Context(), writers[i%len(writers)], "a", "b") })
+		}
+		require.NoError(t, group.Wait())
+		total += 12
+		writers[0].Close()
+		writers = append(writers[1:], open(t, cfg))
+		for _, l := range writers {
+			require.Equal(t, strconv.Itoa(total), value(t, l, "a"))
+			require.Equal(t, strconv.Itoa(total), value(t, l, "b"))
+		}
+		left := kafkatest.Records(t, k.Bootstrap(), cfg.Topic)[0]
+		if written := left[len(left)-1].Offset; total >= 120 && int64(len(left)) < written/4 {
+			return
+		}
+		require.True(t, time.Now().Before(deadline), "the log cleaner did not shrink the topic")
+	}
+}
+
+func TestWatchSeesWritesAndDeletionsOfAnotherProcess(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, kafkatest.Shared(t, kafkatest.Kafka3).Bootstrap())
+	writer, reader, ctx := open(t, cfg), open(t, cfg), t.Context()
+	require.NoError(t, increment(ctx, writer, "r/versioned", "other"))
+	require.NoError(t, writer.Put(ctx, map[string][]byte{"r/plain": []byte("x")}))
+	require.NoError(t, reader.Sync(ctx))
+	watch := reader.Watch("r/")
+	defer watch.Close()
+	<-watch.Ready()
+	require.Equal(t, map[string][]byte{"versioned": []byte("1"), "plain": []byte("x")}, watch.Take())
+
+	require.NoError(t, writer.Update(ctx, []string{"r/versioned"}, func(string, []byte) ([]byte, error) { return nil, nil }))
+	require.NoError(t, writer.Put(ctx, map[string][]byte{"r/plain": nil}))
+	require.NoError(t, reader.Sync(ctx))
+	<-watch.Ready()
+	require.Equal(t, map[string][]byte{"versioned": nil, "plain": nil}, watch.Take())
+	require.NoError(t, increment(ctx, reader, "r/versioned"))
+	require.Equal(t, "1", value(t, writer, "r/versioned"))
+}
+
+func TestDamagedTopicIsNeverReadAsEmpty(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	start := func(t *testing.T) (statelog.Config, *statelog.Log) {
+		t.Helper()
+		cfg := config(t, k.Bootstrap())
+		l := open(t, cfg)
+		require.NoError(t, increment(t.Context(), l, "n"))
+		return cfg, l
+	}
+	t.Run("truncated", func(t *testing.T) {
+		t.Parallel()
+		cfg, l := start(t)
+		admin := kadm.NewClient(k.Client(t))
+		setPolicy := func(policy string) {
+			_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, cfg.Topic)
+			require.NoError(t, err)
+		}
+		setPolicy("delete")
+		require.Eventually(t, func() bool {
+			deleted, err := admin.DeleteRecords(t.Context(), kadm.Offsets{cfg.Topic: {0: {Topic: cfg.Topic, At: -1}}})
+			return err == nil && deleted.Error() == nil
+		}, timeout, poll)
+		setPolicy("compact")
+		awaitDamage(t, l)
+		awaitDamage(t, open(t, cfg))
+	})
+	t.Run("recreated", func(t *testing.T) {
+		t.Parallel()
+		cfg, l := start(t)
+		k.RecreateTopic(t, cfg.Topic, 1)
+		awaitDamage(t, l)
+	})
+	t.Run("foreign record", func(t *testing.T) {
+		t.Parallel()
+		cfg, l := start(t)
+		client := k.Client(t, kgo.DefaultProduceTopic(cfg.Topic))
+		require.NoError(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("typo", "hello")).FirstErr())
+		awaitDamage(t, l)
+		awaitDamage(t, open(t, cfg))
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: []byte("typo")}).FirstErr())
+		require.Eventually(t, func() bool { return l.Sync(t.Context()) == nil }, timeout, poll)
+		require.Equal(t, "1", value(t, open(t, cfg), "n"))
+	})
+}
+
+func TestUnsafeTopicIsNotUsed(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	for partitions, policy := range map[int]string{1: "compact,delete", 2: "compact"} {
+		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
+			t.Parallel()
+			cfg := config(t, k.Bootstrap())
+			cfg.Timeout = time.Second
+			k.CreateTopic(t, cfg.Topic, partitions, map[string]string{"cleanup.policy": policy})
+			require.ErrorIs(t, increment(t.Context(), open(t, cfg), "n"), statelog.ErrUnavailable)
+			require.Empty(t, kafkatest.Records(t, k.Bootstrap(), cfg.Topic)[0])
+		})
+	}
+}
+
+func TestWritesResumeAfterAnOutage(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	cfg := config(t, k.ProxyBootstrap())
+	cfg.Timeout = time.Second
+	l, large := open(t, cfg), bytes.Repeat([]byte("x"), 900_000)
+	write := func() error {
+		return l.Update(t.Context(), []string{"k"}, func(string, []byte) ([]byte, error) { return large, nil })
+	}
+	require.Eventually(t, func() bool { return l.Sync(t.Context()) == nil }, timeout, poll)
+	k.Broker(0).Proxy().Refuse()
+	require.ErrorIs(t, write(), statelog.ErrUnavailable)
+	require.ErrorIs(t, l.Problem(), statelog.ErrUnavailable)
+	require.NoError(t, k.Broker(0).Proxy().Heal())
+	require.Eventually(t, func() bool { return write() == nil && l.Problem() == nil }, timeout, poll)
+}

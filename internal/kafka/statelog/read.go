@@ -1,0 +1,186 @@
+package statelog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+)
+
+// read prepares the topic and then applies its records until ctx ends.
+func (l *Log) read(ctx context.Context) {
+	for retry := backoff.New(50*time.Millisecond, 5*time.Second); ; {
+		err := l.prepare(ctx)
+		l.update(func() { l.prepared, l.problem = err == nil, err })
+		if err == nil {
+			break
+		}
+		if retry.Failures()%10 == 3 { // the first failures are normal while a new topic gets its leader
+			l.log.Warn("cannot use the state topic; retrying", "topic", l.cfg.Topic, "error", err)
+		}
+		if retry.Wait(ctx) != nil {
+			return
+		}
+	}
+	l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{l.cfg.Topic: {0: kgo.NewOffset().At(0)}})
+	for {
+		fetches := l.client.PollFetches(ctx)
+		if ctx.Err() != nil || fetches.IsClientClosed() {
+			return
+		}
+		l.update(func() { fetches.EachPartition(func(p kgo.FetchTopicPartition) { l.applyLocked(&p.FetchPartition) }) })
+		if fetches.Err() != nil {
+			l.checkIdentity(ctx)
+		}
+	}
+}
+
+// applyLocked processes one fetch response.
+func (l *Log) applyLocked(p *kgo.FetchPartition) {
+	_, truncated := errors.AsType[*kgo.ErrDataLoss](p.Err)
+	switch {
+	case l.damage != nil:
+		return
+	case truncated, errors.Is(p.Err, kerr.OffsetOutOfRange), p.Err == nil && p.LogStartOffset > 0:
+		l.damage = l.lost()
+		return
+	case p.Err != nil:
+		l.problem = l.explain("Read", p.Err)
+	}
+	for _, k := range p.Records {
+		if k.Offset > l.position {
+			l.gaps++
+			l.complete = false
+		}
+		l.position = k.Offset + 1
+		l.applyRecordLocked(k)
+	}
+	if len(p.Records) > 0 {
+		l.complete = l.complete || l.position >= p.HighWatermark
+		for w := range l.watches {
+			w.notifyLocked()
+		}
+	}
+}
+
+func (l *Log) applyRecordLocked(k *kgo.Record) {
+	r, err := decode(k)
+	if err != nil {
+		l.foreign[string(k.Key)] = fmt.Errorf("%w: %s: the record at offset %d with the key %q cannot be read: %w; "+
+			"if it is not Causeway's, produce a tombstone for that key", ErrDamaged, l, k.Offset, k.Key, err)
+		return
+	}
+	delete(l.foreign, string(k.Key))
+	r.value = bytes.Clone(r.value) // otherwise one small value would keep a whole fetch response in memory
+	if !l.table.apply(r) {
+		return
+	}
+	if _, waiting := l.pending[proposal{r.slot, r.version}]; waiting {
+		l.pending[proposal{r.slot, r.version}] = true
+	}
+	for w := range l.watches {
+		if strings.HasPrefix(r.key, w.prefix) {
+			w.changed[r.key] = true
+		}
+	}
+}
+
+// lost returns the error for a topic that no longer has all of its records.
+func (l *Log) lost() error {
+	return fmt.Errorf("%w: %s was truncated or recreated, so checkpoints and settings are lost; stop all processes, "+
+		"delete the topic, and start them again with route.start (--start) set to target", ErrDamaged, l)
+}
+
+// Entry is the current value of a key.
+type Entry struct {
+	Value  []byte
+	Offset int64 // of the record in the topic, which orders the writes to different keys
+}
+
+// Get returns the current entries of the keys that exist. The result includes every write that completed, in any
+// process, before the call.
+func (l *Log) Get(ctx context.Context, keys ...string) (map[string]Entry, error) {
+	if err := l.Sync(ctx); err != nil {
+		return nil, err
+	}
+	found := make(map[string]Entry, len(keys))
+	err := l.await(ctx, func() bool {
+		if !l.complete {
+			return false
+		}
+		for _, key := range keys {
+			if value := l.table.value(key); value != nil {
+				found[key] = Entry{Value: value, Offset: l.table.current[key].offset}
+			}
+		}
+		return true
+	})
+	return found, err
+}
+
+// Watch collects the changes to the keys that have one prefix.
+type Watch struct {
+	log     *Log
+	prefix  string
+	ready   chan struct{}
+	changed map[string]bool // guarded by log.mu
+}
+
+// Watch starts to collect changes. All existing keys count as changed. The caller must call Watch.Close.
+func (l *Log) Watch(prefix string) *Watch {
+	w := &Watch{log: l, prefix: prefix, ready: make(chan struct{}, 1), changed: map[string]bool{}}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key := range l.table.current {
+		if strings.HasPrefix(key, prefix) {
+			w.changed[key] = true
+		}
+	}
+	l.watches[w] = true
+	w.notifyLocked()
+	return w
+}
+
+func (w *Watch) notifyLocked() {
+	if len(w.changed) > 0 {
+		select {
+		case w.ready <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Ready receives a value when Take may have changes to return.
+func (w *Watch) Ready() <-chan struct{} { return w.ready }
+
+// Take returns the keys that have changed since the last call, without the prefix, and their current values. A deleted
+// key has a nil value. All values are from the same position in the topic. Take returns nothing while the process is
+// still reading a compacted part of the topic, or while the topic is damaged.
+func (w *Watch) Take() map[string][]byte {
+	l := w.log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.complete || l.damageLocked() != nil || len(w.changed) == 0 {
+		return nil
+	}
+	values := make(map[string][]byte, len(w.changed))
+	for key := range w.changed {
+		values[key[len(w.prefix):]] = l.table.value(key)
+	}
+	w.changed = map[string]bool{}
+	return values
+}
+
+// Close stops collecting changes.
+func (w *Watch) Close() {
+	w.log.mu.Lock()
+	defer w.log.mu.Unlock()
+	delete(w.log.watches, w)
+}

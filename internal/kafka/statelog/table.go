@@ -1,0 +1,159 @@
+package statelog
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// formatHeader is the record header that marks format 1. Its value is the version of the key in decimal, or 0 for a
+// plain key. docs/formats.md describes the format.
+const formatHeader = "causeway-v1"
+
+// slotSeparator separates the key from the slot in the Kafka record key of a versioned key.
+const slotSeparator = "#"
+
+// record is one record of the state topic.
+type record struct {
+	key string
+	// slot makes the Kafka record key differ between competing writers. Without it, compaction would keep the last
+	// write to a key, even if that write had lost its compare-and-set. It is empty for a plain key.
+	slot    string
+	version int64
+	value   []byte // nil is a Kafka tombstone; an empty value deletes a versioned key
+	offset  int64
+}
+
+// kafkaKey returns the key by which the broker compacts the record.
+func (r record) kafkaKey() string {
+	if r.slot == "" {
+		return r.key
+	}
+	return r.key + slotSeparator + r.slot
+}
+
+func (r record) encode() *kgo.Record {
+	return &kgo.Record{
+		Key: []byte(r.kafkaKey()), Value: r.value,
+		Headers: []kgo.RecordHeader{{Key: formatHeader, Value: strconv.AppendInt(nil, r.version, 10)}},
+	}
+}
+
+// decode parses a Kafka record. A tombstone needs no header, so that an operator can remove a foreign record with any
+// Kafka client.
+func decode(k *kgo.Record) (record, error) {
+	r := record{value: k.Value, offset: k.Offset}
+	r.key, r.slot, _ = strings.Cut(string(k.Key), slotSeparator)
+	if k.Value == nil {
+		return r, nil
+	}
+	if len(k.Headers) != 1 || k.Headers[0].Key != formatHeader {
+		return r, errors.New("it was written by another program or by a newer release of Causeway")
+	}
+	var err error
+	r.version, err = strconv.ParseInt(string(k.Headers[0].Value), 10, 64)
+	if err != nil || r.version < 0 || (r.version == 0) != (r.slot == "") {
+		return r, fmt.Errorf("its version %q is invalid", k.Headers[0].Value)
+	}
+	return r, nil
+}
+
+// table holds the current value of every key. It does no I/O and is not safe for concurrent use.
+//
+// The current record of a versioned key is the first record with the highest version. That rule does not depend on any
+// record that compaction may remove: a slot is overwritten only by a higher version, and gets a tombstone only after
+// another slot has replaced it.
+type table struct {
+	current map[string]record
+	// obsolete holds, for each key, the slots that lost a compare-and-set or were replaced, and have no tombstone yet.
+	obsolete map[string]map[string]bool
+}
+
+func newTable() *table {
+	return &table{current: map[string]record{}, obsolete: map[string]map[string]bool{}}
+}
+
+// apply processes the next record of the topic, and reports whether the record changed its key.
+func (t *table) apply(r record) (accepted bool) {
+	old := t.current[r.key]
+	switch {
+	case r.slot == "" && r.value == nil:
+		if old.slot == "" {
+			delete(t.current, r.key)
+		}
+		return old.slot == ""
+	case r.slot == "":
+		t.current[r.key] = r
+		return true
+	case r.value == nil:
+		t.setObsolete(r.key, r.slot, false)
+		return false
+	case r.version <= old.version:
+		t.setObsolete(r.key, r.slot, r.slot != old.slot)
+		return false
+	}
+	if old.slot != "" && old.slot != r.slot {
+		t.setObsolete(r.key, old.slot, true)
+	}
+	t.setObsolete(r.key, r.slot, false) // after a gap, a rejected write can briefly seem to have replaced this slot
+	t.current[r.key] = r
+	return true
+}
+
+func (t *table) setObsolete(key, slot string, obsolete bool) {
+	if !obsolete {
+		if delete(t.obsolete[key], slot); len(t.obsolete[key]) == 0 {
+			delete(t.obsolete, key)
+		}
+		return
+	}
+	if t.obsolete[key] == nil {
+		t.obsolete[key] = map[string]bool{}
+	}
+	t.obsolete[key][slot] = true
+}
+
+// value returns the value of a key, or nil if the key is absent or deleted.
+func (t *table) value(key string) []byte {
+	if value := t.current[key].value; len(value) > 0 {
+		return value
+	}
+	return nil
+}
+
+// writer decides which records one process writes for its versioned keys.
+type writer struct {
+	// owned holds, for each key, the last accepted write of this process. Its slot may be used for one more write, so
+	// that ordinary compaction keeps the topic small while a key has a single writer.
+	owned   map[string]record
+	newSlot func() string
+}
+
+// propose returns the record that changes a key to a value, followed by tombstones for the obsolete slots of the key.
+// The table must have reached the end of the topic since its last gap.
+//
+// A tombstone can never remove an accepted write. A process reuses a slot only for the version that directly follows
+// its own accepted write, and that version is already taken when any other process sees the slot as obsolete.
+func (w *writer) propose(t *table, key string, value []byte) []record {
+	now := t.current[key]
+	next := record{key: key, slot: now.slot, version: now.version + 1, value: append([]byte{}, value...)}
+	if own, ok := w.owned[key]; !ok || own.slot != now.slot || own.version != now.version {
+		next.slot = w.newSlot()
+	}
+	// The outcome of this write may never be known. A second write of the same version into the same slot would then
+	// change the order of the competing writes after compaction.
+	delete(w.owned, key)
+	records := []record{next}
+	for slot := range t.obsolete[key] {
+		records = append(records, record{key: key, slot: slot})
+	}
+	return records
+}
+
+// accepted records that a proposed write has won its compare-and-set.
+func (w *writer) accepted(r record) {
+	w.owned[r.key] = record{slot: r.slot, version: r.version}
+}

@@ -1,0 +1,224 @@
+package statelog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// barrier is one round trip through the topic, which concurrent callers of Sync share.
+type barrier struct {
+	done chan struct{}
+	err  error // valid after done is closed
+}
+
+// Sync waits until this process has read every write that completed before the call.
+//
+// It appends a record and waits to read it back. Asking for the log end offset would not work: a broker that has lost
+// its leadership can still answer with an old offset, and the last offsets of a compacted topic may have no record.
+func (l *Log) Sync(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	if l.damage != nil {
+		defer l.mu.Unlock()
+		return l.damage
+	}
+	if l.barrier == nil {
+		next := &barrier{done: make(chan struct{})}
+		l.barrier = next
+		l.running.Go(func() { l.pass(context.WithoutCancel(ctx), next) }) // Close ends the round trip
+	}
+	b := l.barrier
+	l.mu.Unlock()
+	select {
+	case <-b.done:
+		return b.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (l *Log) pass(ctx context.Context, b *barrier) {
+	defer close(b.done)
+	l.syncing.Lock()
+	defer l.syncing.Unlock()
+	l.mu.Lock()
+	l.barrier = nil // a later caller may depend on a write that completes after this barrier's record
+	l.mu.Unlock()
+	b.err = l.roundTrip(ctx, []record{{key: "sync", value: []byte("{}")}})
+}
+
+// roundTrip appends records and waits until this process has read them back.
+func (l *Log) roundTrip(ctx context.Context, records []record) error {
+	var position int64
+	if err := l.await(ctx, func() bool { position = l.position; return l.prepared }); err != nil {
+		return err
+	}
+	last, err := l.produce(ctx, records)
+	if err != nil {
+		return err
+	}
+	if last < position {
+		l.update(func() { l.damage = l.lost() })
+	}
+	return l.await(ctx, func() bool {
+		if !l.complete || l.position <= last {
+			return false
+		}
+		l.problem = nil
+		return true
+	})
+}
+
+// produce appends records with acks=all and returns the offset of the last one.
+func (l *Log) produce(ctx context.Context, records []record) (int64, error) {
+	var last int64
+	var failure error
+	left := len(records)
+	for _, r := range records {
+		// When the context of one record ends, franz-go fails all buffered records, also those of other callers.
+		l.client.TryProduce(context.WithoutCancel(ctx), r.encode(), func(k *kgo.Record, err error) {
+			l.mu.Lock()
+			if left--; err != nil && failure == nil {
+				failure = l.explain("Write", err)
+				l.problem = failure
+			}
+			last = max(last, k.Offset)
+			finished := left == 0
+			l.mu.Unlock()
+			if finished {
+				l.update(func() {})
+			}
+		})
+	}
+	if err := l.await(ctx, func() bool { return left == 0 }); err != nil {
+		return 0, err
+	}
+	if failure != nil {
+		return 0, l.unavailable(failure)
+	}
+	return last, nil
+}
+
+// checkKey rejects a key that could not be told apart from its slot.
+func checkKey(key string) error {
+	if strings.Contains(key, slotSeparator) {
+		return fmt.Errorf("invalid key %q: it must not contain %q", key, slotSeparator)
+	}
+	return nil
+}
+
+// Put writes plain keys, and returns when this process has read them back. A nil value deletes the key. After an error,
+// any of the keys may have been written.
+func (l *Log) Put(ctx context.Context, values map[string][]byte) error {
+	records := make([]record, 0, len(values))
+	for key, value := range values {
+		if err := checkKey(key); err != nil {
+			return err
+		}
+		records = append(records, record{key: key, value: value})
+	}
+	if err := ctx.Err(); err != nil || len(records) == 0 {
+		return err
+	}
+	return l.roundTrip(ctx, records)
+}
+
+// Change returns the new value of a key. nil stands for an absent key, in both the argument and the result.
+type Change func(key string, old []byte) (next []byte, err error)
+
+// Update changes versioned keys with compare-and-set. It calls change for each distinct key, and calls it again for the
+// keys that another writer changed first. An unchanged value is not written. If change returns an error, Update returns
+// that error and writes no further key.
+//
+// Each key changes atomically, but the keys do not change together: after an error, any of them may have been written.
+func (l *Log) Update(ctx context.Context, keys []string, change Change) error {
+	open := make(map[string]bool, len(keys))
+	for _, key := range keys {
+		if err := checkKey(key); err != nil {
+			return err
+		}
+		open[key] = true
+	}
+	if err := l.Sync(ctx); err != nil {
+		return err
+	}
+	for len(open) > 0 {
+		if err := l.attempt(ctx, open, change); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// errOutcomeUnknown is reported when the log cleaner has removed records before this process read them. One of those
+// records may have been the write that won the compare-and-set.
+var errOutcomeUnknown = errors.New("the process fell behind the log cleaner, so the outcome of its write is unknown")
+
+// attempt makes one compare-and-set on each open key, and removes the keys that need no further attempt.
+func (l *Log) attempt(ctx context.Context, open map[string]bool, change Change) error {
+	before := make(map[string]record, len(open))
+	err := l.await(ctx, func() bool {
+		for key := range open {
+			before[key] = record{version: l.table.current[key].version, value: l.table.value(key)}
+		}
+		return l.complete
+	})
+	if err != nil {
+		return err
+	}
+	values := map[string][]byte{}
+	for key, old := range before {
+		if values[key], err = change(key, old.value); err != nil {
+			return err
+		}
+		if bytes.Equal(values[key], old.value) {
+			delete(values, key)
+			delete(open, key)
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	proposed, records, gaps := l.propose(before, values)
+	if len(records) > 0 {
+		err = l.roundTrip(ctx, records)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err == nil && l.gaps != gaps {
+		err = l.unavailable(errOutcomeUnknown)
+	}
+	for id, r := range proposed {
+		if l.pending[id] && err == nil {
+			l.writer.accepted(r)
+			delete(open, r.key)
+		}
+		delete(l.pending, id)
+	}
+	return err
+}
+
+// propose prepares the writes of the keys that still have the version on which their new value is based.
+func (l *Log) propose(before map[string]record, values map[string][]byte) (proposed map[proposal]record, records []record, gaps int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(values, func(key string, _ []byte) bool {
+		return !l.complete || l.table.current[key].version != before[key].version
+	})
+	proposed = make(map[proposal]record, len(values))
+	for key, value := range values {
+		next := l.writer.propose(l.table, key, value)
+		id := proposal{next[0].slot, next[0].version}
+		proposed[id], l.pending[id] = next[0], false
+		records = append(records, next...)
+	}
+	return proposed, records, l.gaps
+}
