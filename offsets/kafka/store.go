@@ -1,0 +1,267 @@
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Store is an offsets.Store for one route. It is safe for concurrent use.
+type Store struct {
+	log    *statelog.Log
+	prefix string
+}
+
+var (
+	_ offsets.Store       = (*Store)(nil)
+	_ offsets.EventReader = (*Store)(nil)
+)
+
+// New returns the store of the route with the given name. The caller remains responsible for closing the log.
+func New(log *statelog.Log, routeName string) *Store {
+	return &Store{log: log, prefix: "offsets/" + routeName + "/"}
+}
+
+// Close does nothing, because the log may be shared.
+func (*Store) Close() error { return nil }
+
+// LastError returns the reason why the state topic is unusable at the moment, or nil.
+func (s *Store) LastError() error { return classify(s.log.Problem()) }
+
+// classify adds the matching error of package offsets to an error of the log.
+func classify(err error) error {
+	switch {
+	case errors.Is(err, statelog.ErrUnavailable):
+		return fmt.Errorf("%w: %w", offsets.ErrUnavailable, err)
+	case errors.Is(err, statelog.ErrDamaged):
+		return fmt.Errorf("%w: %w", offsets.ErrCorrupt, err)
+	}
+	return err
+}
+
+func (s *Store) checkpointKey(p route.Partition) string {
+	return s.prefix + "checkpoints/" + p.Topic + "/" + strconv.Itoa(int(p.Partition))
+}
+
+// decode parses a stored JSON value.
+func (s *Store) decode(key string, value []byte, into any) error {
+	if err := json.Unmarshal(value, into); err != nil {
+		return fmt.Errorf("key %s of %s: %w: %w", key, s.log, offsets.ErrCorrupt, err)
+	}
+	return nil
+}
+
+// Load implements offsets.Store. If some checkpoints are unreadable, it returns the others together with an error.
+func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	keys := make([]string, len(parts))
+	for i, p := range parts {
+		keys[i] = s.checkpointKey(p)
+	}
+	entries, err := s.log.Get(ctx, keys...)
+	if err != nil {
+		return nil, classify(err)
+	}
+	found := make(map[route.Partition]offsets.Checkpoint, len(entries))
+	var errs []error
+	for i, p := range parts {
+		entry, ok := entries[keys[i]]
+		if !ok {
+			continue
+		}
+		var c offsets.Checkpoint
+		if err := s.decode(keys[i], entry.Value, &c); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		found[p] = c
+	}
+	return found, errors.Join(errs...)
+}
+
+// write stores checkpoints, each after its own compare-and-set. The function decide receives the index of a checkpoint
+// and the stored checkpoint, or nil. It returns the checkpoint to store or the reason for a rejection.
+func (s *Store) write(ctx context.Context, all []offsets.Checkpoint, decide func(int, *offsets.Checkpoint) (offsets.Checkpoint, error)) error {
+	var errs []error
+	byKey := make(map[string][]int, len(all))
+	for i, c := range all {
+		errs = append(errs, c.Validate())
+		key := s.checkpointKey(c.Partition)
+		byKey[key] = append(byKey[key], i)
+	}
+	if err := errors.Join(errs...); err != nil || len(all) == 0 {
+		return err
+	}
+	reasons := make([]error, len(all))
+	err := s.log.Update(ctx, slices.Collect(maps.Keys(byKey)), func(key string, old []byte) ([]byte, error) {
+		var stored *offsets.Checkpoint
+		if old != nil {
+			stored = &offsets.Checkpoint{}
+			if err := s.decode(key, old, stored); err != nil {
+				return nil, err
+			}
+		}
+		changed := false
+		for _, i := range byKey[key] {
+			var next offsets.Checkpoint
+			if next, reasons[i] = decide(i, stored); reasons[i] == nil {
+				stored, changed = &next, true
+			}
+		}
+		if !changed {
+			return old, nil
+		}
+		return json.Marshal(stored)
+	})
+	if err != nil {
+		return classify(err)
+	}
+	var rejected []offsets.Rejection
+	for i, reason := range reasons {
+		if reason != nil {
+			rejected = append(rejected, offsets.Rejection{Checkpoint: all[i], Reason: reason.Error()})
+		}
+	}
+	if len(rejected) > 0 {
+		return &offsets.ConflictError{Rejected: rejected}
+	}
+	return nil
+}
+
+// Save implements offsets.Store.
+func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
+	return s.write(ctx, checkpoints, func(i int, stored *offsets.Checkpoint) (offsets.Checkpoint, error) {
+		return offsets.Advance(stored, checkpoints[i])
+	})
+}
+
+// Begin implements offsets.Store.
+func (s *Store) Begin(ctx context.Context, old *offsets.Checkpoint, next offsets.Checkpoint) error {
+	return s.BeginAll(ctx, []offsets.BeginRequest{{Old: old, Next: next}})
+}
+
+// BeginAll implements offsets.Store.
+func (s *Store) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
+	next := make([]offsets.Checkpoint, len(all))
+	for i, request := range all {
+		next[i] = request.Next
+	}
+	return s.write(ctx, next, func(i int, stored *offsets.Checkpoint) (offsets.Checkpoint, error) {
+		return next[i], offsets.Replace(stored, all[i].Old, next[i])
+	})
+}
+
+func (s *Store) decodeRoute(value []byte) (offsets.Route, error) {
+	r := offsets.NoRoute()
+	if value == nil {
+		return r, nil
+	}
+	err := s.decode(s.prefix+"route", value, &r)
+	return r, err
+}
+
+// Route implements offsets.Store.
+func (s *Store) Route(ctx context.Context) (offsets.Route, error) {
+	entries, err := s.log.Get(ctx, s.prefix+"route")
+	if err != nil {
+		return offsets.NoRoute(), classify(err)
+	}
+	return s.decodeRoute(entries[s.prefix+"route"].Value)
+}
+
+// SaveRoute implements offsets.Store.
+func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
+	return classify(s.log.Update(ctx, []string{s.prefix + "route"}, func(_ string, old []byte) ([]byte, error) {
+		now, err := s.decodeRoute(old)
+		if err != nil {
+			return nil, err
+		}
+		next, err := offsets.ReplaceRoute(now, r)
+		if err != nil {
+			return nil, fmt.Errorf("save route: %w", err)
+		}
+		return json.Marshal(next)
+	}))
+}
+
+// Document implements offsets.DocumentStore.
+func (s *Store) Document(ctx context.Context, name string) ([]byte, error) {
+	key := s.prefix + "documents/" + name
+	entries, err := s.log.Get(ctx, key)
+	return bytes.Clone(entries[key].Value), classify(err)
+}
+
+// SwapDocument implements offsets.DocumentStore.
+func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	return classify(s.log.Update(ctx, []string{s.prefix + "documents/" + name}, func(_ string, now []byte) ([]byte, error) {
+		if !bytes.Equal(now, old) {
+			return nil, fmt.Errorf("write document %s: %w", name, offsets.ErrConflict)
+		}
+		return next, nil
+	}))
+}
+
+// storedEvent is the value of an event key.
+type storedEvent struct {
+	Replaces int64           `json:"replaces"` // the offset of the overwritten event, or 0; it makes the value differ even if the events are equal
+	Event    json.RawMessage `json:"event"`
+}
+
+// eventKeys returns the fixed set of keys that hold the events. A new event overwrites the oldest one.
+func (s *Store) eventKeys() []string {
+	keys := make([]string, offsets.MaxEvents)
+	for i := range keys {
+		keys[i] = s.prefix + "events/" + strconv.Itoa(i)
+	}
+	return keys
+}
+
+// SaveEvent implements offsets.Store.
+func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
+	if !json.Valid(event) {
+		return errors.New("save event: invalid JSON")
+	}
+	keys := s.eventKeys()
+	for {
+		entries, err := s.log.Get(ctx, keys...)
+		if err != nil {
+			return classify(err)
+		}
+		oldest := slices.MinFunc(keys, func(a, b string) int { return cmp.Compare(entries[a].Offset, entries[b].Offset) })
+		err = s.log.Update(ctx, []string{oldest}, func(_ string, now []byte) ([]byte, error) {
+			if !bytes.Equal(now, entries[oldest].Value) {
+				return nil, offsets.ErrConflict // another process has just stored an event under this key
+			}
+			return fmt.Appendf(nil, `{"replaces":%d,"event":%s}`, entries[oldest].Offset, event), nil
+		})
+		if !errors.Is(err, offsets.ErrConflict) {
+			return classify(err)
+		}
+	}
+}
+
+// Events implements offsets.EventReader.
+func (s *Store) Events(ctx context.Context) ([][]byte, error) {
+	entries, err := s.log.Get(ctx, s.eventKeys()...)
+	if err != nil {
+		return nil, classify(err)
+	}
+	var events [][]byte
+	for _, key := range slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return cmp.Compare(entries[a].Offset, entries[b].Offset) }) {
+		var stored storedEvent
+		if err := s.decode(key, entries[key].Value, &stored); err != nil {
+			return nil, err
+		}
+		events = append(events, stored.Event)
+	}
+	return events, nil
+}

@@ -1,0 +1,53 @@
+package kafka_test
+
+import (
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/kafka"
+	"github.com/causeway-mirror/causeway/offsets/storetest"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+func TestMain(m *testing.M) { kafkatest.Main(m) }
+
+// owningStore closes its log, so that a reopened store reads the topic from the start.
+type owningStore struct {
+	*kafka.Store
+
+	log *statelog.Log
+}
+
+// Close implements offsets.Store.
+func (s owningStore) Close() error {
+	s.log.Close()
+	return nil
+}
+
+// All cases run as different routes in one topic, which the log cleaner compacts as early as it can.
+func TestConformance(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	cfg := statelog.DefaultConfig()
+	cfg.Cluster = cluster.Config{Name: "state", Bootstrap: kafkatest.Shared(t, kafkatest.Kafka4).Bootstrap()}
+	cfg.Topic = kafkatest.Name(t, "state")
+	cfg.TopicConfigs = map[string]string{"segment.ms": "500", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0", "min.compaction.lag.ms": "3000"}
+	var routes atomic.Int32
+	storetest.Run(t, func(t *testing.T) storetest.Open {
+		t.Helper()
+		name := "route-" + strconv.Itoa(int(routes.Add(1)))
+		return func() offsets.Store {
+			log, err := statelog.Open(t.Context(), cfg, hclog.NewNullLogger())
+			require.NoError(t, err)
+			return owningStore{kafka.New(log, name), log}
+		}
+	})
+}
