@@ -1,0 +1,234 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// member implements coordination.Member and coordination.Commands.
+type member struct {
+	*Route
+
+	partitions      *partitions
+	running         atomic.Bool
+	commandsChanged chan struct{}
+}
+
+// Member returns the connection of the node's worker to the route. Call its Run method once.
+func (r *Route) Member() coordination.Member {
+	return &member{Route: r, partitions: newPartitions(r.node.cfg.ID), commandsChanged: make(chan struct{}, 1)}
+}
+
+// Status implements coordination.Member.
+func (m *member) Status() coordination.Membership {
+	var membership coordination.Membership
+	status, _ := m.node.snapshot()
+	if s, _ := m.snapshot(); m.running.Load() && m.joined(s) {
+		membership.Session = m.node.session
+	} else {
+		membership.Reason = "the worker has not joined group " + m.node.cfg.Group
+	}
+	if err := cmp.Or(status.refused, m.node.state.Problem(), status.problem); err != nil {
+		membership.Reason = err.Error()
+	}
+	return membership
+}
+
+// joined reports whether the other nodes see this worker as live.
+func (m *member) joined(s *snapshot) bool {
+	return s.roster.has(m.node.session) && s.sessions[m.node.cfg.ID] == m.node.session
+}
+
+// Run implements coordination.Member.
+func (m *member) Run(ctx context.Context, h coordination.Handler) error {
+	m.running.Store(true)
+	defer m.running.Store(false)
+	session, cancel := context.WithCancel(ctx)
+	var work sync.WaitGroup
+	work.Go(func() {
+		for h.ServeCommands(session, m) != nil && backoff.Sleep(session, retryDelay) {
+			signal(m.commandsChanged)
+		}
+	})
+	work.Go(func() { m.report(session) })
+	err := m.follow(session, h, &work)
+	cancel()
+	work.Wait()
+	m.leave(context.WithoutCancel(ctx), h)
+	return err
+}
+
+// follow starts transitions until ctx ends or the node is refused.
+func (m *member) follow(ctx context.Context, h coordination.Handler, work *sync.WaitGroup) error {
+	for ctx.Err() == nil {
+		status, nodeChanged := m.node.snapshot()
+		if status.refused != nil {
+			return status.refused
+		}
+		s, changed := m.snapshot()
+		if m.joined(s) {
+			h.Configure(s.Settings)
+			for _, t := range m.partitions.plan(s) {
+				work.Go(func() { m.apply(ctx, h, t) })
+			}
+			signal(m.commandsChanged)
+		}
+		select {
+		case <-changed:
+		case <-nodeChanged:
+		case <-m.partitions.finished:
+			backoff.Sleep(ctx, settleDelay)
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+func (m *member) apply(ctx context.Context, h coordination.Handler, t transition) {
+	err := h.Transition(ctx, t.partition, t.from, t.to)
+	if err != nil && t.to == coordination.Dropped {
+		backoff.Sleep(ctx, retryDelay)
+	}
+	m.partitions.finish(t, err)
+}
+
+// report keeps the worker's records in the topic equal to its actual state. It compares both after every change, so it
+// also repairs records that an earlier process with the same ID has left, or that the leader has deleted.
+func (m *member) report(ctx context.Context) {
+	for ctx.Err() == nil {
+		s, changed := m.snapshot()
+		if s.roster.has(m.node.session) {
+			if err := m.publish(ctx); err != nil && ctx.Err() == nil {
+				m.log.Warn("failed to report the partition states; retrying", "error", err)
+				backoff.Sleep(ctx, retryDelay)
+				continue
+			}
+		}
+		select {
+		case <-changed:
+		case <-m.partitions.unreported:
+		case <-ctx.Done():
+		}
+		backoff.Sleep(ctx, settleDelay)
+	}
+}
+
+func (m *member) publish(ctx context.Context) error {
+	id, session := m.node.cfg.ID, m.node.session
+	s := m.refresh()
+	views, claims := m.partitions.views()
+	records := map[string][]byte{}
+	if s.sessions[id] != session {
+		records[keyWorker+id] = encode(storedWorker{Session: session})
+	}
+	for topic, states := range views {
+		if stored := s.views[topic][id]; stored.Session != session || !maps.EqualFunc(stored.States, states, slices.Equal) {
+			records[keyView+topic+"/"+id] = encode(storedView{Session: session, States: states})
+		}
+	}
+	for topic, stored := range s.views {
+		if _, ok := stored[id]; ok && views[topic] == nil {
+			records[keyView+topic+"/"+id] = nil
+		}
+	}
+	for topic, resets := range s.resets {
+		if partitions, ok := resets[id]; ok {
+			m.partitions.reset(topic, partitions)
+			records[keyReset+topic+"/"+id] = nil
+		}
+	}
+	if err := m.put(ctx, records); err != nil {
+		return err
+	}
+	m.partitions.confirm(claims, m.refresh())
+	return nil
+}
+
+// leave drains the worker's partitions and then tells the other nodes. The last worker skips the handover, because the
+// process is stopping and the data path then drains all partitions with a single commit.
+func (m *member) leave(ctx context.Context, h coordination.Handler) {
+	s, id := m.refresh(), m.node.cfg.ID
+	if !m.joined(s) {
+		return
+	}
+	for _, w := range s.Workers {
+		if w.Live && w.ID != id {
+			h.Reset(ctx, m.partitions.all())
+			break
+		}
+	}
+	records := map[string][]byte{}
+	for _, key := range s.keysOfWorker(id) {
+		records[key] = nil
+	}
+	records[keyWorker+id] = encode(storedWorker{})
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	if err := m.put(ctx, records); err != nil {
+		m.log.Warn("failed to record that the worker has left; its partitions move when it leaves the group", "error", err)
+	}
+}
+
+// Changed implements coordination.Commands.
+func (m *member) Changed() <-chan struct{} { return m.commandsChanged }
+
+// Pending implements coordination.Commands.
+func (m *member) Pending(ctx context.Context) ([]coordination.Command, error) {
+	s, _ := m.snapshot()
+	if len(s.pendingCommands()) == 0 {
+		return nil, nil
+	}
+	s, err := m.sync(ctx) // another worker may already have executed a command
+	if err != nil {
+		return nil, err
+	}
+	return s.pendingCommands(), nil
+}
+
+func (s *snapshot) pendingCommands() (all []coordination.Command) {
+	for p, stored := range s.commands {
+		if c, ok := stored.pending(); ok {
+			all = append(all, coordination.Command{Command: c, Partition: p, Version: stored.Version})
+		}
+	}
+	return all
+}
+
+// SaveFrom implements coordination.Commands.
+func (m *member) SaveFrom(ctx context.Context, c *coordination.Command, from control.Epoch) error {
+	return m.updateCommand(ctx, c.Partition, c.Version, func(stored *storedCommand) {
+		control.Command{To: c.To, From: &from}.Write(stored.Fields)
+	})
+}
+
+// Complete implements coordination.Commands.
+func (m *member) Complete(ctx context.Context, c coordination.Command, rejection string) error {
+	return m.updateCommand(ctx, c.Partition, c.Version, func(stored *storedCommand) { stored.Done, stored.Rejection = true, rejection })
+}
+
+func (m *member) updateCommand(ctx context.Context, p route.Partition, version int32, change func(*storedCommand)) error {
+	return update(ctx, m.Route, []string{commandKey(p)}, func(_ string, stored *storedCommand) (*storedCommand, error) {
+		if _, pending := stored.pending(); !pending || stored.Version != version {
+			return nil, control.ErrConflict
+		}
+		change(stored)
+		return stored, nil
+	})
+}
+
+// signal wakes the receiver of a channel with a buffer of one, without blocking.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

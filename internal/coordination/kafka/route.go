@@ -1,0 +1,235 @@
+package kafka
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+)
+
+// settleDelay is the minimum time between two snapshots, and between two reports of a worker. With a snapshot for each
+// transition, starting n partitions would take O(n²) time.
+const settleDelay = 10 * time.Millisecond
+
+// retryDelay is the time until a failed write or a failed transition to Dropped is tried again.
+const retryDelay = 500 * time.Millisecond
+
+// Route is a node's connection to one route. It implements coordination.Coordinator.
+type Route struct {
+	node    *Node
+	prefix  string
+	log     hclog.Logger
+	watch   *statelog.Watch
+	stop    func()
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	current *snapshot
+	changed chan struct{} // closed and replaced together with current
+}
+
+var _ coordination.Coordinator = (*Route)(nil)
+
+// Route starts to follow the route with the given name. The name must not contain "/" or "#". The caller must call
+// Route.Close.
+func (n *Node) Route(name string) *Route {
+	prefix, stopped := "routes/"+name+"/", make(chan struct{})
+	r := &Route{
+		node: n, prefix: prefix, log: n.log.With("route", name), watch: n.state.Watch(prefix),
+		stop: sync.OnceFunc(func() { close(stopped) }), current: emptySnapshot(), changed: make(chan struct{}),
+	}
+	r.running.Go(func() { r.follow(stopped) })
+	return r
+}
+
+// Close stops following the route. It may be called more than once.
+func (r *Route) Close() {
+	r.stop()
+	r.running.Wait()
+	r.watch.Close()
+}
+
+func (r *Route) follow(stopped <-chan struct{}) {
+	for {
+		_, nodeChanged := r.node.snapshot()
+		r.refresh()
+		select {
+		case <-r.watch.Ready():
+		case <-nodeChanged:
+		case <-stopped:
+			return
+		}
+		select {
+		case <-time.After(settleDelay):
+		case <-stopped:
+			return
+		}
+	}
+}
+
+// refresh publishes a snapshot with everything that the process has read so far, and returns it.
+func (r *Route) refresh() *snapshot {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	status, _ := r.node.snapshot()
+	changes := r.watch.Take()
+	if len(changes) == 0 && status.roster == r.current.roster {
+		return r.current
+	}
+	var err error
+	if r.current, err = r.current.next(changes, status.roster); err != nil {
+		r.log.Error("the state topic has unreadable records", "error", err)
+	}
+	close(r.changed)
+	r.changed = make(chan struct{})
+	return r.current
+}
+
+// snapshot returns the latest snapshot, and a channel that is closed when there is a newer one.
+func (r *Route) snapshot() (*snapshot, <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.current, r.changed
+}
+
+// sync returns a snapshot that includes every write that completed before the call.
+func (r *Route) sync(ctx context.Context) (*snapshot, error) {
+	if err := r.node.state.Sync(ctx); err != nil {
+		return nil, err
+	}
+	return r.refresh(), nil
+}
+
+// put writes plain keys of the route. A nil value deletes the key.
+func (r *Route) put(ctx context.Context, values map[string][]byte) error {
+	defer r.refresh()
+	prefixed := make(map[string][]byte, len(values))
+	for key, value := range values {
+		prefixed[r.prefix+key] = value
+	}
+	return r.node.state.Put(ctx, prefixed)
+}
+
+// update changes versioned JSON records of a route with compare-and-set. In the argument and the result of change, nil
+// stands for an absent record. See statelog.Log.Update.
+func update[V any](ctx context.Context, r *Route, keys []string, change func(key string, old *V) (*V, error)) error {
+	defer r.refresh()
+	prefixed := make([]string, len(keys))
+	for i, key := range keys {
+		prefixed[i] = r.prefix + key
+	}
+	return r.node.state.Update(ctx, prefixed, func(key string, text []byte) ([]byte, error) {
+		var old *V
+		if text != nil {
+			if err := json.Unmarshal(text, &old); err != nil {
+				return nil, fmt.Errorf("decode record %s of %s: %w", key, r.node.state, err)
+			}
+		}
+		next, err := change(key[len(r.prefix):], old)
+		if err != nil || next == nil {
+			return nil, err
+		}
+		return encode(next), nil
+	})
+}
+
+// UpdateRoute implements coordination.RouteStore.
+func (r *Route) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) error {
+	for {
+		err := update(ctx, r, []string{keyRoute}, func(_ string, record *coordination.Route) (*coordination.Route, error) {
+			if record == nil {
+				record = &coordination.Route{}
+			}
+			return record, change(record)
+		})
+		if !errors.Is(err, statelog.ErrUnavailable) || !backoff.Sleep(ctx, retryDelay) {
+			return err
+		}
+	}
+}
+
+// RouteLocation implements coordination.RouteStore.
+func (r *Route) RouteLocation() string {
+	return fmt.Sprintf("the record %s in %s", r.prefix+keyRoute, r.node.state)
+}
+
+// Leader implements coordination.Coordinator.
+func (r *Route) Leader(context.Context) (coordination.Leader, error) {
+	status, _ := r.node.snapshot()
+	if status.expired {
+		return coordination.Leader{}, status.problem
+	}
+	leader, _ := status.roster.find(status.roster.Leader)
+	return coordination.Leader{ID: leader.ID, Address: leader.Address}, nil
+}
+
+// Workers implements coordination.Coordinator.
+func (r *Route) Workers(context.Context) (map[string]coordination.Endpoint, error) {
+	s, _ := r.snapshot()
+	endpoints := map[string]coordination.Endpoint{}
+	for id, session := range s.sessions {
+		if node, _ := s.roster.find(session); node.Address != "" {
+			endpoints[id] = coordination.Endpoint{Address: node.Address, Session: session}
+		}
+	}
+	return endpoints, nil
+}
+
+// Campaign implements coordination.Coordinator. The group elects one node for all routes, so leadership passes to
+// another node only when this node is closed.
+func (r *Route) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+	for ctx.Err() == nil {
+		status, changed := r.node.snapshot()
+		if status.refused != nil {
+			return status.refused
+		}
+		if !r.node.leads(status) {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if err := r.runTerm(ctx, lead); err != nil {
+			return err
+		}
+		backoff.Sleep(ctx, retryDelay)
+	}
+	return nil
+}
+
+// runTerm records this node as the route's leader, and calls lead until the node loses its leadership.
+func (r *Route) runTerm(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var background sync.WaitGroup
+	defer background.Wait()
+	defer cancel()
+	session := r.node.session
+	err := update(ctx, r, []string{keyLeader}, func(string, *string) (*string, error) {
+		if status, _ := r.node.snapshot(); !r.node.leads(status) {
+			return nil, errors.New("another node was elected")
+		}
+		return &session, nil
+	})
+	if err != nil {
+		if ctx.Err() == nil {
+			r.log.Warn("failed to take over as the leader; retrying", "error", err)
+		}
+		return nil
+	}
+	t := &term{route: r, over: ctx.Done()}
+	background.Go(func() {
+		defer cancel()
+		t.awaitEnd()
+	})
+	background.Go(func() { t.forgetWorkers(ctx) })
+	return lead(ctx, t)
+}

@@ -1,0 +1,205 @@
+package kafka
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// snapshot is the immutable state of a route, computed from the route's records and the roster.
+type snapshot struct {
+	coordination.State
+
+	roster   *roster
+	leader   string                           // the session in the record keyLeader
+	sessions map[string]string                // by worker
+	draining map[string]bool                  // by worker
+	views    map[string]map[string]storedView // topic → worker, including workers that are gone
+	resets   map[string]map[string][]int32    // topic → worker → partitions
+	commands map[route.Partition]*storedCommand
+	// holders is like State.Views, and also has the partitions in the state starting.
+	holders map[string]coordination.Assignment
+}
+
+func emptySnapshot() *snapshot {
+	return &snapshot{
+		State: coordination.State{
+			Topics: map[string]coordination.Topic{}, Unreadable: map[string]bool{}, Workers: map[string]coordination.Worker{},
+			Views: map[string]coordination.Assignment{}, Balancing: true, Excluded: map[string]bool{},
+			Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
+		},
+		roster: &roster{}, sessions: map[string]string{}, draining: map[string]bool{}, views: map[string]map[string]storedView{},
+		resets: map[string]map[string][]int32{}, commands: map[route.Partition]*storedCommand{},
+		holders: map[string]coordination.Assignment{},
+	}
+}
+
+// next returns the snapshot that results from changed records and a roster. The error lists the unreadable records;
+// the snapshot is valid even then.
+func (s *snapshot) next(changes map[string][]byte, r *roster) (*snapshot, error) {
+	n := *s
+	n.roster = r
+	n.Topics, n.Unreadable, n.Excluded = maps.Clone(s.Topics), maps.Clone(s.Unreadable), maps.Clone(s.Excluded)
+	n.Pins, n.Settings, n.Views = maps.Clone(s.Pins), maps.Clone(s.Settings), maps.Clone(s.Views)
+	n.sessions, n.draining, n.commands = maps.Clone(s.sessions), maps.Clone(s.draining), maps.Clone(s.commands)
+	n.views, n.resets, n.holders = maps.Clone(s.views), maps.Clone(s.resets), maps.Clone(s.holders)
+	var errs []error
+	stale := map[string]bool{} // the topics whose views must be computed again
+	for key, value := range changes {
+		if err := n.apply(key, value, stale); err != nil {
+			errs = append(errs, fmt.Errorf("record %s: %w", key, err))
+		}
+	}
+	n.Workers = make(map[string]coordination.Worker, len(n.sessions))
+	for id, session := range n.sessions {
+		n.Workers[id] = coordination.Worker{ID: id, Live: r.has(session), Draining: n.draining[id]}
+	}
+	if !maps.Equal(n.Workers, s.Workers) || !maps.Equal(n.sessions, s.sessions) {
+		for topic := range n.views {
+			stale[topic] = true
+		}
+	}
+	for topic := range stale {
+		n.computeViews(topic)
+	}
+	return &n, errors.Join(errs...)
+}
+
+// apply decodes one changed record. A nil value means that the record was deleted. It ignores keys that a newer release
+// may have added.
+func (s *snapshot) apply(key string, value []byte, stale map[string]bool) error {
+	kind, name := key, ""
+	if i := strings.IndexByte(key, '/'); i >= 0 {
+		kind, name = key[:i+1], key[i+1:]
+	}
+	topic, rest, _ := strings.Cut(name, "/")
+	switch kind {
+	case keyLeader:
+		return json.Unmarshal(value, &s.leader)
+	case keyFrozen:
+		s.Balancing = value == nil
+	case keyTopic:
+		return s.applyTopic(name, value)
+	case keySettings:
+		return s.applySettings(name, value)
+	case keyExcluded:
+		return decodeInto(s.Excluded, name, value)
+	case keyDraining:
+		return decodeInto(s.draining, name, value)
+	case keyPins:
+		return s.applyPins(name, value)
+	case keyWorker:
+		var w storedWorker
+		if delete(s.sessions, name); value == nil {
+			return nil
+		}
+		err := json.Unmarshal(value, &w)
+		s.sessions[name] = w.Session
+		return err
+	case keyCommand:
+		n, err := strconv.ParseInt(rest, 10, 32)
+		if err != nil {
+			return err
+		}
+		return decodeInto(s.commands, route.Partition{Topic: topic, Partition: int32(n)}, value)
+	case keyView:
+		stale[topic] = true
+		return decodeNested(s.views, topic, rest, value)
+	case keyReset:
+		return decodeNested(s.resets, topic, rest, value)
+	}
+	return nil
+}
+
+func (s *snapshot) applyTopic(name string, value []byte) error {
+	delete(s.Topics, name)
+	delete(s.Unreadable, name)
+	if value == nil {
+		return nil
+	}
+	var stored storedTopic
+	err := json.Unmarshal(value, &stored)
+	topic, invalid := stored.topic(name)
+	if err = errors.Join(err, invalid); err != nil {
+		s.Unreadable[name] = true
+		return err
+	}
+	s.Topics[name] = topic
+	return nil
+}
+
+// applySettings pauses a topic whose settings are unreadable, because those settings may have paused it.
+func (s *snapshot) applySettings(topic string, value []byte) error {
+	err := decodeInto(s.Settings, topic, value)
+	if err == nil {
+		err = s.Settings[topic].Validate()
+	}
+	if err != nil {
+		s.Settings[topic] = control.Topic{Settings: control.Settings{Paused: true}}
+	}
+	return err
+}
+
+func (s *snapshot) applyPins(topic string, value []byte) error {
+	maps.DeleteFunc(s.Pins, func(p route.Partition, _ string) bool { return p.Topic == topic })
+	if value == nil {
+		return nil
+	}
+	var pins map[int32]string
+	err := json.Unmarshal(value, &pins)
+	for n, worker := range pins {
+		s.Pins[route.Partition{Topic: topic, Partition: n}] = worker
+	}
+	return err
+}
+
+// computeViews combines the states that the live workers report for a topic.
+func (s *snapshot) computeViews(topic string) {
+	holders, view := coordination.Assignment{}, coordination.Assignment{}
+	for worker, stored := range s.views[topic] {
+		if s.Workers[worker].Live && stored.Session == s.sessions[worker] {
+			addStates(holders, worker, stored.States)
+			states := maps.Clone(stored.States)
+			delete(states, starting)
+			addStates(view, worker, states)
+			addStates(view, worker, map[string][]int32{coordination.Offline: stored.States[starting]})
+		}
+	}
+	s.holders[topic], s.Views[topic] = holders, view
+	if len(holders) == 0 {
+		delete(s.holders, topic)
+		delete(s.Views, topic)
+	}
+}
+
+// decodeInto sets or deletes one entry of a map. An unreadable value deletes the entry.
+func decodeInto[K comparable, V any](into map[K]V, key K, value []byte) error {
+	delete(into, key)
+	if value == nil {
+		return nil
+	}
+	var decoded V
+	if err := json.Unmarshal(value, &decoded); err != nil {
+		return err
+	}
+	into[key] = decoded
+	return nil
+}
+
+// decodeNested is like decodeInto for a map of maps. It copies the inner map, which older snapshots share.
+func decodeNested[V any](into map[string]map[string]V, outer, inner string, value []byte) error {
+	entries := map[string]V{}
+	maps.Copy(entries, into[outer])
+	err := decodeInto(entries, inner, value)
+	if into[outer] = entries; len(entries) == 0 {
+		delete(into, outer)
+	}
+	return err
+}

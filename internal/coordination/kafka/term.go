@@ -1,0 +1,303 @@
+package kafka
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// term implements coordination.Cluster.
+type term struct {
+	route *Route
+	over  <-chan struct{}
+}
+
+// check returns control.ErrNotLeader if the term has ended as of the given snapshot.
+func (t *term) check(s *snapshot) error {
+	node := t.route.node
+	select {
+	case <-t.over:
+	default:
+		if status, _ := node.snapshot(); node.leads(status) && s.leader == node.session {
+			return nil
+		}
+	}
+	return control.ErrNotLeader
+}
+
+func (t *term) awaitEnd() {
+	for {
+		_, nodeChanged := t.route.node.snapshot()
+		s, changed := t.route.snapshot()
+		if t.check(s) != nil {
+			return
+		}
+		select {
+		case <-nodeChanged:
+		case <-changed:
+		case <-t.over:
+		}
+	}
+}
+
+// write is like update, but only for the current leader. The leader record is checked after the process has read the
+// topic to its end, so a leader that was paused and replaced writes nothing. A write that was already sent can still
+// succeed, but only for a key that the new leader has not changed.
+func write[V any](ctx context.Context, t *term, keys []string, change func(key string, old *V) (*V, error)) error {
+	if err := t.check(t.route.refresh()); err != nil {
+		return err
+	}
+	return update(ctx, t.route, keys, func(key string, old *V) (*V, error) {
+		if err := t.check(t.route.refresh()); err != nil {
+			return nil, err
+		}
+		return change(key, old)
+	})
+}
+
+// setFlag creates or deletes a record whose presence is its meaning.
+func (t *term) setFlag(ctx context.Context, key string, on bool) error {
+	return write(ctx, t, []string{key}, func(string, *bool) (next *bool, _ error) {
+		if on {
+			next = &on
+		}
+		return next, nil
+	})
+}
+
+// State implements coordination.Cluster.
+func (t *term) State() *coordination.State {
+	s, _ := t.route.snapshot()
+	return &s.State
+}
+
+// Changed implements coordination.Cluster.
+func (t *term) Changed() <-chan struct{} {
+	_, changed := t.route.snapshot()
+	return changed
+}
+
+func (t *term) writeTopics(ctx context.Context, topics []coordination.Topic, change func(coordination.Topic, *storedTopic) (*storedTopic, error)) error {
+	byKey := make(map[string]coordination.Topic, len(topics))
+	for _, topic := range topics {
+		byKey[keyTopic+topic.Name] = topic
+	}
+	return write(ctx, t, slices.Collect(maps.Keys(byKey)), func(key string, old *storedTopic) (*storedTopic, error) {
+		return change(byKey[key], old)
+	})
+}
+
+// Create implements coordination.Cluster.
+func (t *term) Create(ctx context.Context, topics ...coordination.Topic) error {
+	return t.writeTopics(ctx, topics, func(topic coordination.Topic, old *storedTopic) (*storedTopic, error) {
+		if old != nil {
+			return nil, &control.ExistsError{Topic: topic.Name}
+		}
+		topic.Version = 0
+		return storeTopic(topic), nil
+	})
+}
+
+// Write implements coordination.Cluster.
+func (t *term) Write(ctx context.Context, topics []coordination.Topic) error {
+	return t.writeTopics(ctx, topics, func(topic coordination.Topic, old *storedTopic) (*storedTopic, error) {
+		if old == nil || old.Version != topic.Version {
+			return nil, control.ErrConflict
+		}
+		topic.Version++
+		return storeTopic(topic), nil
+	})
+}
+
+// Drop implements coordination.Cluster. It deletes the assignment last, so that the call can be repeated after a
+// failure.
+func (t *term) Drop(ctx context.Context, topic string) error {
+	keys := []string{keyPins + topic}
+	for p := range t.route.refresh().commands {
+		if p.Topic == topic {
+			keys = append(keys, commandKey(p))
+		}
+	}
+	remove := func(string, *any) (next *any, _ error) { return next, nil }
+	if err := write(ctx, t, keys, remove); err != nil {
+		return err
+	}
+	err := write(ctx, t, []string{keyRoute}, func(_ string, record *coordination.Route) (*coordination.Route, error) {
+		if record != nil {
+			delete(record.Topics, topic)
+		}
+		return record, nil
+	})
+	if err != nil {
+		return err
+	}
+	return write(ctx, t, []string{keyTopic + topic}, remove)
+}
+
+// Drain implements coordination.Cluster.
+func (t *term) Drain(ctx context.Context, worker string, on bool) error {
+	if _, known := t.State().Workers[worker]; !known {
+		return &control.NotFoundError{What: "worker", Name: worker}
+	}
+	return t.setFlag(ctx, keyDraining+worker, on)
+}
+
+// SetBalancing implements coordination.Cluster.
+func (t *term) SetBalancing(ctx context.Context, on bool) error {
+	return t.setFlag(ctx, keyFrozen, !on)
+}
+
+// Exclude implements coordination.Cluster.
+func (t *term) Exclude(ctx context.Context, topic string, on bool) error {
+	return t.setFlag(ctx, keyExcluded+topic, on)
+}
+
+// Pin implements coordination.Cluster.
+func (t *term) Pin(ctx context.Context, p route.Partition, worker string) error {
+	return write(ctx, t, []string{keyPins + p.Topic}, func(_ string, old *map[int32]string) (next *map[int32]string, _ error) {
+		pins := map[int32]string{}
+		if old != nil {
+			maps.Copy(pins, *old)
+		}
+		if pins[p.Partition] = worker; worker == "" {
+			delete(pins, p.Partition)
+		}
+		if len(pins) > 0 {
+			next = &pins
+		}
+		return next, nil
+	})
+}
+
+// Configure implements coordination.Cluster.
+func (t *term) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
+	return write(ctx, t, []string{keySettings + topic}, func(_ string, old *control.Topic) (next *control.Topic, _ error) {
+		if old == nil {
+			old = &control.Topic{}
+		}
+		settings := old.Clone()
+		if change(&settings); !settings.IsZero() {
+			next = &settings
+		}
+		return next, settings.Validate()
+	})
+}
+
+// Command implements coordination.Cluster.
+func (t *term) Command(ctx context.Context, p route.Partition, c control.Command) error {
+	return write(ctx, t, []string{commandKey(p)}, func(_ string, old *storedCommand) (*storedCommand, error) {
+		if pending, ok := old.pending(); ok && !c.Replaces(pending) {
+			return old, nil
+		}
+		next := &storedCommand{Fields: map[string]string{}}
+		if old != nil {
+			next.Version = old.Version + 1
+		}
+		c.Write(next.Fields)
+		return next, nil
+	})
+}
+
+// AwaitCommand implements coordination.Cluster.
+func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (string, error) {
+	for {
+		s, changed := t.route.snapshot()
+		switch stored := s.commands[p]; {
+		case stored == nil:
+			return "", nil
+		case stored.Done:
+			if done, err := control.ReadCommand(stored.Fields); err == nil && done.String() == c.String() {
+				return stored.Rejection, nil
+			}
+			return "", nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+}
+
+// Reset implements coordination.Cluster.
+func (t *term) Reset(ctx context.Context, worker, topic string, partitions ...int32) error {
+	s, err := t.route.sync(ctx)
+	if err != nil {
+		return err
+	}
+	if err := t.check(s); err != nil {
+		return err
+	}
+	for _, p := range partitions {
+		if s.Views[topic][p][worker] != coordination.Failed {
+			return coordination.ErrNotFailed
+		}
+	}
+	requested := slices.Concat(s.resets[topic][worker], partitions)
+	slices.Sort(requested)
+	return t.route.put(ctx, map[string][]byte{keyReset + topic + "/" + worker: encode(slices.Compact(requested))})
+}
+
+// forgetWorkers deletes the records of the workers that have been gone for Config.ForgetAfter and have no partitions.
+// A worker that returns writes its records again.
+func (t *term) forgetWorkers(ctx context.Context) {
+	after := t.route.node.cfg.ForgetAfter
+	var gone map[string]time.Time
+	backoff.Every(ctx, after/4, func() {
+		s, _ := t.route.snapshot()
+		since, deleted := map[string]time.Time{}, map[string][]byte{}
+		for _, id := range s.unusedWorkers() {
+			if since[id] = gone[id]; since[id].IsZero() {
+				since[id] = time.Now()
+			}
+			if time.Since(since[id]) >= after {
+				for _, key := range s.keysOfWorker(id) {
+					deleted[key] = nil
+				}
+			}
+		}
+		gone = since
+		if err := t.route.put(ctx, deleted); err != nil && ctx.Err() == nil {
+			t.route.log.Warn("failed to delete the records of former workers; retrying later", "error", err)
+		}
+	})
+}
+
+// unusedWorkers lists the workers that are not live, and that neither an assignment nor a pin refers to.
+func (s *snapshot) unusedWorkers() []string {
+	unused := maps.Clone(s.Workers)
+	maps.DeleteFunc(unused, func(_ string, w coordination.Worker) bool { return w.Live })
+	for _, worker := range s.Pins {
+		delete(unused, worker)
+	}
+	for _, topic := range s.Topics {
+		for _, workers := range topic.Assigned {
+			for worker := range workers {
+				delete(unused, worker)
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(unused))
+}
+
+// keysOfWorker lists the plain keys that belong to a worker.
+func (s *snapshot) keysOfWorker(id string) []string {
+	keys := []string{keyWorker + id}
+	for topic, views := range s.views {
+		if _, ok := views[id]; ok {
+			keys = append(keys, keyView+topic+"/"+id)
+		}
+	}
+	for topic, resets := range s.resets {
+		if _, ok := resets[id]; ok {
+			keys = append(keys, keyReset+topic+"/"+id)
+		}
+	}
+	return keys
+}
