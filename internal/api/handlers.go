@@ -198,7 +198,7 @@ func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
-	r := readiness(s.deps.Mirror.Snapshot())
+	r := s.readiness()
 	if !s.mayRead(req) {
 		r = Readiness{Ready: r.Ready, Halted: []string{}}
 	}

@@ -93,14 +93,16 @@ type Deps struct {
 	SyncPlanner SyncPlanner
 	// Translator translates source offsets to target offsets. If it is nil, the endpoint is not registered.
 	Translator Translator
-	// Session returns the worker's current ZooKeeper session, or "" while the worker is not a cluster member. Every
+	// Session returns the worker's current session, or "" while the worker is not a cluster member. Every
 	// response carries it in SessionHeader. Session is nil outside a cluster.
 	Session func() string
+	// Worker is set if a worker of a cluster runs in the process of this controller.
+	Worker *LocalWorker
 	// Address is the base URL that this process publishes to the cluster. It is empty in standalone mode.
 	Address string
 }
 
-// SessionHeader is the HTTP response header that holds a worker's ZooKeeper session. A caller uses it to detect that a
+// SessionHeader is the HTTP response header that holds a worker's session. A caller uses it to detect that a
 // different process now listens at the worker's address.
 const SessionHeader = "Causeway-Session"
 
@@ -115,6 +117,7 @@ type Server struct {
 	audit     *audit
 	cert      *certificate // nil if TLS is disabled
 	history   *history
+	worker    *Server // nil unless Deps.Worker is set
 
 	verifier PeerVerifier
 }
@@ -142,6 +145,9 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	deps.Registry.MustRegister(newHealthCollector(s))
 	s.mux = s.routes()
+	if deps.Worker != nil {
+		s.worker = s.workerServer(deps.Worker)
+	}
 	return s, nil
 }
 
@@ -201,6 +207,10 @@ func (s *Server) serve(srv *http.Server, l net.Listener) error {
 
 // ServeHTTP implements http.Handler. It does not check the Host header; Run adds that check.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.forWorker(r) {
+		s.worker.ServeHTTP(w, r)
+		return
+	}
 	if s.deps.Session != nil {
 		w.Header().Set(SessionHeader, cmp.Or(s.deps.Session(), "none"))
 	}

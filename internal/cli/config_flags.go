@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// settingFlags holds the flags of the standalone command. Flags that are set override the values from the configuration
-// file.
+// settingFlags holds the flags of the commands standalone and run. Flags that are set override the values from the
+// configuration file.
 type settingFlags struct {
 	set      *pflag.FlagSet
 	config   string
@@ -43,6 +43,7 @@ type routeFlags struct {
 // workerFlags holds the flags that configure the process.
 type workerFlags struct {
 	state, listen       string
+	name, id            string
 	streams, fetchers   int
 	memory, spillMax    string
 	mergeBatches        bool
@@ -80,7 +81,6 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	set.StringArrayVar(&f.groups, "groups", nil, "consumer groups whose offsets are synced to the target, as `REGEX,...` (RE2; must match the whole name)")
 	set.DurationVar(&f.syncInterval, "sync-interval", d.Route.Sync.Groups.Interval.Duration(), "how often the offsets of consumer groups are synced")
 	set.StringVar(&f.progressGroup, "progress-group", "", "commit the mirror's progress to this consumer `GROUP` on the source, so that Kafka's tools show its lag")
-	set.StringVar(&f.state, "state", d.Offsets.Dir, "state directory `DIR`, where checkpoints are stored")
 	set.StringVar(&f.listen, "listen", d.Server.Listen, "`HOST:PORT` to serve the API, metrics and web UI on")
 	set.IntVar(&f.streams, "streams", d.Worker.Streams, "number of streams that mirror partitions in parallel")
 	set.IntVar(&f.fetchers, "fetchers", d.Worker.Fetchers, "number of fetchers per source broker")
@@ -95,6 +95,12 @@ func (f *settingFlags) mirrorFlags(cmd *cobra.Command) {
 	choices(cmd, "start", "earliest", "latest")
 	choices(cmd, "delivery", "exactly-once", "at-least-once")
 	choices(cmd, "isolation", "read_committed", "read_uncommitted")
+}
+
+// deploymentFlags registers the flags that only the Kafka backend uses.
+func (f *settingFlags) deploymentFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.name, "name", runDefaults().Coordination.Name, "`NAME` of the deployment of \"causeway run\"; processes with the same name share the work and the state topic")
+	cmd.Flags().StringVar(&f.id, "id", "", "`ID` of the process in its deployment (default: the host name and a random suffix)")
 }
 
 func (f *settingFlags) logFlags(cmd *cobra.Command) {
@@ -115,9 +121,12 @@ func (f *settingFlags) load() (config.File, error) {
 }
 
 // loadAny is like load, but also accepts the configuration file of a worker or controller. Such a file has different
-// defaults than standalone mode.
+// defaults than standalone mode. The flags --name and --id select the defaults of the command run.
 func (f *settingFlags) loadAny() (config.File, error) {
 	s, err := f.loadFor(standaloneDefaults(), validateAny)
+	if s.OnKafka() || f.isSet("name") || f.isSet("id") {
+		return f.loadFor(runDefaults(), validateAny)
+	}
 	if s.Clustered() {
 		return f.loadFor(config.Default(), validateAny)
 	}
@@ -197,6 +206,8 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "groups", splitAll(f.groups), &s.Route.Sync.Groups.Include)
 	override(f, "sync-interval", conf.Duration(f.syncInterval), &s.Route.Sync.Groups.Interval)
 	override(f, "state", f.state, &s.Offsets.Dir)
+	override(f, "name", f.name, &s.Coordination.Name)
+	override(f, "id", f.id, &s.Worker.ID)
 	override(f, "listen", f.listen, &s.Server.Listen)
 	override(f, "streams", f.streams, &s.Worker.Streams)
 	override(f, "fetchers", f.fetchers, &s.Worker.Fetchers)

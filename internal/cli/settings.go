@@ -13,13 +13,38 @@ func standaloneDefaults() config.File {
 	return s
 }
 
+// runDefaults returns the default configuration of the command run.
+func runDefaults() config.File {
+	s := standaloneDefaults()
+	s.UseKafka()
+	return s
+}
+
 // validateStandalone reports every setting that is invalid in standalone mode.
-func validateStandalone(s *config.File) error { return validate(s, requireTopics(s), config.StoreFile) }
+func validateStandalone(s *config.File) error {
+	return validate(s, errors.Join(requireTopics(s), requireLocal(s)), config.StoreFile)
+}
+
+func requireLocal(s *config.File) error {
+	if backend := s.Coordination.Backend; backend != "" && backend != config.BackendLocal {
+		return config.InvalidValue("coordination.backend", backend, "must be local in standalone mode; use `causeway run` for kafka, "+
+			"and causeway-worker and causeway-controller for zookeeper")
+	}
+	return nil
+}
+
+// validateRun reports every setting that is invalid for the command run.
+func validateRun(s *config.File) error {
+	if !s.OnKafka() {
+		return config.InvalidValue("coordination.backend", s.Coordination.Backend, "must be kafka for `causeway run`")
+	}
+	return validate(s, errors.Join(requireTopics(s), s.ValidateCoordination()))
+}
 
 // validateAny is like validateStandalone, but also accepts a configuration file for the workers and controllers of
 // cluster mode.
 func validateAny(s *config.File) error {
-	modeErr := requireTopics(s)
+	modeErr := errors.Join(requireTopics(s), requireLocal(s))
 	if s.Clustered() {
 		modeErr = s.ValidateCoordination()
 	}

@@ -37,7 +37,7 @@ func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 			return program.WithLogFormat(s.Log.Format, runStandalone(ctx, &s, reload, stdout, stderr))
 		}),
 	}
-	f.registerAll(cmd)
+	f.standaloneFlags(cmd)
 	return cmd
 }
 

@@ -83,7 +83,7 @@ func (v *verifyCommand) settings() (config.File, error) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
 	if s.Clustered() && v.from == "checkpoint" {
-		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper; use --from earliest"))
+		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper or Kafka; use --from earliest"))
 	}
 	if s.Clustered() { // a configuration for cluster mode may list no topics, but verify needs them
 		errs = append(errs, requireTopics(&s))

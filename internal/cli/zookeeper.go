@@ -42,6 +42,9 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, path, oldPasswordFil
 	if err := f.Load(path); err != nil {
 		return err
 	}
+	if f.OnKafka() {
+		return config.InvalidValue("coordination.backend", config.BackendKafka, "stores nothing in ZooKeeper")
+	}
 	if err := errors.Join(f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper, config.StoreFile)); err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ type Topics struct {
 
 // Worker configures the process that copies records.
 type Worker struct {
-	ID              string        `yaml:"id"`       // the worker's ID; defaults to the host name
+	ID              string        `yaml:"id"`       // the worker's ID; defaults to the host name, plus a random suffix with the kafka backend
 	Streams         int           `yaml:"streams"`  // number of streams that mirror partitions in parallel
 	Fetchers        int           `yaml:"fetchers"` // number of fetchers per source broker
 	Memory          conf.Bytes    `yaml:"memory"`   // memory limit for the process; at least 64MiB
@@ -141,18 +141,29 @@ type Spill struct {
 	OverflowDeactivationThreshold int           `yaml:"overflow_deactivation_threshold"` // a partition stops spilling when this percentage of its memory is free
 }
 
-// Coordination configures the ZooKeeper ensemble through which workers and controllers coordinate.
+// Coordination configures how workers and controllers coordinate.
 type Coordination struct {
-	ZooKeeper      string        `yaml:"zookeeper"`       // the connection string, HOST:PORT,... with an optional /chroot; required in cluster mode
+	// [kafka](run.md), zookeeper or local. If empty, it is kafka for `causeway run`, local for `causeway standalone`,
+	// and zookeeper for the other programs.
+	Backend        string        `yaml:"backend"`
+	Name           string        `yaml:"name"` // the name of the deployment with the kafka backend; each route needs its own
+	Kafka          KafkaBackend  `yaml:"kafka"`
+	ZooKeeper      string        `yaml:"zookeeper"`       // the connection string, HOST:PORT,... with an optional /chroot; required with the zookeeper backend
 	Cluster        string        `yaml:"cluster"`         // the name of the Helix cluster; each route needs its own
-	SessionTimeout conf.Duration `yaml:"session_timeout"` // the ZooKeeper session timeout, after which a worker or leader is considered lost
+	SessionTimeout conf.Duration `yaml:"session_timeout"` // the time after which a silent worker or leader is considered lost; defaults to 10s with the kafka backend
 
 	ZooKeeperSecurity `yaml:",inline"`
 }
 
+// KafkaBackend configures the state topic of the kafka backend.
+type KafkaBackend struct {
+	Cluster           string `yaml:"cluster"`            // the cluster that holds the state topic and the group: source, target, or the name of either
+	ReplicationFactor int    `yaml:"replication_factor"` // replication factor of a new state topic; 0 uses 3, or the number of brokers if that is lower
+}
+
 // Offsets defines where checkpoints are stored.
 type Offsets struct {
-	Store     string `yaml:"store"`     // zookeeper or file; causeway standalone always uses file
+	Store     string `yaml:"store"`     // zookeeper or file; causeway standalone always uses file, and the kafka backend always uses kafka
 	ZooKeeper string `yaml:"zookeeper"` // the connection string for checkpoints; defaults to coordination.zookeeper
 	Group     string `yaml:"group"`     // the consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names
 	Dir       string `yaml:"dir"`       // the state directory, if the store is file
@@ -174,7 +185,7 @@ type Controller struct {
 // Rebalance defines when partitions move between workers.
 type Rebalance struct {
 	Delay       conf.Duration `yaml:"delay"`        // how long to wait before reassigning partitions after a worker is lost or joins
-	SettleTime  conf.Duration `yaml:"settle_time"`  // how long balancing waits for the next worker during a rolling restart
+	SettleTime  conf.Duration `yaml:"settle_time"`  // how long balancing waits for the next worker during a rolling restart; defaults to 0s with the kafka backend
 	MinInterval conf.Duration `yaml:"min_interval"` // minimum time between two moves that balance the load
 	Threshold   float64       `yaml:"threshold"`    // maximum ratio of a worker's load to its fair share; at least 1
 	// With `sequential`, the old owner of a partition stops before the new owner starts. With `overlap`, the new owner
@@ -225,7 +236,7 @@ func Default() File {
 			MergeBatches: true, Linger: conf.Duration(20 * time.Millisecond),
 			CommitInterval: seconds(5), ShutdownTimeout: seconds(30), Spill: defaultSpill(),
 		},
-		Coordination: Coordination{Cluster: "causeway", SessionTimeout: seconds(30)},
+		Coordination: Coordination{Name: "causeway", Kafka: KafkaBackend{Cluster: cluster.RoleTarget}, Cluster: "causeway", SessionTimeout: seconds(30)},
 		Offsets:      Offsets{Store: StoreZooKeeper, Dir: "./causeway-state"},
 		Controller: Controller{
 			Rebalance:        Rebalance{SettleTime: seconds(30), MinInterval: seconds(10), Threshold: 1.2, Handover: "sequential"},
@@ -273,6 +284,7 @@ func (f *File) Spill() queue.Config {
 const (
 	StoreZooKeeper = "zookeeper"
 	StoreFile      = "file"
+	StoreKafka     = "kafka"
 )
 
 func seconds(n int) conf.Duration { return conf.Duration(time.Duration(n) * time.Second) }
@@ -280,7 +292,13 @@ func seconds(n int) conf.Duration { return conf.Duration(time.Duration(n) * time
 // Load reads a YAML file into f. Keys that the file does not set keep their values. Each line of a parse error includes
 // the file name and line number.
 func (f *File) Load(path string) error {
-	return LoadInto(path, f)
+	wasOnKafka := f.OnKafka()
+	err := LoadInto(path, f)
+	if f.OnKafka() && !wasOnKafka {
+		f.UseKafka()
+		return LoadInto(path, f) // the file overrides the defaults of its backend
+	}
+	return err
 }
 
 // LoadInto is like File.Load for any pointer to a struct.
@@ -295,8 +313,10 @@ func LoadInto(path string, into any) error {
 	return nil
 }
 
-// Clustered reports whether the route is mirrored by workers that coordinate through ZooKeeper.
-func (f *File) Clustered() bool { return f.Coordination.ZooKeeper != "" }
+// Clustered reports whether the route is mirrored by workers that coordinate through ZooKeeper or Kafka.
+func (f *File) Clustered() bool {
+	return f.Coordination.ZooKeeper != "" || f.Coordination.Backend == BackendZooKeeper || f.OnKafka()
+}
 
 // RouteName returns the route's identity, as used in metrics and logs.
 func (f *File) RouteName() route.Route {
@@ -325,11 +345,11 @@ func (f *File) Handler() (*handler.Handler, error) {
 }
 
 // WorkerID returns worker.id if it is set, otherwise the host name. If the host name is unknown, it returns fallback.
-func (f *File) WorkerID(fallback string) string { return HostName(f.Worker.ID, fallback) }
+// With the Kafka backend, each call adds a new random suffix to the default.
+func (f *File) WorkerID(fallback string) string { return f.processID(f.Worker.ID, fallback) }
 
-// ControllerID returns controller.id if it is set, otherwise the host name. If the host name is unknown, it returns
-// fallback.
-func (f *File) ControllerID(fallback string) string { return HostName(f.Controller.ID, fallback) }
+// ControllerID is like WorkerID, for controller.id.
+func (f *File) ControllerID(fallback string) string { return f.processID(f.Controller.ID, fallback) }
 
 // HostName returns name if it is not empty, otherwise the name of this host. If that is unknown too, it returns
 // fallback.

@@ -243,14 +243,22 @@ func (f *File) validateSpill() error {
 	return errors.Join(errs...)
 }
 
-// minSessionTimeout is the lowest allowed ZooKeeper session timeout. With a shorter timeout, sessions would expire on a
+// minSessionTimeout is the lowest allowed session timeout. With a shorter timeout, sessions would expire on a
 // busy host.
 const minSessionTimeout = conf.Duration(time.Second)
 
 // ValidateCoordination validates the coordination section.
 func (f *File) ValidateCoordination() error {
 	c := &f.Coordination
-	errs := []error{validateZooKeeper("coordination.zookeeper", c.ZooKeeper), c.validate("coordination")}
+	errs := []error{c.validate("coordination")}
+	switch c.Backend {
+	case BackendKafka:
+		errs = append(errs, f.validateKafkaBackend())
+	case BackendZooKeeper, "":
+		errs = slices.Insert(errs, 0, validateZooKeeper("coordination.zookeeper", c.ZooKeeper))
+	default:
+		errs = append(errs, OneOf("coordination.backend", c.Backend, BackendKafka, BackendZooKeeper))
+	}
 	if c.Cluster == "" || strings.Contains(c.Cluster, "/") {
 		errs = append(errs, InvalidValue("coordination.cluster", c.Cluster, "must be a Helix cluster name without /"))
 	}
@@ -281,7 +289,11 @@ func validateZooKeeper(key, text string) error {
 }
 
 // ValidateOffsets validates the offsets section. stores lists the values of offsets.store that the program supports.
+// The Kafka backend supports only its own store.
 func (f *File) ValidateOffsets(stores ...string) error {
+	if f.OnKafka() {
+		stores = []string{StoreKafka}
+	}
 	errs := []error{OneOf("offsets.store", f.Offsets.Store, stores...), f.Offsets.validate("offsets")}
 	if f.Offsets.Store == StoreFile && f.Offsets.Dir == "" {
 		errs = append(errs, InvalidValue("offsets.dir (--state)", "", "must be set to a directory"))

@@ -33,6 +33,9 @@ type Endpoint struct {
 	Session string // the worker's session ID, which distinguishes it from another process at the same address
 }
 
+// ErrRefused means that the backend does not admit the process because of its configuration. A retry cannot help.
+var ErrRefused = errors.New("the process was refused")
+
 // ErrNotFailed means that Cluster.Reset changed nothing, because a partition is not in the state Failed.
 var ErrNotFailed = errors.New("the partition is not in the ERROR state")
 

@@ -25,6 +25,7 @@ type Route struct {
 	SourceID string `json:"source_cluster_id,omitempty"` // the Kafka cluster ID
 	TargetID string `json:"target_cluster_id,omitempty"`
 	Group    string `json:"offsets_group,omitempty"` // identifies this route's checkpoints in a store that several routes share
+	ID       string `json:"route_id,omitempty"`      // route.id; recorded only with the Kafka backend
 	Rename   string `json:"rename,omitempty"`        // the topic rename pattern, with the cluster names filled in
 	// SourceBootstrap and TargetBootstrap are comma-separated bootstrap addresses. A controller stores its addresses
 	// here after it has read the Kafka cluster ID. While Kafka is unreachable, a controller compares these addresses
@@ -52,6 +53,7 @@ func (r *Route) Merge(own Route) (differences []Difference) {
 	merged.SourceID = merge("route.source.bootstrap (cluster ID)", r.SourceID, own.SourceID)
 	merged.TargetID = merge("route.target.bootstrap (cluster ID)", r.TargetID, own.TargetID)
 	merged.Group = merge("offsets.group", r.Group, own.Group)
+	merged.ID = merge("route.id", r.ID, own.ID)
 	merged.Rename = merge("route.topics.rename", r.Rename, own.Rename)
 	merged.Topics = make(map[string]string, len(r.Topics))
 	maps.Copy(merged.Topics, r.Topics)
@@ -75,6 +77,7 @@ type Difference struct{ Key, Recorded, Own string }
 type RouteMismatchError struct {
 	Location    string // RouteStore.RouteLocation
 	Differences []Difference
+	Remedy      string // if set, it replaces the advice to delete the record
 }
 
 func (e *RouteMismatchError) Error() string {
@@ -82,6 +85,9 @@ func (e *RouteMismatchError) Error() string {
 	var shown []string
 	for _, d := range e.Differences[:min(len(e.Differences), maxShown)] {
 		shown = append(shown, fmt.Sprintf("%s is %q in this process, but %q in the stored route record", d.Key, d.Own, d.Recorded))
+	}
+	if e.Remedy != "" {
+		return fmt.Sprintf("the configuration is for another route than %s: %s. %s", e.Location, strings.Join(shown, "; "), e.Remedy)
 	}
 	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, or give "+
 		"this route its own coordination.cluster (in standalone mode, its own state directory). To change the recorded route "+

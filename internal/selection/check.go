@@ -38,7 +38,7 @@ type Source struct {
 // Values of Problem.Reason that callers check for.
 const (
 	ReasonMissing  = "does not exist on the source"
-	ReasonInternal = "is an internal topic of the brokers and cannot be mirrored"
+	ReasonInternal = "is an internal topic and cannot be mirrored"
 )
 
 // Problem describes a configured topic name or pattern that is probably a mistake.

@@ -9,9 +9,9 @@ import (
 // GroupsKey is how messages refer to the setting that selects the consumer groups to sync.
 const GroupsKey = "route.sync.groups.include (--groups)"
 
-// ownGroup reports whether Causeway stores loop markers or the progress of dead-letter replays in a group.
+// ownGroup reports whether Causeway uses a group for loop markers, dead-letter replays or coordination.
 func ownGroup(name string) bool {
-	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.")
+	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.") || strings.HasPrefix(name, StatePrefix)
 }
 
 // Groups selects consumer groups by name. The zero value selects none.

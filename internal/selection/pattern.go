@@ -15,8 +15,13 @@ func internalTopics() []string {
 	return []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
 }
 
-// Internal reports whether Kafka brokers mark the topic as internal.
-func Internal(topic string) bool { return slices.Contains(internalTopics(), topic) }
+// StatePrefix starts the name of the state topic and of the group of every deployment that coordinates through Kafka.
+const StatePrefix = "__causeway-state-"
+
+// Internal reports whether a topic is never mirrored: Kafka brokers mark it as internal, or it is a state topic.
+func Internal(topic string) bool {
+	return slices.Contains(internalTopics(), topic) || strings.HasPrefix(topic, StatePrefix)
+}
 
 // Reserved reports whether a topic name is reserved. A reserved topic is mirrored only if the configuration lists its
 // exact name. By convention, a name that starts with two underscores belongs to infrastructure such as Kafka Connect.

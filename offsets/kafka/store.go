@@ -38,13 +38,11 @@ func (*Store) Close() error { return nil }
 // LastError returns the reason why the state topic is unusable at the moment, or nil.
 func (s *Store) LastError() error { return classify(s.log.Problem()) }
 
-// classify adds the matching error of package offsets to an error of the log.
+// classify adds the matching error of package offsets to an error of the log. A damaged topic makes the whole store
+// unavailable. offsets.ErrCorrupt would describe single checkpoints, and would make running partitions halt.
 func classify(err error) error {
-	switch {
-	case errors.Is(err, statelog.ErrUnavailable):
+	if errors.Is(err, statelog.ErrUnavailable) || errors.Is(err, statelog.ErrDamaged) {
 		return fmt.Errorf("%w: %w", offsets.ErrUnavailable, err)
-	case errors.Is(err, statelog.ErrDamaged):
-		return fmt.Errorf("%w: %w", offsets.ErrCorrupt, err)
 	}
 	return err
 }
@@ -251,17 +249,25 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 
 // Events implements offsets.EventReader.
 func (s *Store) Events(ctx context.Context) ([][]byte, error) {
+	events, _, err := s.EventsAfter(ctx, "")
+	return events, err
+}
+
+// EventsAfter returns the events that were stored after a cursor, oldest first, and the cursor for the next call. An
+// empty cursor returns all events.
+func (s *Store) EventsAfter(ctx context.Context, cursor string) (events [][]byte, next string, err error) {
+	after, _ := strconv.ParseInt(cursor, 10, 64) // an empty cursor is offset 0, which never holds an event
 	entries, err := s.log.Get(ctx, s.eventKeys()...)
 	if err != nil {
-		return nil, classify(err)
+		return nil, "", classify(err)
 	}
-	var events [][]byte
+	maps.DeleteFunc(entries, func(_ string, e statelog.Entry) bool { return e.Offset <= after })
 	for _, key := range slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return cmp.Compare(entries[a].Offset, entries[b].Offset) }) {
 		var stored storedEvent
 		if err := s.decode(key, entries[key].Value, &stored); err != nil {
-			return nil, err
+			return nil, "", err
 		}
-		events = append(events, stored.Event)
+		events, after = append(events, stored.Event), entries[key].Offset
 	}
-	return events, nil
+	return events, strconv.FormatInt(after, 10), nil
 }

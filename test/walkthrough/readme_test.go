@@ -47,7 +47,7 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	}
 	secure := quick[3][0]
 	secure.words = slices.Clone(secure.words)
-	secure.words[1], secure.body = "check", "" // `causeway check` accepts the same flags as `causeway standalone`
+	secure.words[1], secure.body = "check", "" // `causeway check` accepts the same flags as `causeway run`
 	s.runToCompletion(t, secure)
 
 	file := fmt.Sprintf("route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders, payments.eu]}}\n", source, target)

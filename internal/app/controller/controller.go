@@ -27,6 +27,15 @@ type Deps struct {
 	Worker LocalWorker
 	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
+	// Backend is nil if the coordination backend reports no problems of its own.
+	Backend Backend
+}
+
+// Backend reports the health of a coordination backend. Its String method names the backend in messages.
+type Backend interface {
+	fmt.Stringer
+	// Problem returns the reason why the backend is unusable at the moment, or nil. It does no I/O.
+	Problem() error
 }
 
 // Controller takes part in the leader election of a route, and tracks the status of the route's workers.
@@ -88,7 +97,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 		return nil, err
 	}
 	p.OnReload(func(next *config.File) { c.SetDiscovery(withSelection(cfg.Discovery, next)) })
-	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped}
+	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped, backend: deps.Backend}
 	p.Go(func(ctx context.Context) { c.view.pollWorkers(ctx, pollInterval) })
 	c.measureProgress(p, s, deps.Checkpoints)
 	c.deadLetters = newDeadLetterStore(s, c.Controller, p.Log.Named("letters"))
@@ -115,8 +124,8 @@ func (c *Controller) API() api.Deps {
 	}
 }
 
-// Run takes part in leader election until ctx ends. Unreachable services are retried, so any error is an internal
-// error.
+// Run takes part in leader election until ctx ends. Unreachable services are retried, so any error other than
+// coordination.ErrRefused is an internal error.
 func (c *Controller) Run(ctx context.Context) error {
 	return c.RunWith(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
 }
@@ -132,13 +141,16 @@ func (c *Controller) RunWith(ctx context.Context, worker func(context.Context) e
 	var leadErr error
 	var leader sync.WaitGroup
 	leader.Go(func() {
-		if err := c.Controller.Run(leading); err != nil {
-			leadErr = fmt.Errorf("%w: %w", program.ErrInternal, err)
+		if leadErr = c.Controller.Run(leading); leadErr != nil && !errors.Is(leadErr, coordination.ErrRefused) {
+			leadErr = fmt.Errorf("%w: %w", program.ErrInternal, leadErr)
 		}
 		cancel()
 	})
 	err := worker(ctx)
 	resign()
 	leader.Wait()
+	if errors.Is(err, coordination.ErrRefused) {
+		return err // the controller was refused for the same reason
+	}
 	return errors.Join(err, leadErr)
 }

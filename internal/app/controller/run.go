@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
+	"github.com/causeway-mirror/causeway/internal/app/backend"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
@@ -23,8 +24,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
-// Run implements the program causeway-controller, which runs a controller with the ZooKeeper backend. It returns the
-// exit code.
+// Run implements the program causeway-controller, which runs a controller with the ZooKeeper or the Kafka backend.
+// It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return program.Program{Name: "causeway-controller", Options: options}.Run(args, stdout, stderr, func() error {
 		s, err := read(args)
@@ -56,13 +57,11 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 }
 
 // routeChecker returns a checker that compares this controller's configuration with the route that is recorded in
-// ZooKeeper. If the controller is configured with uReplicator's options, only the source and target cluster IDs are
+// the backend. If the controller is configured with uReplicator's options, only the source and target cluster IDs are
 // compared.
 func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) routecheck.Checker {
 	if s.file != nil {
-		c := routecheck.New(store, s.file, s.handler, log)
-		c.SourceBootstrap, c.TargetBootstrap = s.file.Route.Source.Bootstrap, s.file.Route.Target.Bootstrap
-		return c
+		return routecheck.ForController(store, s.file, s.handler, log)
 	}
 	probe := func(at endpoint) routecheck.Probe {
 		if !at.known() {
@@ -88,19 +87,13 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 	if s.coordination.Overlap {
 		s.coordination.Started = func(topic, partition, worker string) bool { return started.Started(topic, partition, worker) }
 	}
-	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.route.String()}, p.Registry)
-	coordinator := zookeeper.NewCoordinator(s.coordination, p.Address(), p.Log.Named("helix"), labelled)
-	p.OnClose(func() error { coordinator.Close(); return nil })
-	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, p.Log.Named("zookeeper"), s.trees.InUse()...) })
-	deps := Deps{Coordinator: coordinator}
-	if s.checkpoints.Address != "" {
-		store, err := zk.Open(ctx, s.checkpoints, p.Log.Named("offsets"))
-		if err != nil {
-			return nil, fmt.Errorf("open the checkpoint store: %w", err)
-		}
-		deps.Checkpoints = store
-		p.OnClose(store.Close)
-		p.Go(func(ctx context.Context) { p.History.Follow(ctx, store, pollInterval) })
+	connect := onZooKeeper
+	if s.file != nil && s.file.OnKafka() {
+		connect = onKafka
+	}
+	deps, err := connect(ctx, p, s)
+	if err != nil {
+		return nil, err
 	}
 	c, err := newController(p, s, deps)
 	if err != nil {
@@ -119,4 +112,36 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 	served := c.API()
 	served.Address, served.Fallback = p.Address(), ureplicator.NewController(s.compat, c.Term, p.Log.Named("api"))
 	return c, p.Serve(served)
+}
+
+func onZooKeeper(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
+	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.route.String()}, p.Registry)
+	coordinator := zookeeper.NewCoordinator(s.coordination, p.Address(), p.Log.Named("helix"), labelled)
+	p.OnClose(func() error { coordinator.Close(); return nil })
+	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, p.Log.Named("zookeeper"), s.trees.InUse()...) })
+	deps := Deps{Coordinator: coordinator}
+	if s.checkpoints.Address != "" {
+		store, err := zk.Open(ctx, s.checkpoints, p.Log.Named("offsets"))
+		if err != nil {
+			return Deps{}, fmt.Errorf("open the checkpoint store: %w", err)
+		}
+		deps.Checkpoints = store
+		p.OnClose(store.Close)
+		p.Go(func(ctx context.Context) { p.History.Follow(ctx, store, pollInterval) })
+	}
+	return deps, nil
+}
+
+func onKafka(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
+	kafka, err := backend.OpenKafka(ctx, p, s.file, backend.Roles{Controller: true})
+	if err != nil {
+		return Deps{}, err
+	}
+	return OnKafka(p, kafka), nil
+}
+
+// OnKafka returns the dependencies of a controller on the Kafka backend, and makes the process follow the stored events.
+func OnKafka(p *process.Process, kafka *backend.Kafka) Deps {
+	p.Go(func(ctx context.Context) { p.History.Follow(ctx, kafka.Store, pollInterval) })
+	return Deps{Coordinator: kafka.Coordinator(), Checkpoints: kafka.Store, Backend: kafka}
 }

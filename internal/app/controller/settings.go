@@ -92,10 +92,13 @@ func fromFile(path string) (settings, error) {
 	}
 	s.coordination, s.checkpoints = helix.DefaultControllerConfig(), zk.DefaultConfig()
 	s.coordination.Name, s.coordination.ZooKeeper = f.ControllerID("controller"), f.Coordination.ZooKeeper
-	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.Coordination.Cluster), f.Coordination.SessionTimeout.Duration()
+	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.ClusterName()), f.Coordination.SessionTimeout.Duration()
 	s.coordination.Overlap = f.Controller.Rebalance.Handover == config.HandoverOverlap
 	s.checkpoints.Address, s.checkpoints.Group = f.OffsetsZooKeeper(), f.Group()
-	s.compat = ureplicator.Config{Cluster: f.Coordination.Cluster, WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
+	s.compat = ureplicator.Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
+	if f.OnKafka() {
+		return s, config.PrefixEach(config.StripFlagNames(handlerErr), path+": ")
+	}
 	return s, config.PrefixEach(errors.Join(config.StripFlagNames(handlerErr), s.secureZooKeeper(&f), s.validate()), path+": ")
 }
 
@@ -116,7 +119,7 @@ func routeSettings(f *config.File, h *handler.Handler) settings {
 	c.Rebalance.Threshold, c.Rebalance.Standbys = r.Threshold, f.Controller.StandbyWorkers
 	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
 	c.Stuck = controller.Stuck{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
-	c.Backup.Dir, c.Backup.Git, c.Backup.Name = f.Controller.Backup.Dir, f.Controller.Backup.Git, f.Coordination.Cluster
+	c.Backup.Dir, c.Backup.Git, c.Backup.Name = f.Controller.Backup.Dir, f.Controller.Backup.Git, f.ClusterName()
 	return settings{
 		file: f, handler: h, mapped: mapped, server: f.Server, log: f.Log, route: f.RouteName(), controller: c,
 		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target}, progressGroup: f.Route.ProgressGroup,

@@ -28,6 +28,7 @@ type view struct {
 	mapped     func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	workers    *workerPool
 	recovery   recoverypoint.Monitor
+	backend    Backend // may be nil
 	draining   atomic.Bool
 	joined     atomic.Bool // this controller has seen a leader at least once
 }
@@ -44,6 +45,14 @@ func (v *view) pollWorkers(ctx context.Context, every time.Duration) {
 // Snapshot implements api.Mirror.
 func (v *view) Snapshot() api.Snapshot {
 	out := v.snapshot()
+	if v.backend != nil {
+		// This reason takes priority, because the problem also causes failures of the workers and of the discovery.
+		if err := v.backend.Problem(); err != nil {
+			if out.Reason = err.Error(); out.State == api.StateMirroring || out.State == api.StateStandby {
+				out.State = api.StateDegraded
+			}
+		}
+	}
 	if v.draining.Load() {
 		out.State, out.Reason = api.StateDraining, "shutting down"
 	}
@@ -110,9 +119,13 @@ func (v *view) standbySnapshot(leader coordination.Leader, err error) api.Snapsh
 		v.joined.Store(true)
 		return api.Snapshot{State: api.StateStandby, Reason: leader.ID + " is the leader"}
 	}
-	out := api.Snapshot{State: api.StateStarting, Reason: "no leader has been elected, or ZooKeeper is not responding"}
+	backend := "ZooKeeper"
+	if v.backend != nil {
+		backend = v.backend.String()
+	}
+	out := api.Snapshot{State: api.StateStarting, Reason: "no leader has been elected, or " + backend + " is not responding"}
 	if err != nil {
-		out.Reason = "cannot look up the leader in ZooKeeper: " + err.Error()
+		out.Reason = "cannot look up the leader in " + backend + ": " + err.Error()
 	}
 	if v.joined.Load() {
 		out.State = api.StateSuspended

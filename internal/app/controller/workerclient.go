@@ -194,6 +194,7 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 	if err != nil {
 		return nil, err
 	}
+	req.Header.Set(api.WorkerHeader, "true") // Chaperone ignores it
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ import (
 // storeRetryInterval is the delay before an unreachable event store is tried again.
 const storeRetryInterval = time.Second
 
-// EventFeed reads the events that the workers of a route store. zk.Store implements it.
+// EventFeed reads the events that the workers of a route store. The stores on ZooKeeper and Kafka implement it.
 type EventFeed interface {
 	// EventsAfter returns the events that were stored after the given cursor, oldest first. It also returns the cursor
 	// for the next call. An empty cursor returns all events.
@@ -31,7 +31,10 @@ type EventFeed interface {
 type History struct {
 	*events.Log
 
-	logger hclog.Logger
+	logger    hclog.Logger
+	id        string // of this process
+	started   time.Time
+	hasWorker bool
 
 	mu     sync.Mutex
 	stored []events.Event // guarded by mu; sorted by ID
@@ -39,7 +42,7 @@ type History struct {
 
 // NewHistory returns a history without stored events.
 func NewHistory(log *events.Log, logger hclog.Logger) *History {
-	return &History{Log: log, logger: logger}
+	return &History{Log: log, logger: logger, started: time.Now()}
 }
 
 // Since returns the stored and the new events with an ID greater than id, oldest first.
@@ -112,10 +115,10 @@ func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Dura
 		texts, next, err := feed.EventsAfter(ctx, mark)
 		switch {
 		case err == nil && first:
-			h.setStored(numberByTime(h.decode(texts)))
+			h.setStored(numberByTime(h.withoutOwn(h.decode(texts))))
 			mark, first = next, false
 		case err == nil:
-			for _, e := range h.decode(texts) {
+			for _, e := range h.withoutOwn(h.decode(texts)) {
 				h.Adopt(e)
 			}
 			mark = next
@@ -128,6 +131,14 @@ func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Dura
 		}
 	}
 }
+
+// withoutOwn removes the events that a worker in this process has stored, because the history already has them.
+func (h *History) withoutOwn(stored []events.Event) []events.Event {
+	return slices.DeleteFunc(stored, func(e events.Event) bool { return h.hasWorker && e.Worker == h.id && !e.Time.Before(h.started) })
+}
+
+// HasWorker tells Follow that this process also stores events. Call it before Follow.
+func (h *History) HasWorker() { h.hasWorker = true }
 
 // numberByTime sorts the events of several workers by time. Each worker numbers its events independently, so
 // numberByTime replaces each event ID with the event's timestamp in microseconds. These IDs are usually lower than the

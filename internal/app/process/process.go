@@ -59,6 +59,7 @@ func New(cfg Config, log hclog.Logger) *Process {
 	p.Registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	p.Events = events.NewLog(cfg.Route, cfg.ID, maxEventsInMemory, log.Named("events"), p.Registry)
 	p.History = NewHistory(p.Events, log.Named("events"))
+	p.History.id = cfg.ID
 	return p
 }
 
@@ -66,9 +67,12 @@ func New(cfg Config, log hclog.Logger) *Process {
 func (p *Process) ID() string { return p.cfg.ID }
 
 // Listen opens the port of the API. Without this call the process serves no HTTP.
-func (p *Process) Listen(ctx context.Context) (err error) {
-	if p.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", p.cfg.Server.Listen); err != nil {
-		return config.InvalidValue("server.listen (--listen)", p.cfg.Server.Listen, err.Error())
+func (p *Process) Listen(ctx context.Context) error { return p.ListenAt(ctx, p.cfg.Server.Listen) }
+
+// ListenAt is like Listen, for an address with another port than server.listen.
+func (p *Process) ListenAt(ctx context.Context, address string) (err error) {
+	if p.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", address); err != nil {
+		return config.InvalidValue("server.listen (--listen)", address, err.Error())
 	}
 	return nil
 }

@@ -57,7 +57,9 @@ type Checker struct {
 	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. They are set only for a controller in
 	// cluster mode, which compares them with the recorded addresses while it cannot read a cluster ID.
 	SourceBootstrap, TargetBootstrap []string
-	Log                              hclog.Logger
+	// Remedy is coordination.RouteMismatchError.Remedy.
+	Remedy string
+	Log    hclog.Logger
 }
 
 // New returns the checker for a process. The configuration file f must be validated. h is nil if the process does not
@@ -67,7 +69,11 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 		Store: store, Route: coordination.Route{Rename: f.RenamePattern()}, Log: log,
 		Source: ClusterID(f.Route.Source), Target: ClusterID(f.Route.Target),
 	}
-	if f.Offsets.Store != config.StoreFile {
+	if f.OnKafka() {
+		c.Route.ID = f.Route.ID
+		c.Remedy = "Correct the configuration, or give this route its own coordination.name (--name). To change a route on " +
+			"purpose, stop all of its processes, and start them with a new name and with route.start (--start) set to target"
+	} else if f.Offsets.Store != config.StoreFile {
 		c.Route.Group = f.Group()
 	}
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
@@ -79,6 +85,13 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 		}
 		return h.TargetName(topic)
 	}
+	return c
+}
+
+// ForController is like New, for a process that can become the leader of a cluster.
+func ForController(store coordination.RouteStore, f *config.File, h *handler.Handler, log hclog.Logger) Checker {
+	c := New(store, f, h, log)
+	c.SourceBootstrap, c.TargetBootstrap = f.Route.Source.Bootstrap, f.Route.Target.Bootstrap
 	return c
 }
 
@@ -215,5 +228,5 @@ func (c Checker) mismatch(differences []coordination.Difference) error {
 	if differences == nil {
 		return nil
 	}
-	return &coordination.RouteMismatchError{Location: c.Store.RouteLocation(), Differences: differences}
+	return &coordination.RouteMismatchError{Location: c.Store.RouteLocation(), Differences: differences, Remedy: c.Remedy}
 }

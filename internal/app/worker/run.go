@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
+	"github.com/causeway-mirror/causeway/internal/app/backend"
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
@@ -32,7 +33,8 @@ const minStoreSession = 10 * time.Second
 // rejects such a request.
 var errNoLimiter = errors.New("no rate limiter: consumer.num.of.messages.rate is not set")
 
-// Run implements the program causeway-worker, which runs a worker with the ZooKeeper backend. It returns the exit code.
+// Run implements the program causeway-worker, which runs a worker with the ZooKeeper or the Kafka backend. It
+// returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return program.Program{Name: "causeway-worker", Options: options}.Run(args, stdout, stderr, func() (err error) {
 		s, err := read(args)
@@ -51,32 +53,60 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		if err != nil {
 			return err
 		}
-		log.Info("starting worker", "api", p.Address(), "cluster", s.Coordination.Cluster, "id", s.id, "version", program.Version())
+		log.Info("starting worker", "api", p.Address(), "cluster", s.ClusterName(), "id", s.id, "version", program.Version())
 		return p.Run(ctx, w.Run)
 	})
 }
 
 // setUp builds the process and reports all errors at once. It succeeds even if ZooKeeper or Kafka is down.
 func setUp(ctx context.Context, s *settings, log hclog.Logger) (*process.Process, *Worker, error) {
-	trees, err := s.ZooKeeperTrees()
-	if err != nil {
-		return nil, nil, err
-	}
 	p := process.New(process.Config{Role: "worker", ID: s.id, Route: s.RouteName(), Server: s.Server, Hostname: s.hostname}, log)
 	p.ReloadOnSIGHUP(&s.File, s.reload)
-	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, log.Named("zookeeper"), trees.InUse()...) })
+	var err error
 	if !s.noHTTP {
 		err = p.Listen(ctx)
 	}
+	connect := onZooKeeper
+	if s.OnKafka() {
+		connect = onKafka
+	}
 	var w *Worker
-	store, storeErr := openStore(ctx, p, s, trees.Offsets.Security)
-	if err = errors.Join(err, storeErr, p.LoadHandler(&s.File)); err == nil {
-		w, err = assemble(p, s, store, trees.Coordination.Security)
+	deps, backendErr := connect(ctx, p, s)
+	if err = errors.Join(err, backendErr, p.LoadHandler(&s.File)); err == nil {
+		w, err = assemble(p, s, deps)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(config.StripFlagNames(err), p.Close())
 	}
 	return p, w, nil
+}
+
+func onKafka(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
+	kafka, err := backend.OpenKafka(ctx, p, &s.File, backend.Roles{Worker: true})
+	if err != nil {
+		return Deps{}, err
+	}
+	return Deps{Store: kafka.Store, Member: kafka.Member()}, nil
+}
+
+func onZooKeeper(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
+	trees, err := s.ZooKeeperTrees()
+	if err != nil {
+		return Deps{}, err
+	}
+	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, p.Log.Named("zookeeper"), trees.InUse()...) })
+	store, err := openStore(ctx, p, s, trees.Offsets.Security)
+	if err != nil {
+		return Deps{}, err
+	}
+	cfg := helix.DefaultParticipantConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = s.Coordination.ZooKeeper, helix.Cluster(s.Coordination.Cluster), s.id
+	cfg.SessionTimeout, cfg.Security = s.Coordination.SessionTimeout.Duration(), trees.Coordination.Security
+	if err := cfg.Validate(); err != nil {
+		return Deps{}, config.PrefixEach(err, "coordination: ")
+	}
+	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.RouteName().String()}, p.Registry)
+	return Deps{Store: store, Member: zookeeper.NewMember(cfg, p.Address(), p.Log, labelled)}, nil
 }
 
 func openStore(ctx context.Context, p *process.Process, s *settings, security zkconn.Security) (Store, error) {
@@ -100,16 +130,8 @@ func openStore(ctx context.Context, p *process.Process, s *settings, security zk
 }
 
 // assemble adds the worker, its API and its Graphite reporter to the process.
-func assemble(p *process.Process, s *settings, store Store, security zkconn.Security) (*Worker, error) {
-	cfg := helix.DefaultParticipantConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = s.Coordination.ZooKeeper, helix.Cluster(s.Coordination.Cluster), s.id
-	cfg.SessionTimeout, cfg.Security = s.Coordination.SessionTimeout.Duration(), security
-	if err := cfg.Validate(); err != nil {
-		return nil, config.PrefixEach(err, "coordination: ")
-	}
-	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.RouteName().String()}, p.Registry)
-	member := zookeeper.NewMember(cfg, p.Address(), p.Log, labelled)
-	w, err := New(p, &s.File, Deps{Store: store, Member: member})
+func assemble(p *process.Process, s *settings, deps Deps) (*Worker, error) {
+	w, err := New(p, &s.File, deps)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +147,7 @@ func assemble(p *process.Process, s *settings, store Store, security zkconn.Secu
 		return nil
 	})
 	return w, p.Serve(api.Deps{
-		Mirror: w, Translator: w, Fallback: rateLimiter, Address: p.Address(), Session: func() string { return member.Status().Session },
+		Mirror: w, Translator: w, Fallback: rateLimiter, Address: p.Address(), Session: func() string { return deps.Member.Status().Session },
 		CommitCheckpoints: w.CommitCheckpoints,
 	})
 }

@@ -40,6 +40,9 @@ type Deps struct {
 	Member coordination.Member
 	// Standalone is true if the route has no other worker, and its controller runs in this process.
 	Standalone bool
+	// WithController is true if a controller of the cluster runs in this process. That controller checks the route and
+	// reads the stored events.
+	WithController bool
 }
 
 // Worker runs the partitions that its controller assigns to it. It implements api.Mirror and api.Translator.
@@ -88,7 +91,11 @@ func New(p *process.Process, f *config.File, deps Deps) (*Worker, error) {
 	})
 	if !deps.Standalone {
 		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled, events.OffsetsDiverged) // stored so that the controller can read them
-		p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
+		if deps.WithController {
+			p.History.HasWorker()
+		} else {
+			p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
+		}
 		w.watchMappingFile(p, f)
 	}
 	return w, nil
@@ -112,7 +119,7 @@ func (w *Worker) Run(ctx context.Context) error {
 // join checks that the cluster belongs to this worker's route, and then takes part in the cluster until ctx ends.
 func (w *Worker) join(ctx context.Context) error {
 	member := func(ctx context.Context) error { return w.deps.Member.Run(ctx, newHandler(w.model, w.engine, w.log)) }
-	if w.deps.Standalone { // the process has checked the route before it started its controller
+	if w.deps.Standalone || w.deps.WithController { // the process has checked the route before it started its controller
 		return member(ctx)
 	}
 	return w.route.Run(ctx, member)

@@ -60,9 +60,12 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	source.connect(ctx, &p.Report)
 	target.connect(ctx, &p.Report)
 	p.checkDelivery(target)
-	if p.file.Clustered() {
+	switch {
+	case p.file.OnKafka():
+		p.checkStateTopic(ctx, source, target)
+	case p.file.Clustered():
 		p.checkZooKeeperTrees(ctx)
-	} else {
+	default:
 		p.checkStateDir(p.file.Offsets.Dir)
 	}
 	p.checkSpill()

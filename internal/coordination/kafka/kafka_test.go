@@ -53,8 +53,9 @@ func (d deployment) start(id, address string, worker bool) (r *kafka.Route, stop
 	cfg.ID, cfg.Address, cfg.Worker, cfg.Candidate = id, address, worker, !worker
 	state, err := statelog.Open(d.t.Context(), d.state, hclog.NewNullLogger())
 	require.NoError(d.t, err)
-	node, err := kafka.Join(d.t.Context(), cfg, state, hclog.NewNullLogger())
+	node, err := kafka.NewNode(d.t.Context(), cfg, state, hclog.NewNullLogger())
 	require.NoError(d.t, err)
+	node.Join()
 	r = node.Route("a-b")
 	stop = func() {
 		r.Close()

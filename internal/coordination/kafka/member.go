@@ -50,6 +50,7 @@ func (m *member) joined(s *snapshot) bool {
 
 // Run implements coordination.Member.
 func (m *member) Run(ctx context.Context, h coordination.Handler) error {
+	m.node.Join()
 	m.running.Store(true)
 	defer m.running.Store(false)
 	session, cancel := context.WithCancel(ctx)

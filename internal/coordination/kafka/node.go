@@ -1,12 +1,15 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 )
@@ -28,12 +32,16 @@ const leaveTimeout = 2 * time.Second
 // ErrDuplicateID means that another live process of the deployment has the same ID and role.
 var ErrDuplicateID = errors.New("the process ID is already in use")
 
+// ErrOtherTopics means that the process has no topic pattern in common with a running process of the deployment.
+var ErrOtherTopics = errors.New("the deployment mirrors other topics")
+
 // Config describes one node.
 type Config struct {
 	Cluster cluster.Config // the cluster that holds the state topic
 	Group   string
 	ID      string
 	Address string // base URL of the node's API; may be empty
+	Host    string // the name of the node's machine
 	// Worker and Candidate are the roles of the node. A candidate may be elected as the leading controller.
 	Worker, Candidate bool
 	// SessionTimeout is how long the group waits for a silent node. Brokers accept 6 s to 30 min by default
@@ -57,7 +65,9 @@ type Node struct {
 	log      hclog.Logger
 	client   *kgo.Client
 	session  string
+	start    func() // starts run once
 	stop     func()
+	topics   atomic.Pointer[[]string]
 	running  sync.WaitGroup
 	memberID string // assigned by the group coordinator; used only by the goroutine of run
 
@@ -74,9 +84,9 @@ type status struct {
 	refused error   // permanent: the node cannot join
 }
 
-// Join starts to take part in the group of a deployment. It does not wait for the cluster. The caller must call Close,
-// and must keep state open until then.
-func Join(ctx context.Context, cfg Config, state *statelog.Log, log hclog.Logger) (*Node, error) {
+// NewNode returns a node that has not joined its group yet. The caller must call Close, and must keep state open until
+// then.
+func NewNode(ctx context.Context, cfg Config, state *statelog.Log, log hclog.Logger) (*Node, error) {
 	client, err := statelog.NewClient(cfg.Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("join group %s: %w", cfg.Group, err)
@@ -86,11 +96,27 @@ func Join(ctx context.Context, cfg Config, state *statelog.Log, log hclog.Logger
 		cfg: cfg, state: state, log: log, client: client, session: rand.Text(), stop: cancel,
 		status: &status{roster: &roster{}, expired: true}, changed: make(chan struct{}),
 	}
-	n.running.Go(func() { n.run(ctx) })
+	n.SetTopics(nil)
+	n.start = sync.OnceFunc(func() { n.running.Go(func() { n.run(ctx) }) })
 	return n, nil
 }
 
-// Close leaves the group. Close the node's routes first. It may be called more than once.
+// Join starts to take part in the group, and does not wait for the cluster. Route.Campaign and the Run method of a
+// member call it. A process that has not passed the route check therefore cannot be elected.
+func (n *Node) Join() { n.start() }
+
+// SetTopics sets the node's topic patterns, which the next rebalance compares with those of the other nodes.
+func (n *Node) SetTopics(patterns []string) {
+	n.topics.Store(new(slices.Sorted(slices.Values(patterns))))
+}
+
+// Problem returns the reason why the node cannot use the group at the moment, or nil. It does no I/O.
+func (n *Node) Problem() error {
+	s, _ := n.snapshot()
+	return cmp.Or(s.refused, s.problem)
+}
+
+// Close leaves the group. It may be called more than once.
 func (n *Node) Close() {
 	n.stop()
 	n.running.Wait()
@@ -131,14 +157,18 @@ func (n *Node) run(ctx context.Context) {
 			err = n.heartbeat(ctx, generation, expiry)
 		}
 		switch {
+		case ctx.Err() != nil:
 		case errors.Is(err, kerr.RebalanceInProgress):
 			expiry.Reset(2 * n.cfg.SessionTimeout) // a rebalance waits up to one session timeout for a dead node
 		case errors.Is(err, kerr.MemberIDRequired): // KIP-394: join again with the ID from the response
 		case errors.Is(err, kerr.UnknownMemberID):
 			n.memberID = ""
 			n.update(func(s *status) { s.expired = true })
-		case errors.Is(err, ErrDuplicateID), errors.Is(err, kerr.InvalidSessionTimeout), errors.Is(err, kerr.InconsistentGroupProtocol):
-			n.update(func(s *status) { s.refused, s.expired = n.explain(err), true })
+		case errors.Is(err, ErrDuplicateID), errors.Is(err, ErrOtherTopics),
+			errors.Is(err, kerr.InvalidSessionTimeout), errors.Is(err, kerr.InconsistentGroupProtocol):
+			n.update(func(s *status) {
+				s.refused, s.expired = fmt.Errorf("%w: %w", coordination.ErrRefused, n.explain(err)), true
+			})
 			return
 		default:
 			n.update(func(s *status) { s.problem = n.explain(err) })
@@ -165,7 +195,8 @@ func (n *Node) explain(err error) error {
 func (n *Node) rebalance(ctx context.Context) (int32, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*n.cfg.SessionTimeout)
 	defer cancel()
-	joined, err := n.joinGroup(ctx)
+	self := n.participant()
+	joined, err := n.joinGroup(ctx, self)
 	if err != nil {
 		return 0, err
 	}
@@ -187,18 +218,25 @@ func (n *Node) rebalance(ctx context.Context) (int32, error) {
 		return 0, fmt.Errorf("decode the group assignment: %w", err)
 	}
 	if !next.has(n.session) {
-		return 0, fmt.Errorf("%w: another running process is called %q; give each process its own ID", ErrDuplicateID, n.cfg.ID)
+		return 0, cmp.Or(next.refusal(self), errors.New("the group assignment omits this process"))
+	}
+	for _, warning := range next.warnings(self) {
+		n.log.Warn("the processes of the deployment are configured inconsistently", "problem", warning)
 	}
 	n.update(func(s *status) { *s = status{roster: next} })
 	return joined.Generation, nil
 }
 
-func (n *Node) joinGroup(ctx context.Context) (*kmsg.JoinGroupResponse, error) {
+func (n *Node) participant() participant {
 	s, _ := n.snapshot()
-	metadata, err := json.Marshal(participant{
-		ID: n.cfg.ID, Session: n.session, Address: n.cfg.Address, Worker: n.cfg.Worker, Candidate: n.cfg.Candidate,
-		Admitted: !s.expired, Leading: n.leads(s),
-	})
+	return participant{
+		ID: n.cfg.ID, Session: n.session, Address: n.cfg.Address, Host: n.cfg.Host, Topics: *n.topics.Load(),
+		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Admitted: !s.expired, Leading: n.leads(s),
+	}
+}
+
+func (n *Node) joinGroup(ctx context.Context, self participant) (*kmsg.JoinGroupResponse, error) {
+	metadata, err := json.Marshal(self)
 	if err != nil {
 		return nil, err
 	}

@@ -2,14 +2,19 @@ package kafka
 
 import (
 	"cmp"
+	"fmt"
+	"net/netip"
+	"net/url"
 	"slices"
 )
 
 // participant is the metadata that a node sends in its JoinGroup request.
 type participant struct {
-	ID      string `json:"id"`
-	Session string `json:"session"` // random; tells processes with the same ID apart
-	Address string `json:"address,omitempty"`
+	ID      string   `json:"id"`
+	Session string   `json:"session"` // random; tells processes with the same ID apart
+	Address string   `json:"address,omitempty"`
+	Host    string   `json:"host,omitempty"`
+	Topics  []string `json:"topics,omitempty"` // the sorted include patterns of a candidate
 	// Worker and Candidate are the node's roles. A worker and a controller may have the same ID.
 	Worker    bool `json:"worker,omitempty"`
 	Candidate bool `json:"candidate,omitempty"`
@@ -24,7 +29,7 @@ type roster struct {
 	Leader string        `json:"leader,omitempty"` // the session of the leading node; empty if no node is a candidate
 }
 
-// newRoster chooses the leader, and leaves out each node whose ID another node already uses in the same role. The
+// newRoster chooses the leader, and leaves out each node that must be refused. The
 // current leader and the current members take precedence, so a starting process disturbs no running one.
 func newRoster(joined []participant) roster {
 	first := func(a, b bool) int {
@@ -41,7 +46,7 @@ func newRoster(joined []participant) roster {
 	})
 	var r roster
 	for _, p := range joined {
-		if slices.ContainsFunc(r.Nodes, p.conflicts) {
+		if r.refusal(p) != nil {
 			continue
 		}
 		r.Nodes = append(r.Nodes, p)
@@ -52,8 +57,46 @@ func newRoster(joined []participant) roster {
 	return r
 }
 
-func (p participant) conflicts(other participant) bool {
-	return p.ID == other.ID && (p.Worker && other.Worker || p.Candidate && other.Candidate)
+// refusal returns the reason why a node cannot be added to the roster, or nil.
+//
+// Only the leader's patterns select topics. If a second deployment joined by mistake, its topics would not be mirrored,
+// and a leader change would stop the topics of the first deployment. A rolling change of the patterns remains possible,
+// because one common pattern is enough.
+func (r *roster) refusal(p participant) error {
+	for _, other := range r.Nodes {
+		if p.ID == other.ID && (p.Worker && other.Worker || p.Candidate && other.Candidate) {
+			return fmt.Errorf("%w: another running process is called %q; give each process its own ID", ErrDuplicateID, p.ID)
+		}
+	}
+	leader, _ := r.find(r.Leader)
+	common := slices.ContainsFunc(p.Topics, func(pattern string) bool { return slices.Contains(leader.Topics, pattern) })
+	if p.Admitted || common || len(p.Topics) == 0 || len(leader.Topics) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: route.topics.include (--topics) is %q in this process, but %q in process %s; start a separate "+
+		"deployment with another coordination.name (--name), or keep one common pattern while you replace the processes",
+		ErrOtherTopics, p.Topics, leader.Topics, leader.ID)
+}
+
+// warnings lists the problems in the configuration of an admitted node.
+func (r *roster) warnings(p participant) (all []string) {
+	if leader, _ := r.find(r.Leader); p.Candidate && !slices.Equal(p.Topics, leader.Topics) {
+		all = append(all, fmt.Sprintf("route.topics.include (--topics) is %q in this process, but only the patterns of the leader %s apply: %q",
+			p.Topics, leader.ID, leader.Topics))
+	}
+	if isLoopback(p.Address) && slices.ContainsFunc(r.Nodes, func(other participant) bool { return other.Host != p.Host }) {
+		all = append(all, "processes on other hosts cannot reach the API at "+p.Address+"; set server.listen (--listen) to an address that they can reach")
+	}
+	return all
+}
+
+func isLoopback(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	ip, _ := netip.ParseAddr(u.Hostname()) // the zero value for a host name
+	return ip.IsLoopback() || u.Hostname() == "localhost"
 }
 
 // find returns the node with the given session.

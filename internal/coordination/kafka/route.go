@@ -186,6 +186,7 @@ func (r *Route) Workers(context.Context) (map[string]coordination.Endpoint, erro
 // Campaign implements coordination.Coordinator. The group elects one node for all routes, so leadership passes to
 // another node only when this node is closed.
 func (r *Route) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+	r.node.Join()
 	for ctx.Err() == nil {
 		status, changed := r.node.snapshot()
 		if status.refused != nil {

@@ -1,6 +1,7 @@
 package statelog
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -33,10 +34,14 @@ type Config struct {
 	TopicConfigs map[string]string
 	// Timeout limits each round trip to the topic.
 	Timeout time.Duration
+	// InspectInterval is how often the identity and the configs of the topic are checked.
+	InspectInterval time.Duration
 }
 
 // DefaultConfig returns a configuration without a cluster and a topic.
-func DefaultConfig() Config { return Config{Timeout: 30 * time.Second} }
+func DefaultConfig() Config {
+	return Config{Timeout: 30 * time.Second, InspectInterval: 3 * time.Second}
+}
 
 // Log is one process's connection to a state topic. It is safe for concurrent use. Callers must not modify the values
 // that it returns.
@@ -44,9 +49,10 @@ type Log struct {
 	cfg     Config
 	log     hclog.Logger
 	client  *kgo.Client
+	admin   *cluster.Admin
 	stop    func()
 	running sync.WaitGroup
-	topicID kadm.TopicID // used only by the reading goroutine; zero before Kafka 2.8
+	topicID kadm.TopicID // constant after the topic is prepared; zero before Kafka 2.8
 
 	mu     sync.Mutex
 	table  *table
@@ -62,6 +68,7 @@ type Log struct {
 	prepared bool             // the topic exists and has safe configs
 	problem  error            // the latest failure; nil after a successful round trip
 	damage   error            // permanent: the topic was deleted or truncated
+	unusable error            // the result of the latest inspection
 	foreign  map[string]error // by Kafka record key: foreign records that have no tombstone yet
 	progress chan struct{}    // closed and replaced whenever one of the fields above changes
 	barrier  *barrier         // the round trip that new callers of Sync share; it has not started yet
@@ -101,7 +108,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &Log{
-		cfg: cfg, log: log, client: client, stop: cancel, table: newTable(),
+		cfg: cfg, log: log, client: client, admin: cluster.NewAdmin(cfg.Cluster, log), stop: cancel, table: newTable(),
 		writer:  writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
 		pending: map[proposal]bool{}, watches: map[*Watch]bool{}, foreign: map[string]error{}, progress: make(chan struct{}),
 	}
@@ -120,6 +127,7 @@ func (l *Log) Close() {
 	l.update(func() { l.damage = fmt.Errorf("%w: the connection is closed", ErrUnavailable) })
 	l.client.Close()
 	l.running.Wait()
+	_ = l.admin.Close() // nothing is buffered
 }
 
 // String names the topic and its cluster for an operator.
@@ -141,7 +149,7 @@ func (l *Log) damageLocked() error {
 			return err
 		}
 	}
-	return l.damage
+	return cmp.Or(l.damage, l.unusable)
 }
 
 func (l *Log) unavailable(cause error) error {

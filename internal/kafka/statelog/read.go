@@ -22,13 +22,11 @@ func (l *Log) read(ctx context.Context) {
 		if err == nil {
 			break
 		}
-		if retry.Failures()%10 == 3 { // the first failures are normal while a new topic gets its leader
-			l.log.Warn("cannot use the state topic; retrying", "topic", l.cfg.Topic, "error", err)
-		}
 		if retry.Wait(ctx) != nil {
 			return
 		}
 	}
+	l.running.Go(func() { backoff.Every(ctx, l.cfg.InspectInterval, func() { l.inspect(ctx) }) })
 	l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{l.cfg.Topic: {0: kgo.NewOffset().At(0)}})
 	for {
 		fetches := l.client.PollFetches(ctx)
@@ -36,9 +34,6 @@ func (l *Log) read(ctx context.Context) {
 			return
 		}
 		l.update(func() { fetches.EachPartition(func(p kgo.FetchTopicPartition) { l.applyLocked(&p.FetchPartition) }) })
-		if fetches.Err() != nil {
-			l.checkIdentity(ctx)
-		}
 	}
 }
 
@@ -73,7 +68,7 @@ func (l *Log) applyLocked(p *kgo.FetchPartition) {
 func (l *Log) applyRecordLocked(k *kgo.Record) {
 	r, err := decode(k)
 	if err != nil {
-		l.foreign[string(k.Key)] = fmt.Errorf("%w: %s: the record at offset %d with the key %q cannot be read: %w; "+
+		l.foreign[string(k.Key)] = fmt.Errorf("%w: %s: the record at offset %d with the key %.300q cannot be read: %w; "+
 			"if it is not Causeway's, produce a tombstone for that key", ErrDamaged, l, k.Offset, k.Key, err)
 		return
 	}
@@ -92,10 +87,12 @@ func (l *Log) applyRecordLocked(k *kgo.Record) {
 	}
 }
 
+// recovery is the procedure after the loss of the state.
+const recovery = "stop all processes, delete the topic, and start them again with route.start (--start) set to target"
+
 // lost returns the error for a topic that no longer has all of its records.
 func (l *Log) lost() error {
-	return fmt.Errorf("%w: %s was truncated or recreated, so checkpoints and settings are lost; stop all processes, "+
-		"delete the topic, and start them again with route.start (--start) set to target", ErrDamaged, l)
+	return fmt.Errorf("%w: %s was truncated or recreated, so checkpoints and settings are lost; %s", ErrDamaged, l, recovery)
 }
 
 // Entry is the current value of a key.

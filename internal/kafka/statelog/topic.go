@@ -20,23 +20,45 @@ const maxReplicas = 3
 
 // topicConfigs returns the configs of a new state topic. The log cleaner never compacts the active segment, so small
 // segments bound the size of the topic and the time that a starting process needs to read it.
-func (l *Log) topicConfigs(replicas int) map[string]string {
+func (c Config) topicConfigs(replicas int) map[string]string {
 	configs := map[string]string{
 		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.3", "min.compaction.lag.ms": "0",
 		"segment.bytes": strconv.Itoa(16 << 20), "segment.ms": "3600000",
 		"unclean.leader.election.enable": "false", "min.insync.replicas": strconv.Itoa(max(1, replicas-1)),
 		"max.message.bytes": "1048588", // Kafka's default; the broker may be configured with a lower one
 	}
-	maps.Copy(configs, l.cfg.TopicConfigs)
+	maps.Copy(configs, c.TopicConfigs)
 	return configs
+}
+
+// Spec describes the state topic that is created on a cluster with the given number of brokers.
+func (c Config) Spec(brokers int) cluster.TopicSpec {
+	replicas := cmp.Or(c.ReplicationFactor, min(brokers, maxReplicas))
+	return cluster.TopicSpec{Name: c.Topic, Partitions: 1, ReplicationFactor: int16(replicas), Configs: c.topicConfigs(replicas)}
+}
+
+// errUnsafe means that the configuration of the topic does not allow it to hold state.
+var errUnsafe = errors.New("the topic cannot hold state safely")
+
+// CheckTopic returns an error if an existing topic cannot hold state safely, or if its configs cannot be read.
+func CheckTopic(ctx context.Context, admin *cluster.Admin, topic string, partitions int) error {
+	if partitions != 1 {
+		return fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", errUnsafe, partitions, recovery)
+	}
+	configs, err := admin.NamedTopicConfigs(ctx, []string{"cleanup.policy"}, topic)
+	if err != nil {
+		return err
+	}
+	if policy := configs[topic]["cleanup.policy"]; policy != "compact" {
+		return fmt.Errorf("%w: its cleanup.policy is %q, so the broker would delete state; set cleanup.policy=compact", errUnsafe, policy)
+	}
+	return nil
 }
 
 // prepare creates the state topic if it is missing, and checks that it can hold state safely.
 func (l *Log) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 	defer cancel()
-	admin := cluster.NewAdmin(l.cfg.Cluster, l.log)
-	defer func() { _ = admin.Close() }() // nothing is buffered
 	client := kadm.NewClient(l.client)
 	metadata, err := client.Metadata(ctx, l.cfg.Topic)
 	if err != nil {
@@ -45,36 +67,21 @@ func (l *Log) prepare(ctx context.Context) error {
 	topic := metadata.Topics[l.cfg.Topic]
 	switch {
 	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition):
-		return errors.Join(errCreated, l.create(ctx, admin, len(metadata.Brokers)))
+		spec := l.cfg.Spec(len(metadata.Brokers))
+		l.log.Info("creating the state topic", "topic", spec.Name, "replication_factor", spec.ReplicationFactor)
+		return cmp.Or(l.admin.CreateTopic(ctx, spec), errCreated)
 	case topic.Err != nil:
 		return l.explain("Describe", topic.Err)
-	case len(topic.Partitions) != 1:
-		return fmt.Errorf("it has %d partitions, but must have exactly one; use another topic", len(topic.Partitions))
 	}
-	configs, err := admin.NamedTopicConfigs(ctx, []string{"cleanup.policy"}, l.cfg.Topic)
-	if err != nil {
+	if err = CheckTopic(ctx, l.admin, l.cfg.Topic, len(topic.Partitions)); err != nil {
 		return err
-	}
-	if policy := configs[l.cfg.Topic]["cleanup.policy"]; policy != "compact" {
-		return fmt.Errorf("its cleanup.policy is %q, so the broker would delete state; set cleanup.policy=compact", policy)
 	}
 	l.topicID = topic.ID
 	return l.pinLogStart(ctx, client)
 }
 
 // errCreated makes the caller of prepare try again, because the metadata of a new topic takes a moment to spread.
-var errCreated = errors.New("it does not exist yet")
-
-func (l *Log) create(ctx context.Context, admin *cluster.Admin, brokers int) error {
-	replicas := l.cfg.ReplicationFactor
-	if replicas == 0 {
-		replicas = min(brokers, maxReplicas)
-	}
-	l.log.Info("creating the state topic", "topic", l.cfg.Topic, "replication_factor", replicas)
-	return admin.CreateTopic(ctx, cluster.TopicSpec{
-		Name: l.cfg.Topic, Partitions: 1, ReplicationFactor: int16(replicas), Configs: l.topicConfigs(replicas),
-	})
-}
+var errCreated = errors.New("it is being created")
 
 // pinLogStart writes a record with a unique key into an empty topic. Compaction never removes that record, so a log
 // start offset above 0 always means that records were deleted.
@@ -93,13 +100,27 @@ func (l *Log) pinLogStart(ctx context.Context, client *kadm.Client) error {
 	return err
 }
 
-// checkIdentity finds out whether fetches fail because the topic was recreated (KIP-516).
-func (l *Log) checkIdentity(ctx context.Context) {
+// inspect finds out whether the topic was deleted, recreated (KIP-516) or reconfigured. Fetch errors do not tell these
+// cases apart. If the cluster does not respond, the previous result stays.
+func (l *Log) inspect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 	defer cancel()
 	metadata, err := kadm.NewClient(l.client).Metadata(ctx, l.cfg.Topic)
-	if topic, ok := metadata.Topics[l.cfg.Topic]; err == nil && ok && topic.Err == nil && topic.ID != l.topicID {
+	switch topic, ok := metadata.Topics[l.cfg.Topic]; {
+	case err != nil || !ok:
+	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition): // not permanent, because the broker's metadata may be stale
+		l.update(func() {
+			l.unusable = fmt.Errorf("%w: %s no longer exists; if it was deleted, %s", ErrDamaged, l, recovery)
+		})
+	case topic.Err != nil:
+	case topic.ID != l.topicID:
 		l.update(func() { l.damage = cmp.Or(l.damage, l.lost()) })
+	default:
+		if err = CheckTopic(ctx, l.admin, l.cfg.Topic, len(topic.Partitions)); errors.Is(err, errUnsafe) {
+			l.update(func() { l.unusable = l.unavailable(err) })
+		} else if err == nil {
+			l.update(func() { l.unusable = nil })
+		}
 	}
 }
 

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/causeway-mirror/causeway/internal/app/engine"
+	"github.com/causeway-mirror/causeway/internal/app/node"
+	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/config"
+)
+
+func newRun(stdout, stderr io.Writer) *cobra.Command {
+	var f settingFlags
+	cmd := &cobra.Command{
+		Use: "run", Short: "Run a mirror that keeps its state in Kafka; start it again to add a worker", Args: argsFromUsage,
+		Example: `  causeway run --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'
+  causeway run --config causeway.yaml --name sjc1-dca1 --listen 10.0.0.5:8080`,
+		RunE: action(func(ctx context.Context) error {
+			load := func() (*config.File, error) {
+				s, err := f.loadFor(runDefaults(), validateRun)
+				return &s, err
+			}
+			s, err := load()
+			if err == nil {
+				var reload process.Loader
+				if f.config != "" {
+					reload = load
+				}
+				anyPort := !f.isSet("listen") && s.Server.Listen == runDefaults().Server.Listen
+				err = runNode(ctx, node.Config{File: s, AnyPort: anyPort}, reload, stdout, stderr)
+			}
+			return program.WithLogFormat(s.Log.Format, err)
+		}),
+	}
+	f.clusterFlags(cmd)
+	f.mirrorFlags(cmd)
+	f.deploymentFlags(cmd)
+	f.logFlags(cmd)
+	cmd.Flags().Lookup("listen").Usage += "; without this flag, a free port is used if the default port is taken"
+	return cmd
+}
+
+// runNode takes part in a deployment until ctx ends.
+func runNode(ctx context.Context, cfg node.Config, reload process.Loader, stdout, stderr io.Writer) error {
+	f := cfg.File
+	engine.LimitMemory(f)
+	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
+	defer finish()
+	n, err := node.Open(ctx, cfg, f.Logger("causeway", logs))
+	if err != nil {
+		return err
+	}
+	n.ReloadOnSIGHUP(f, reload)
+	screen.printf("starting mirror %s -> %s, API and UI at %s", clusterName(f.Route.Source), clusterName(f.Route.Target), n.ListenURL())
+	n.Log.Info("joining the deployment", "api", n.Address(), "name", f.Coordination.Name, "id", n.ID(), "version", program.Version())
+	var progress sync.WaitGroup
+	defer progress.Wait()
+	showing, stop := context.WithCancel(ctx) // stop the progress line before the last log lines are flushed
+	defer stop()
+	progress.Go(func() { showProgress(showing, screen, n.Worker.Snapshot) })
+	return n.Run(ctx)
+}

@@ -1,0 +1,100 @@
+package config
+
+import (
+	"crypto/rand"
+	"errors"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// Values of coordination.backend.
+const (
+	BackendKafka     = "kafka"
+	BackendZooKeeper = "zookeeper"
+	BackendLocal     = "local"
+)
+
+// OnKafka reports whether the processes coordinate through Kafka, and store their checkpoints there.
+func (f *File) OnKafka() bool { return f.Coordination.Backend == BackendKafka }
+
+// UseKafka selects the Kafka backend and sets the defaults that differ for that backend.
+func (f *File) UseKafka() {
+	f.Coordination.Backend, f.Coordination.SessionTimeout, f.Offsets.Store = BackendKafka, seconds(10), StoreKafka
+	f.Controller.Rebalance.SettleTime = 0 // a process that joins gets its share at once
+}
+
+// ClusterName returns the name that the workers and controllers of a route have in common.
+func (f *File) ClusterName() string {
+	if f.OnKafka() {
+		return f.Coordination.Name
+	}
+	return f.Coordination.Cluster
+}
+
+// StateName returns the name of both the state topic and the group of the Kafka backend.
+func (f *File) StateName() string { return selection.StatePrefix + f.Coordination.Name }
+
+// StateCluster returns the cluster that holds the state topic.
+func (f *File) StateCluster() cluster.Config {
+	if f.StateOnSource() {
+		return f.Route.Source.WithRole(cluster.RoleSource)
+	}
+	return f.Route.Target.WithRole(cluster.RoleTarget)
+}
+
+// StateOnSource reports whether the source cluster holds the state topic.
+func (f *File) StateOnSource() bool {
+	name := f.Coordination.Kafka.Cluster
+	return name == cluster.RoleSource || name != cluster.RoleTarget && name == f.Route.Source.Name
+}
+
+// processID returns the configured ID, or the default for the backend. With Kafka, each call returns a new default.
+func (f *File) processID(configured, fallback string) string {
+	id := HostName(configured, fallback)
+	if configured == "" && f.OnKafka() {
+		id += "-" + strings.ToLower(rand.Text()[:6])
+	}
+	return id
+}
+
+// stateName matches the names that can be part of a topic name, or of a key in the state topic.
+var stateName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
+
+// validateKafkaBackend validates the settings of the Kafka backend, and rejects the settings that it does not support.
+func (f *File) validateKafkaBackend() error {
+	const nameRule = "must be 1 to 200 letters, digits, dots, underscores or hyphens"
+	c := &f.Coordination
+	var errs []error
+	rejectIf := func(invalid bool, key, value, reason string) {
+		if invalid {
+			errs = append(errs, InvalidValue(key, value, reason))
+		}
+	}
+	rejectIf(!stateName.MatchString(c.Name), "coordination.name (--name)", c.Name, nameRule)
+	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id (--id)", f.Worker.ID, nameRule)
+	rejectIf(!slices.Contains([]string{cluster.RoleSource, cluster.RoleTarget, f.Route.Source.Name, f.Route.Target.Name}, c.Kafka.Cluster),
+		"coordination.kafka.cluster", c.Kafka.Cluster, "must be source, target, or the name of one of these two clusters")
+	rejectIf(c.Kafka.ReplicationFactor < 0 || c.Kafka.ReplicationFactor > math.MaxInt16,
+		"coordination.kafka.replication_factor", strconv.Itoa(c.Kafka.ReplicationFactor), "must be between 0 and 32767")
+
+	const unsupported = "is not supported with coordination.backend: kafka"
+	defaults := Default()
+	rejectIf(c.ZooKeeper != "", "coordination.zookeeper", c.ZooKeeper, unsupported+"; remove it, or run causeway-worker and causeway-controller on ZooKeeper")
+	rejectIf(c.Auth != ZooKeeperAuth{} || c.TLS.On(), "coordination.auth, coordination.tls", "", unsupported+", which uses the settings of its cluster")
+	rejectIf(c.Cluster != defaults.Coordination.Cluster, "coordination.cluster", c.Cluster, unsupported+"; use coordination.name")
+	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper, unsupported+", which stores checkpoints in the state topic")
+	rejectIf(f.Offsets.Group != "", "offsets.group", f.Offsets.Group, unsupported+"; use coordination.name")
+	rejectIf(f.Offsets.Dir != defaults.Offsets.Dir, "offsets.dir (--state)", f.Offsets.Dir, unsupported+", which stores checkpoints in the state topic")
+	rejectIf(f.Controller.Rebalance.Handover == HandoverOverlap, "controller.rebalance.handover", HandoverOverlap, unsupported+"; use sequential")
+	for _, topic := range slices.Sorted(maps.Keys(f.Route.Topics.Overrides)) {
+		rejectIf(f.Replicas(topic) > 1, "route.topics.overrides."+topic+".replicas", strconv.Itoa(f.Replicas(topic)), unsupported+"; hot standbys need ZooKeeper")
+	}
+	return errors.Join(errs...)
+}

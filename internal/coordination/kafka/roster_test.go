@@ -1,0 +1,26 @@
+package kafka
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestRosterAllowsARollingChangeOfTopicsButNoOtherDeployment(t *testing.T) {
+	t.Parallel()
+	node := func(id string, topics ...string) participant {
+		return participant{ID: id, Session: id, Host: "a", Address: "http://127.0.0.1:8080", Candidate: true, Topics: topics}
+	}
+	leader, same, changed, other, reloaded := node("z", "orders"), node("s", "orders"), node("c", "orders", "users"), node("o", "users"), node("r", "users")
+	leader.Leading, reloaded.Admitted = true, true
+	r := newRoster([]participant{other, changed, same, reloaded, leader})
+	require.Equal(t, roster{Leader: "z", Nodes: []participant{leader, reloaded, changed, same}}, r)
+	require.ErrorIs(t, r.refusal(other), ErrOtherTopics)
+	require.Empty(t, r.warnings(same))
+	require.Len(t, r.warnings(changed), 1)
+
+	same.Host = "b"
+	require.Len(t, r.warnings(same), 1, "a loopback address is unreachable from another host")
+	same.Address = "http://b:8080"
+	require.Empty(t, r.warnings(same))
+}

@@ -1,0 +1,82 @@
+package walkthrough_test
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// TestRunGuide follows docs/run.md from Kafka 3 to Kafka 4, including the recovery from a deleted state topic.
+func TestRunGuide(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
+	topic, name := kafkatest.Name(t, "orders"), kafkatest.Name(t, "mirror")
+	s := newSite(t, "run.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0], "orders", topic, "sjc1-dca1", name)
+	s.useToken(t)
+	source.CreateTopic(t, topic, 2, nil)
+	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
+	s.do(t, s.tagged(t, "check", 1)[0])
+
+	// The processes use the default port if it is free, so the test reads their addresses from their output.
+	var address string
+	launch := func(dir string, c command) *kafkatest.Program {
+		p := s.start(t, dir, c)
+		awaitLog(t, p, "joining the deployment")
+		address = regexp.MustCompile(`api=(http://\S+)`).FindStringSubmatch(p.Log())[1]
+		s.environ = append(s.environ, "CAUSEWAY_API="+address)
+		return p
+	}
+	await := func(path string, status int, text string) {
+		t.Helper()
+		for deadline := time.Now().Add(waitTimeout); ; <-time.After(pollInterval) {
+			code, body := fetch(t, http.MethodGet, address+path, "")
+			if code == status && strings.Contains(body, text) {
+				return
+			}
+			require.True(t, time.Now().Before(deadline), "%s: %d %s", path, code, body)
+		}
+	}
+	run, verify := s.tagged(t, "start", 1)[0][0], s.tagged(t, "verify", 1)[0]
+	first, second := launch("first", run), launch("second", run)
+	await("/api/v1/status", http.StatusOK, `"workers":2`)
+	await("/api/v1/wait?timeout=5s", http.StatusOK, "")
+	s.do(t, verify)
+
+	target.DeleteTopic(t, "__causeway-state-"+name)
+	const remedy = "(--start) set to target"
+	await("/readyz", http.StatusServiceUnavailable, remedy)
+	await("/api/v1/status", http.StatusOK, remedy)
+	awaitLog(t, first, remedy)
+	require.NoError(t, first.Stop())
+	require.NoError(t, second.Stop())
+
+	// A plain restart creates an empty state topic, and must not copy anything again.
+	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 100, Records: 100})
+	restarted := launch("restarted", run)
+	await("/api/v1/status", http.StatusOK, `"halted":2`)
+	require.NoError(t, restarted.Stop())
+	require.EqualValues(t, 100, records(t, target, topic))
+
+	recovered := launch("recovered", s.tagged(t, "recover", 1)[0][0])
+	await("/api/v1/wait?timeout=5s", http.StatusOK, "")
+	s.do(t, verify)
+	d := kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), topic, topic)
+	require.True(t, d.Equal(), d.String())
+	require.NoError(t, recovered.Stop())
+
+	hosts := s.tagged(t, "hosts", 1)[0][0]
+	hosts.words = slices.Clone(hosts.words)
+	hosts.words[len(hosts.words)-1] = strings.Replace(hosts.words[len(hosts.words)-1], "10.0.0.5:8080", "127.0.0.1:0", 1)
+	launch("host", hosts)
+	await("/api/v1/wait?timeout=5s", http.StatusOK, "")
+	require.Empty(t, s.blocks, "commands that no test runs")
+}
