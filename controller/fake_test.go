@@ -477,3 +477,6 @@ func (r *rig) lead(t *testing.T) *Term {
 }
 
 func part(topic string, p int32) route.Partition { return route.Partition{Topic: topic, Partition: p} }
+
+// Pending implements coordination.Cluster. The controller does not call it.
+func (*fakeCluster) Pending(context.Context) ([]coordination.Command, error) { return nil, nil }

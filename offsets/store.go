@@ -51,6 +51,12 @@ type BeginRequest struct {
 	ReplacesMissing bool
 }
 
+// Inventory lists the contents of a store, so that they can be copied to another store.
+type Inventory struct {
+	Partitions []route.Partition // the partitions that have a checkpoint
+	Documents  []string
+}
+
 // EventReader is implemented by stores that can return their events. Events returns them oldest first.
 type EventReader interface {
 	Events(ctx context.Context) ([][]byte, error)

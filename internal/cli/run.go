@@ -108,7 +108,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newDemo(stdout, stderr), newRun(stdout, stderr), newStandalone(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newTopics(stdout), newPartitions(stdout),
 		newGroups(stdout, stderr),
 		newWorkers(stdout), newDeadLetters(stdout), newOffsets(stdout), newBackup(stdout), newRestore(stdout), newEvents(stdout), newWait(stdout),
-		newSync(stdout), newVerify(stdout, stderr), newCheck(stdout), newConfig(stdout), newZooKeeper(stdout), newVersion(stdout),
+		newSync(stdout), newVerify(stdout, stderr), newCheck(stdout), newConfig(stdout), newState(stdout, stderr), newZooKeeper(stdout), newVersion(stdout),
 	)
 	return root
 }

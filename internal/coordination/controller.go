@@ -71,6 +71,8 @@ type Cluster interface {
 	// Command stores an operator's command for a partition. The partition's current or next owner executes the command.
 	// If another command is already pending, control.Command.Replaces decides which command is kept.
 	Command(ctx context.Context, p route.Partition, c control.Command) error
+	// Pending returns the commands that no worker has completed yet.
+	Pending(ctx context.Context) ([]Command, error)
 	// AwaitCommand waits until the partition has no pending command. If the worker rejected c, it returns the reason.
 	AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (rejection string, err error)
 	// Reset moves partitions of a worker from the state Failed to Offline, and from there to their assigned state. If

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -206,6 +207,25 @@ func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte)
 		}
 		return next, nil
 	}))
+}
+
+// Inventory lists the contents of the store.
+func (s *Store) Inventory(ctx context.Context) (all offsets.Inventory, err error) {
+	keys, err := s.log.Keys(ctx, s.prefix)
+	for _, key := range keys {
+		switch kind, name, _ := strings.Cut(key, "/"); kind {
+		case "documents":
+			all.Documents = append(all.Documents, name)
+		case "checkpoints":
+			topic, number, _ := strings.Cut(name, "/")
+			n, err := strconv.ParseInt(number, 10, 32)
+			if err != nil {
+				return all, fmt.Errorf("key %s of %s: %w: %w", s.prefix+key, s.log, offsets.ErrCorrupt, err)
+			}
+			all.Partitions = append(all.Partitions, route.Partition{Topic: topic, Partition: int32(n)})
+		}
+	}
+	return all, classify(err)
 }
 
 // storedEvent is the value of an event key.

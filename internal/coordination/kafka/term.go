@@ -204,6 +204,15 @@ func (t *term) Command(ctx context.Context, p route.Partition, c control.Command
 	})
 }
 
+// Pending implements coordination.Cluster.
+func (t *term) Pending(ctx context.Context) ([]coordination.Command, error) {
+	s, err := t.route.sync(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.pendingCommands(), nil
+}
+
 // AwaitCommand implements coordination.Cluster.
 func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (string, error) {
 	for {

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -138,6 +139,12 @@ func (t *term) Command(_ context.Context, p route.Partition, c control.Command) 
 		}
 		return nil
 	})
+}
+
+// Pending implements coordination.Cluster.
+func (t *term) Pending(context.Context) ([]coordination.Command, error) {
+	d, _ := t.backend.snapshot()
+	return slices.Collect(maps.Values(d.commands)), nil
 }
 
 // AwaitCommand implements coordination.Cluster.

@@ -31,6 +31,14 @@ func (c *cluster) Command(ctx context.Context, p route.Partition, command contro
 	}, partitionKey(commandsNode, p)...))
 }
 
+// Pending implements coordination.Cluster.
+func (c *cluster) Pending(ctx context.Context) ([]coordination.Command, error) {
+	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyNode, commandsNode), 2, c.log)
+	return readCommands(ctx, tree, func(key string, _ int32, err error) {
+		c.log.Warn("skipping an unreadable command", "record", key, "error", err)
+	})
+}
+
 // AwaitCommand implements coordination.Cluster. A worker of an older release does not store why it rejected a command,
 // so its rejections are not reported.
 func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command control.Command) (string, error) {
@@ -78,16 +86,21 @@ func (c *commands) path(node string, p route.Partition) string {
 
 // Pending implements coordination.Commands.
 func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) {
-	if err := c.Refresh(ctx); err != nil {
+	return readCommands(ctx, c.Subtree, c.member.logUnreadable)
+}
+
+// readCommands reads the records of the pending commands, and calls skip for each unreadable record.
+func readCommands(ctx context.Context, tree *helix.Subtree, skip func(key string, version int32, err error)) ([]coordination.Command, error) {
+	if err := tree.Refresh(ctx); err != nil {
 		return nil, err
 	}
 	var pending []coordination.Command
-	for key, v := range c.Records() {
+	for key, v := range tree.Records() {
 		topic, name, _ := strings.Cut(key, "/")
 		p, partitionErr := partitionOf(helix.Partition{Resource: topic, Name: name})
 		command, err := control.ReadCommand(v.Record.Simple)
 		if err = errors.Join(partitionErr, err); err != nil {
-			c.member.logUnreadable(commandsNode+"/"+key, v.Version, err)
+			skip(commandsNode+"/"+key, v.Version, err)
 			continue
 		}
 		pending = append(pending, coordination.Command{Command: command, Partition: p, Version: v.Version})

@@ -122,6 +122,25 @@ func (l *Log) Get(ctx context.Context, keys ...string) (map[string]Entry, error)
 	return found, err
 }
 
+// Keys lists the existing keys that have a prefix, without that prefix. The result is as current as that of Get.
+func (l *Log) Keys(ctx context.Context, prefix string) (keys []string, err error) {
+	if err = l.Sync(ctx); err != nil {
+		return nil, err
+	}
+	err = l.await(ctx, func() bool {
+		if !l.complete {
+			return false
+		}
+		for key := range l.table.current {
+			if rest, ok := strings.CutPrefix(key, prefix); ok && l.table.value(key) != nil {
+				keys = append(keys, rest)
+			}
+		}
+		return true
+	})
+	return keys, err
+}
+
 // Watch collects the changes to the keys that have one prefix.
 type Watch struct {
 	log     *Log

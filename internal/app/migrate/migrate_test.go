@@ -1,0 +1,103 @@
+package migrate
+
+import (
+	"context"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+func directory(t *testing.T) *config.File {
+	t.Helper()
+	f := config.Default()
+	f.Offsets.Store, f.Offsets.Dir = config.StoreFile, t.TempDir()
+	return &f
+}
+
+func example(t *testing.T) *state {
+	t.Helper()
+	p := route.Partition{Topic: "orders", Partition: 1}
+	to, err := control.ParseOffsetSpec("earliest")
+	require.NoError(t, err)
+	return &state{
+		record:      coordination.Route{SourceID: "a", TargetID: "b", Rename: "{topic}", Topics: map[string]string{"orders": "orders"}},
+		route:       offsets.Route{SourceCluster: "a", TargetCluster: "b", ProducerID: 7, Version: 1},
+		checkpoints: map[route.Partition]offsets.Checkpoint{p: {Partition: p, SourceOffset: 5, TargetOffset: 4, Sequence: 4, ProducerID: 7}},
+		documents:   map[string][]byte{"groups-07": []byte(`{"v":1,"rows":{}}`)},
+		topics:      map[string]coordination.Topic{"orders": coordination.Topic{Name: "orders", Partitions: 2, Origin: coordination.OriginManual}.Clone()},
+		settings:    map[string]control.Topic{"orders": control.Topic{Settings: control.Settings{Paused: true}}.Clone()},
+		excluded:    map[string]bool{"removed": true},
+		commands:    map[route.Partition]control.Command{p: {To: &to, From: &control.Epoch{ProducerID: 7}}},
+	}
+}
+
+func fill(t *testing.T, f *config.File, all *state) {
+	t.Helper()
+	require.NoError(t, asLeader(t.Context(), f, hclog.NewNullLogger(), func(ctx context.Context, s *side, c coordination.Cluster) error {
+		return s.add(ctx, c, all)
+	}))
+}
+
+func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T) {
+	t.Parallel()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	first, kafka, last, log := directory(t), config.Default(), directory(t), hclog.NewNullLogger()
+	kafka.UseKafka()
+	kafka.Route.Target.Bootstrap = c.ListenAddrs()
+	fill(t, first, example(t))
+	interrupted := example(t)
+	interrupted.checkpoints, interrupted.documents = nil, nil
+	fill(t, &kafka, interrupted)
+
+	_, err = Run(t.Context(), first, &kafka, log)
+	require.NoError(t, err)
+	_, err = Run(t.Context(), &kafka, last, log)
+	require.NoError(t, err)
+	var got *state
+	require.NoError(t, asLeader(t.Context(), last, log, func(ctx context.Context, s *side, c coordination.Cluster) (err error) {
+		got, err = s.read(ctx, c)
+		return err
+	}))
+	require.Equal(t, example(t), got)
+}
+
+func TestUnsafeMigrationsAreRefused(t *testing.T) {
+	t.Parallel()
+	from, log := directory(t), hclog.NewNullLogger()
+	_, err := Run(t.Context(), from, directory(t), log)
+	require.ErrorIs(t, err, ErrNoState)
+	fill(t, from, example(t))
+
+	used, other := directory(t), example(t)
+	other.excluded["another"] = true
+	fill(t, used, other)
+	_, err = Run(t.Context(), from, used, log)
+	require.ErrorIs(t, err, ErrDifferentState)
+
+	renamed := directory(t)
+	renamed.Route.Topics.Rename = "copy.{topic}"
+	_, err = Run(t.Context(), from, renamed, log)
+	require.ErrorAs(t, err, new(*coordination.RouteMismatchError))
+
+	if !testing.Short() { // opening a locked store waits for bolt.LockTimeout
+		running, err := bolt.Open(from.Offsets.Dir)
+		require.NoError(t, err)
+		defer running.Close()
+		_, err = Run(t.Context(), from, directory(t), log)
+		require.ErrorIs(t, err, ErrRunning)
+	}
+}
