@@ -7,6 +7,7 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -127,6 +128,10 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	}
 	var names []string
 	for _, child := range cmd.Commands() {
+		if slices.Contains(child.SuggestFor, args[0]) { // the word is equally close to another command
+			names = []string{child.Name()}
+			break
+		}
 		if child.IsAvailableCommand() {
 			names = append(names, child.Name())
 		}
