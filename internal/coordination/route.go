@@ -77,7 +77,7 @@ type Difference struct{ Key, Recorded, Own string }
 type RouteMismatchError struct {
 	Location    string // RouteStore.RouteLocation
 	Differences []Difference
-	Remedy      string // if set, it replaces the advice to delete the record
+	Hint        string // if set, it replaces the advice to delete the record
 }
 
 func (e *RouteMismatchError) Error() string {
@@ -86,8 +86,8 @@ func (e *RouteMismatchError) Error() string {
 	for _, d := range e.Differences[:min(len(e.Differences), maxShown)] {
 		shown = append(shown, fmt.Sprintf("%s is %q in this process, but %q in the stored route record", d.Key, d.Own, d.Recorded))
 	}
-	if e.Remedy != "" {
-		return fmt.Sprintf("the configuration is for another route than %s: %s. %s", e.Location, strings.Join(shown, "; "), e.Remedy)
+	if e.Hint != "" {
+		return fmt.Sprintf("the configuration is for another route than %s: %s. %s", e.Location, strings.Join(shown, "; "), e.Hint)
 	}
 	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, or give "+
 		"this route its own coordination.cluster (in standalone mode, its own state directory). To change the recorded route "+

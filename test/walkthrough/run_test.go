@@ -52,10 +52,10 @@ func TestRunGuide(t *testing.T) {
 	s.do(t, verify)
 
 	target.DeleteTopic(t, "__causeway-state-"+name)
-	const remedy = "(--start) set to target"
-	await("/readyz", http.StatusServiceUnavailable, remedy)
-	await("/api/v1/status", http.StatusOK, remedy)
-	awaitLog(t, first, remedy)
+	const hint = "(--start) set to target"
+	await("/readyz", http.StatusServiceUnavailable, hint)
+	await("/api/v1/status", http.StatusOK, hint)
+	awaitLog(t, first, hint)
 	require.NoError(t, first.Stop())
 	require.NoError(t, second.Stop())
 

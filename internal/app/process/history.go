@@ -137,7 +137,7 @@ func (h *History) withoutOwn(stored []events.Event) []events.Event {
 	return slices.DeleteFunc(stored, func(e events.Event) bool { return h.hasWorker && e.Worker == h.id && !e.Time.Before(h.started) })
 }
 
-// HasWorker tells Follow that this process also stores events. Call it before Follow.
+// HasWorker records that this process also stores events. Call it before Follow.
 func (h *History) HasWorker() { h.hasWorker = true }
 
 // numberByTime sorts the events of several workers by time. Each worker numbers its events independently, so

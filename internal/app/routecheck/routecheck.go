@@ -57,9 +57,9 @@ type Checker struct {
 	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. They are set only for a controller in
 	// cluster mode, which compares them with the recorded addresses while it cannot read a cluster ID.
 	SourceBootstrap, TargetBootstrap []string
-	// Remedy is coordination.RouteMismatchError.Remedy.
-	Remedy string
-	Log    hclog.Logger
+	// Hint is coordination.RouteMismatchError.Hint.
+	Hint string
+	Log  hclog.Logger
 }
 
 // New returns the checker for a process. The configuration file f must be validated. h is nil if the process does not
@@ -71,7 +71,7 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 	}
 	if f.OnKafka() {
 		c.Route.ID = f.Route.ID
-		c.Remedy = "Correct the configuration, or give this route its own coordination.name (--name). To change a route on " +
+		c.Hint = "Correct the configuration, or give this route its own coordination.name (--name). To change a route on " +
 			"purpose, stop all of its processes, and start them with a new name and with route.start (--start) set to target"
 	} else if f.Offsets.Store != config.StoreFile {
 		c.Route.Group = f.Group()
@@ -228,5 +228,5 @@ func (c Checker) mismatch(differences []coordination.Difference) error {
 	if differences == nil {
 		return nil
 	}
-	return &coordination.RouteMismatchError{Location: c.Store.RouteLocation(), Differences: differences, Remedy: c.Remedy}
+	return &coordination.RouteMismatchError{Location: c.Store.RouteLocation(), Differences: differences, Hint: c.Hint}
 }

@@ -154,7 +154,7 @@ func (m *member) publish(ctx context.Context) error {
 	return nil
 }
 
-// leave drains the worker's partitions and then tells the other nodes. The last worker skips the handover, because the
+// leave drains the worker's partitions and then notifies the other nodes. The last worker skips the handover, because the
 // process is stopping and the data path then drains all partitions with a single commit.
 func (m *member) leave(ctx context.Context, h coordination.Handler) {
 	s, id := m.refresh(), m.node.cfg.ID

@@ -177,7 +177,7 @@ func (n *Node) run(ctx context.Context) {
 	}
 }
 
-// explain adds the group, the cluster and a remedy to an error of the group protocol.
+// explain adds the group, the cluster and a hint to an error of the group protocol.
 func (n *Node) explain(err error) error {
 	switch {
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
@@ -297,7 +297,7 @@ func (n *Node) heartbeat(ctx context.Context, generation int32, expiry *time.Tim
 	return ctx.Err()
 }
 
-// leave tells the group that the node has stopped, so that the other nodes need not wait for its session to expire.
+// leave notifies the group that the node has stopped, so that the other nodes need not wait for its session to expire.
 func (n *Node) leave(ctx context.Context) {
 	n.update(func(s *status) { s.expired = true })
 	if n.memberID == "" {

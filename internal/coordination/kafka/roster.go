@@ -11,7 +11,7 @@ import (
 // participant is the metadata that a node sends in its JoinGroup request.
 type participant struct {
 	ID      string   `json:"id"`
-	Session string   `json:"session"` // random; tells processes with the same ID apart
+	Session string   `json:"session"` // random; distinguishes processes with the same ID
 	Address string   `json:"address,omitempty"`
 	Host    string   `json:"host,omitempty"`
 	Topics  []string `json:"topics,omitempty"` // the sorted include patterns of a candidate
@@ -29,7 +29,7 @@ type roster struct {
 	Leader string        `json:"leader,omitempty"` // the session of the leading node; empty if no node is a candidate
 }
 
-// newRoster chooses the leader, and leaves out each node that must be refused. The
+// newRoster chooses the leader, and omits each node that must be refused. The
 // current leader and the current members take precedence, so a starting process disturbs no running one.
 func newRoster(joined []participant) roster {
 	first := func(a, b bool) int {

@@ -100,8 +100,8 @@ func (l *Log) pinLogStart(ctx context.Context, client *kadm.Client) error {
 	return err
 }
 
-// inspect finds out whether the topic was deleted, recreated (KIP-516) or reconfigured. Fetch errors do not tell these
-// cases apart. If the cluster does not respond, the previous result stays.
+// inspect finds out whether the topic was deleted, recreated (KIP-516) or reconfigured. Fetch errors do not distinguish
+// these cases. If the cluster does not respond, the previous result stays.
 func (l *Log) inspect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 	defer cancel()

@@ -20,7 +20,7 @@ type barrier struct {
 // Sync waits until this process has read every write that completed before the call.
 //
 // It appends a record and waits to read it back. Asking for the log end offset would not work: a broker that has lost
-// its leadership can still answer with an old offset, and the last offsets of a compacted topic may have no record.
+// its leadership can still respond with an old offset, and the last offsets of a compacted topic may have no record.
 func (l *Log) Sync(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -107,7 +107,7 @@ func (l *Log) produce(ctx context.Context, records []record) (int64, error) {
 	return last, nil
 }
 
-// checkKey rejects a key that could not be told apart from its slot.
+// checkKey rejects a key that could not be distinguished from its slot.
 func checkKey(key string) error {
 	if strings.Contains(key, slotSeparator) {
 		return fmt.Errorf("invalid key %q: it must not contain %q", key, slotSeparator)
