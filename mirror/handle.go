@@ -271,10 +271,11 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 		done = min(done, pieces[len(pieces)-1].Next)
 	}
 	for i, p := range pieces {
-		for es[from].next < p.Next && from < len(es)-1 {
+		for es[from].next <= p.Last() && from < len(es)-1 {
 			from++ // the last record of this output batch comes from a later source batch
 		}
 		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size()), runs: p.Runs}
+		e.next = min(e.next, es[from].next) // the leader epoch of the offsets between two source batches is unknown
 		if i == len(pieces)-1 && done == last.next {
 			e.next, e.epoch = last.next, last.epoch
 		}

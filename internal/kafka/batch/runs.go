@@ -34,3 +34,11 @@ func runsOf(marks []mark) []Run {
 	}
 	return runs
 }
+
+// Last returns the source offset of the last record.
+func (p Piece) Last() route.Offset {
+	if n := len(p.Runs); n > 0 {
+		return p.Runs[n-1].Next() - 1
+	}
+	return p.First + route.Offset(p.Batch.Records()) - 1
+}
