@@ -34,10 +34,12 @@ type statusView struct {
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
-	return query[statusView]{
+	cmd := query[statusView]{
 		use: "status", short: "Show the route's state, partition counts, lag, throughput and recent events",
 		get: getStatus, table: statusRows,
 	}.command(stdout)
+	cmd.SuggestFor = []string{"stats"}
+	return cmd
 }
 
 func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusView, err error) {
