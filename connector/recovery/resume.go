@@ -173,7 +173,7 @@ func (d *decision) discardSourceWithoutID(reason string) error {
 // These strings are parts of the fingerprint that is stored in checkpoints, so they must not change.
 const (
 	uncommittedMark = "+read_uncommitted"
-	dropMark        = "+drop"
+	dropMark        = offsets.DropMark
 	targetMark      = offsets.TargetMark // precedes the number of the target partition if it differs from the source partition's
 	// atLeastOnceMark makes a change of route.delivery start a new epoch, also in releases without that setting.
 	atLeastOnceMark = "+at-least-once"

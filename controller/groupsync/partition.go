@@ -3,6 +3,7 @@ package groupsync
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -19,7 +20,8 @@ type sourcePartition struct {
 	targetOrigin string // see originOf
 
 	checkpoint offsets.Checkpoint
-	topicID    string // digest of the checkpoint's source topic ID
+	unmapped   []offsets.Span // of the checkpoint
+	topicID    string         // digest of the checkpoint's source topic ID
 	// obstacle is why no offset of the partition can be translated. Its state is empty if there is no such reason.
 	obstacle Result
 	// translations caches the results of the offset map, because many groups have the same offset in an idle partition.
@@ -39,6 +41,7 @@ func (r *round) partition(p route.Partition) *sourcePartition {
 		target:   route.Partition{Topic: r.topics[p.Topic].Target, Partition: -1},
 
 		checkpoint: checkpoint, topicID: topicDigest(checkpoint.SourceTopicID), translations: map[route.Offset]offsets.Translation{},
+		unmapped: slices.Collect(checkpoint.Unmapped()),
 	}
 	if s.obstacle = r.findTarget(p, s); s.obstacle.State == "" {
 		s.obstacle = r.checkLogs(p, s)

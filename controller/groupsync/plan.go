@@ -108,6 +108,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) (ro
 	if problem.State != "" {
 		return s.current, problem
 	}
+	t = stopAtOppositeRecords(p.holdForFormerSources(t, &s), p.partition(sources[0]), &s)
 	log := p.partition(sources[0]).targetLog
 	s.want.offset, s.want.exact = min(max(t.Offset, log.Start), log.End), t.Precision == offsets.Exact
 	s.logEnd, s.lastWritten = log.End, p.memory.written[target]
@@ -119,10 +120,8 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) (ro
 	if d.commit {
 		p.commits[target], p.markers[target] = groups.Committed{Offset: d.result.offset, Metadata: d.result.String()}, new(d.result)
 	}
-	first := s.want.sources[0]
-	if sourceLog, known := p.source.log(first.partition); known && s.want.exact && t.Offset < log.Start && first.offset >= sourceLog.Start {
-		return d.result.offset, resultOf(RecordsDeleted, fmt.Sprintf("the target has deleted records that the group has not read "+
-			"(target offsets %d to %d), and the source still has them; compare the retention of the topics", t.Offset, log.Start-1))
+	if missing := p.missingRecords(sources, t); missing.State != "" {
+		return d.result.offset, missing
 	}
 	if d.result.exact {
 		return d.result.offset, Result{State: Exact}

@@ -47,12 +47,15 @@ const (
 	Unauthorized           Problem = "unauthorized"
 	LogChanged             Problem = "log_changed" // a topic was recreated or truncated after the checkpoint
 	RecordsDeleted         Problem = "records_deleted"
+	RecordsNotMirrored     Problem = "records_not_mirrored"
 	OtherRoute             Problem = "other_route"
 )
 
 // failures returns the problems whose state is Failed.
 func failures() []Problem {
-	return []Problem{SourceUnavailable, TargetUnavailable, CheckpointsUnavailable, Unauthorized, LogChanged, RecordsDeleted, OtherRoute}
+	return []Problem{
+		SourceUnavailable, TargetUnavailable, CheckpointsUnavailable, Unauthorized, LogChanged, RecordsDeleted, RecordsNotMirrored, OtherRoute,
+	}
 }
 
 // Result is a state with its explanation.

@@ -1001,7 +1001,8 @@ components:
       description: Empty if the state is exact or earlier.
       enum:
         ['', active_on_target, target_offset_wins, beyond_source_end, topic_not_mirrored, partition_not_mirroring, came_from_target,
-         source_unavailable, target_unavailable, checkpoints_unavailable, unauthorized, log_changed, records_deleted, other_route]
+         source_unavailable, target_unavailable, checkpoints_unavailable, unauthorized, log_changed, records_deleted,
+         records_not_mirrored, other_route]
     WorkerList:
       type: object
       required: [items, next]

@@ -1,0 +1,116 @@
+package groupsync
+
+import (
+	"testing"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// extend changes the offset map of orders-0, and moves the checkpoint to the end of the map.
+func (r *rig) extend(change func(*offsets.MapBuilder)) {
+	c := r.checkpoints[orders(0)]
+	b := c.MapBuilder()
+	change(&b)
+	c.SourceOffset, c.TargetOffset = b.End()
+	r.checkpoints[orders(0)] = c.WithMap(&b)
+}
+
+// startedAt replaces the checkpoint with that of a partition that has started at the given offsets.
+func (r *rig) startedAt(partition int32, source, target route.Offset) {
+	r.mirrored(partition, source, target, 0)
+	c := r.checkpoints[orders(partition)]
+	c.Map = offsets.Map{}
+	r.checkpoints[orders(partition)] = c
+}
+
+func TestGroupBeforeStartPositionIsReported(t *testing.T) {
+	t.Parallel()
+	for _, padding := range []route.Offset{0, 100} {
+		for _, committed := range []route.Offset{0, 99} {
+			r := newRig(t)
+			r.startedAt(0, 100, padding)
+			r.target.topics["orders"].Logs[0].Start = padding
+			r.source.commit("billing", orders(0), committed)
+			r.expect(padding, RecordsNotMirrored)
+			r.extend(func(b *offsets.MapBuilder) { b.Add(100, padding, 10) })
+			r.expect(padding, RecordsNotMirrored)
+			r.source.commit("billing", orders(0), 100)
+			r.expect(padding, Exact)
+		}
+	}
+}
+
+func TestGroupBeforeForwardResetIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.extend(func(b *offsets.MapBuilder) { b.MoveTo(300, 100); b.Add(300, 100, 10) })
+	r.expect(50, RecordsNotMirrored)
+	r.source.topics["orders"].Logs[0].Start = 300 // the group cannot read the records on the source either
+	r.expect(50, Exact)
+}
+
+func TestRecordsAtUnknownTargetOffsetsAreNotReportedAsMissing(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.checkpoints[orders(0)]
+	c.SourceOffset, c.Sequence = 210, 110 // a takeover has found 10 records, but not their offsets
+	r.checkpoints[orders(0)] = c
+	r.expect(50, Exact)
+	r.extend(func(b *offsets.MapBuilder) { b.MoveTo(210, 120); b.Add(210, 120, 5) })
+	r.expect(50, Exact)
+}
+
+func TestDeletedRecordsAreReportedForGroupBelowSourceLogStart(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.target.topics["orders"].Logs[0].Start, r.source.topics["orders"].Logs[0].Start = 80, 170
+	r.expect(80, RecordsDeleted)
+}
+
+func TestGroupDoesNotSkipRecordsInFormerTargetPartition(t *testing.T) {
+	t.Parallel()
+	r := rigBetween(t, newFakeCluster("a", 2), newFakeCluster("b", 1))
+	r.mirrored(0, 0, 100, 100)
+	r.mirrored(1, 0, 0, 100)
+	r.source.commit("billing", orders(0), 50)
+	r.source.commit("billing", orders(1), 10)
+	r.expect(10, Earlier)
+	r.target.topics = newFakeCluster("b", 2).topics
+	r.startedAt(1, 100, 0) // the worker has moved partition 1 to the new target partition
+	for range 2 {
+		r.restart()
+		r.expect(10, RecordsNotMirrored)
+	}
+	r.source.commit("billing", orders(1), 5)
+	r.expect(0, RecordsNotMirrored)
+	r.source.commit("billing", orders(1), 100)
+	r.expect(150, Exact)
+}
+
+func TestTwoWayRouteDoesNotSkipRecordsThatWereProducedToTarget(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	// Both clusters have 100 records that were produced to the target, and then 10 that were produced to the source.
+	r.mirrored(0, 100, 100, 10)
+	c := r.checkpoints[orders(0)]
+	c.Fingerprint = offsets.DropMark
+	r.checkpoints[orders(0)] = c
+	r.source.commit("billing", orders(0), 60)
+	r.expect(0, Earlier)
+	r.target.commit("billing", orders(0), 50)
+	r.source.commit("billing", orders(0), 61)
+	r.expect(50, Earlier)
+
+	r.target.commit("billing", orders(0), 100) // the group has read all records that were produced to the target
+	r.source.commit("billing", orders(0), 105)
+	r.expect(105, Exact)
+	r.expect(105, Exact)
+	r.source.commit("billing", orders(0), 107)
+	r.expect(107, Exact)
+	r.source.commit("billing", orders(0), 60)
+	r.expect(0, Earlier)
+	r.target.topics["orders"].Logs[0].Start, r.source.topics["orders"].Logs[0].Start = 100, 100
+	r.source.commit("billing", orders(0), 105)
+	r.expect(105, Exact)
+}
