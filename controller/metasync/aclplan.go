@@ -76,6 +76,7 @@ func planACLs(in *aclInput) []Change {
 		for _, m := range p.topics {
 			p.planTopic(m)
 		}
+		p.planFormerTopics()
 	}
 	if !reversed && len(p.wanted) > 0 && p.sourceID != "" && p.sourceID != p.targetID {
 		p.want(marker(p.sourceID), Pending, "")
@@ -190,12 +191,7 @@ func (p *aclPlanner) overlappingDenies(b cluster.Binding) (denies []cluster.Bind
 func (p *aclPlanner) planTopic(m *mirrored) {
 	bySource := make([][]cluster.Binding, len(m.sources))
 	for i, t := range m.sources {
-		bySource[i] = slices.Clone(p.literal[t.Source])
-		for _, b := range p.patterns {
-			if b.Matches(t.Source) {
-				bySource[i] = append(bySource[i], b)
-			}
-		}
+		bySource[i] = p.topicACLs(t.Source)
 	}
 	all := slices.Concat(bySource...)
 	denies := slices.DeleteFunc(slices.Clone(all), func(b cluster.Binding) bool { return !b.Deny })
@@ -217,6 +213,58 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 			}
 		}
 	}
+}
+
+// planFormerTopics keeps the ACLs of the topics that are no longer mirrored, when a prefixed ACL that covers them is
+// replaced by literal ACLs. Their consumers would otherwise lose an ALLOW, or gain access because a DENY is gone.
+func (p *aclPlanner) planFormerTopics() {
+	for owned := range p.owned {
+		if _, kept := p.wanted[owned]; kept || owned.Resource != kmsg.ACLResourceTypeTopic || !owned.Prefixed || !p.coversMirrored(owned) {
+			continue
+		}
+		for name, sources := range p.origins {
+			former := owned.Matches(name) && sources != nil && !slices.ContainsFunc(p.topics, func(m *mirrored) bool { return m.name == name })
+			if former && p.stillApplies(owned, sources) {
+				literal := owned
+				literal.Name, literal.Prefixed = name, false
+				p.want(literal, Pending, "")
+			}
+		}
+	}
+}
+
+// stillApplies reports whether the source still has the equivalent of a target ACL for the given source topics.
+func (p *aclPlanner) stillApplies(b cluster.Binding, sources []string) bool {
+	bySource := make([][]cluster.Binding, len(sources))
+	for i, source := range sources {
+		bySource[i] = p.topicACLs(source)
+	}
+	denied := slices.ContainsFunc(slices.Concat(bySource...), func(d cluster.Binding) bool {
+		if b.Deny {
+			return d.Deny && d.Principal == b.Principal && d.Host == b.Host && d.Operation == b.Operation
+		}
+		return d.Deny && restricts(d, b)
+	})
+	if b.Deny {
+		return denied
+	}
+	return !denied && grantedByAll(bySource, b)
+}
+
+// topicACLs returns the source's ACLs that apply to a source topic.
+func (p *aclPlanner) topicACLs(topic string) []cluster.Binding {
+	all := slices.Clone(p.literal[topic])
+	for _, b := range p.patterns {
+		if b.Matches(topic) {
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+// coversMirrored reports whether a prefixed ACL applies to a target topic that is still mirrored.
+func (p *aclPlanner) coversMirrored(b cluster.Binding) bool {
+	return slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) })
 }
 
 // rename returns a source ACL as it is copied for a target topic, and as a literal ACL for that topic.
@@ -268,7 +316,7 @@ func (p *aclPlanner) deletions() (changes []Change) {
 		names[m.name] = true
 	}
 	for b := range p.owned {
-		mirrored := names[b.Name] || b.Prefixed && slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) })
+		mirrored := names[b.Name] || b.Prefixed && p.coversMirrored(b)
 		if status := p.wanted[b].Status; status == Pending || status == Waiting || b.Resource == kmsg.ACLResourceTypeTopic && !mirrored {
 			continue
 		}

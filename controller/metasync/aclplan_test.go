@@ -119,6 +119,17 @@ func TestACLPlan(t *testing.T) {
 			owned: "allow keep read topic a.orders; allow u read topic a.orders; allow u read group g; allow u read topic a.unmirrored",
 			want:  "pending delete allow u read topic a.orders; pending delete allow u read group g",
 		},
+		"a topic that is no longer mirrored keeps its ACLs when a prefix is replaced": {
+			source: "allow u read topic ord+; deny v read topic ord+", owned: "allow u read topic a.ord+; deny v read topic a.ord+",
+			change: func(in *aclInput) { in.topics, in.origins["a.ordinary"] = in.topics[1:], nil },
+			want: literals + `; pending create deny v read topic a.orders; pending create deny v read topic a.orders2;
+				pending delete allow u read topic a.ord+; pending delete deny v read topic a.ord+`,
+		},
+		"a topic that is no longer mirrored gets no ALLOW that the source has restricted or revoked": {
+			source: "allow u read topic ord+; deny u read topic orders", owned: "allow u read topic a.ord+; allow v read topic a.ord+",
+			change: func(in *aclInput) { in.topics = in.topics[1:] },
+			want:   "pending create allow u read topic a.orders2; pending delete allow u read topic a.ord+; pending delete allow v read topic a.ord+",
+		},
 		"an empty source deletes nothing": {owned: "allow u read topic a.orders", want: "blocked delete allow u read topic a.orders"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -61,6 +62,7 @@ func (s *Syncer) setOwned(ctx context.Context, bindings []cluster.Binding, owned
 type aclRound struct {
 	*Syncer
 
+	now     *snapshot
 	changes []Change
 	failed  map[string]bool // the principals for which a change has failed
 }
@@ -88,7 +90,7 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 			return nil, err
 		}
 	}
-	return &aclRound{Syncer: s, changes: planACLs(in), failed: map[string]bool{}}, nil
+	return &aclRound{Syncer: s, now: now, changes: planACLs(in), failed: map[string]bool{}}, nil
 }
 
 // origins returns aclInput.origins.
@@ -103,6 +105,20 @@ func (now *snapshot) origins() map[string][]string {
 		}
 	}
 	return origins
+}
+
+// recordsWithSources returns the records of the mirrored topics, for a route whose config sync does not maintain them.
+// Without its source topics, a topic that is no longer mirrored would look like a topic with other data.
+func (now *snapshot) recordsWithSources() map[string]topicconfig.Record {
+	records := make(map[string]topicconfig.Record, len(now.topics))
+	for _, m := range now.topics {
+		record := now.records[m.name]
+		if len(record.Sources) == 0 && m.waiting == "" {
+			record.Sources = m.copied
+		}
+		records[m.name] = record
+	}
+	return records
 }
 
 // targetPrefixes returns aclInput.prefixes. It omits a prefix if the rename does not keep prefixes. It also omits a
@@ -139,6 +155,9 @@ func (r *aclRound) plan() []Change { return r.changes }
 // apply changes the ACLs in an order in which no principal has more access than it has before or afterwards, and in
 // which an ACL is replaced without a gap. After a failure, the later steps for that principal wait for the next round.
 func (r *aclRound) apply(ctx context.Context) (err error) {
+	if !r.cfg.Configs.Enabled {
+		err = r.storeRecords(ctx, r.now, r.now.recordsWithSources())
+	}
 	for _, step := range []struct {
 		action Action
 		deny   bool

@@ -33,6 +33,12 @@ func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 	if replaced != "" {
 		destructive = topicconfig.Destructive(t.target.Configs, desired)
 	}
+	// A shorter retention is harmless on a compacted topic. But the operator is asked to set the cleanup.policy, and
+	// that step alone would then delete the old records.
+	if key := topicconfig.CleanupPolicy; slices.Contains(destructive, key) {
+		afterwards := topicconfig.With(t.target.Configs, map[string]string{key: desired[key]})
+		destructive = append(destructive, topicconfig.Destructive(afterwards, desired)...)
+	}
 	changes := make([]Change, 0, len(desired))
 	for _, key := range slices.Sorted(maps.Keys(desired)) {
 		c := t.change(key, Pending, "")

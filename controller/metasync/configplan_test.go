@@ -82,9 +82,9 @@ func TestConfigPlan(t *testing.T) {
 		"a recreated source topic does not delete the old records": {
 			source: "retention.ms=5 max.message.bytes=200", change: recreateSource, want: "pending:max.message.bytes=200 blocked:retention.ms=5",
 		},
-		"two changes that are destructive only together": {
+		"retention is not lowered while the operator is asked to change the cleanup policy": {
 			source: "retention.ms=5 cleanup.policy=compact,delete", target: "retention.ms=-1 cleanup.policy=compact", change: recreateSource,
-			want: "blocked:cleanup.policy=compact,delete pending:retention.ms=5",
+			want: "blocked:cleanup.policy=compact,delete blocked:retention.ms=5",
 		},
 		"a source topic without an ID was seen to be missing": {
 			source: "retention.ms=5", want: "blocked:retention.ms=5", change: func(t *topicConfigs) {

@@ -135,8 +135,8 @@ func (r *configRound) plan() []Change { return r.changes }
 // target accepts.
 func (r *configRound) apply(ctx context.Context) error {
 	// The records are stored first, so that the ID of a source topic is known before its configs are followed.
-	if err := r.storeRecords(ctx); err != nil {
-		return fmt.Errorf("store which topics the route created: %w", err)
+	if err := r.storeRecords(ctx, r.now, r.records); err != nil {
+		return err
 	}
 	pending := map[string][]*Change{}
 	for i := range r.changes {
@@ -212,24 +212,28 @@ func (r *configRound) accepted(ctx context.Context, topic string, changes []*Cha
 
 // storeRecords stores the records that have changed. It deletes the records of topics that are no longer mirrored and
 // no longer exist. A record that a worker has changed in the meantime is left for the next round.
-func (r *configRound) storeRecords(ctx context.Context) error {
+func (s *Syncer) storeRecords(ctx context.Context, now *snapshot, records map[string]topicconfig.Record) error {
 	var keys []string
-	for name, next := range r.records {
-		if !reflect.DeepEqual(next, r.now.records[name]) {
+	for name, next := range records {
+		if !reflect.DeepEqual(next, now.records[name]) {
 			keys = append(keys, name)
 		}
 	}
-	for name := range r.now.records {
-		_, mirrored := r.records[name]
-		if _, exists := r.now.target.Topics[name]; !mirrored && !exists {
+	for name := range now.records {
+		_, mirrored := records[name]
+		if _, exists := now.target.Topics[name]; !mirrored && !exists {
 			keys = append(keys, name)
 		}
 	}
-	return topicconfig.Records(r.deps.Store).Update(ctx, keys, func(name string, old topicconfig.Record, found bool) (topicconfig.Record, bool) {
-		if !reflect.DeepEqual(old, r.now.records[name]) {
+	err := topicconfig.Records(s.deps.Store).Update(ctx, keys, func(name string, old topicconfig.Record, found bool) (topicconfig.Record, bool) {
+		if !reflect.DeepEqual(old, now.records[name]) {
 			return old, found
 		}
-		next, mirrored := r.records[name]
+		next, mirrored := records[name]
 		return next, mirrored
 	})
+	if err != nil {
+		return fmt.Errorf("store which topics the route created: %w", err)
+	}
+	return nil
 }

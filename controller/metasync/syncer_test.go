@@ -247,3 +247,16 @@ func TestSourceWithoutAuthorizerDeletesNothingAndIsReportedOnce(t *testing.T) {
 	resign()
 	require.Zero(t, testutil.CollectAndCount(f.metrics), "a former leader must not report a growing age")
 }
+
+func TestPrefixedACLSurvivesTheRemovalOfOneTopicWithoutConfigSync(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	require.NoError(t, f.target.CreateTopic("orders2", 1, nil))
+	topics := append(f.deps.Topics(), Topic{Source: "orders2", Target: "orders2", Partitions: 1})
+	f.deps.Topics = func() []Topic { return topics }
+	f.grant(f.deps.Source, "allow u read topic ord+")
+	require.NoError(t, f.sync())
+	topics = topics[1:] // the consumers of orders have moved to the target
+	require.NoError(t, f.sync())
+	f.requireTargetACLs("allow u read topic ord+")
+}
