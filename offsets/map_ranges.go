@@ -21,7 +21,7 @@ type Span struct {
 }
 
 // Unmapped returns the longest spans for which the map has no exact entries, in ascending order. If the target range of
-// a span is empty, the route has left out its source records, for example because of a start position or a reset.
+// a span is empty, the route has skipped its source records, for example because of a start position or a reset.
 func (c Checkpoint) Unmapped() iter.Seq[Span] {
 	return func(yield func(Span) bool) {
 		_, encoded := c.CurrentMap().split()
