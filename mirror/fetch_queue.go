@@ -73,11 +73,21 @@ func (l *Lane) capacityLocked(now time.Time) int64 {
 	case l.takeover.State() == takeover.Querying && l.takeover.Failures() > 0 && !l.takeover.HealthyStandby(), l.takeover.State() == takeover.Failing:
 		return 0
 	}
-	if most := l.stream.cfg.LaneBatches; most > 0 && len(l.in.entries)+l.out.queue.len() >= most {
-		return 0
-	}
 	due, most := l.rateAllowsLocked(now)
 	if !due {
+		return 0
+	}
+	capacity := l.freeBytesLocked(now, most)
+	if capacity == 0 && l.reconcileNeedsRecordsLocked() {
+		return minFetch
+	}
+	return capacity
+}
+
+// freeBytesLocked returns the size of a fetch that fits into the lane's buffer, or 0 if the buffer is full. most limits
+// the size of the buffer.
+func (l *Lane) freeBytesLocked(now time.Time, most int64) int64 {
+	if batches := l.stream.cfg.LaneBatches; batches > 0 && len(l.in.entries)+l.out.queue.len() >= batches {
 		return 0
 	}
 	limit := min(l.meter.limit(now, l.stream.cfg.LaneBytes), most)

@@ -133,7 +133,10 @@ func (l *Lane) resumeMergeLocked() {
 // unmerged, so that an error policy applies only to a batch that the target also rejects on its own.
 func (l *Lane) unmergeLocked(i uint64, f *route.PartitionError) bool {
 	q, m := &l.out.queue, &l.merging
-	if _, kind := l.plan.On.forRejection(f.Code); kind == "" || f.Class != route.Rejected || i < q.head || i >= q.tail || !q.at(i).merged {
+	_, kind := l.plan.On.forRejection(f.Code)
+	// Before Kafka 2.4 (KIP-467), a broker reports an invalid record as CORRUPT_MESSAGE.
+	contents := f.Class == route.Rejected && kind != "" || f.Class == route.Corrupt
+	if !contents || i < q.head || i >= q.tail || !q.at(i).merged {
 		return false
 	}
 	e := q.at(i)

@@ -272,7 +272,7 @@ func (w *world) listSourceEnd(o *owner) {
 		o.lane.HandleSourceEnd(w.source[w.visible-1].next)
 	}
 	if a := o.lane.PendingEpochBump(); !w.variant.restores && (a.Cause != 0 && !w.bumpExpected(a) || w.lostSource(o)) {
-		broken("the lane wrongly concluded that the source has lost stored records")
+		broken("the lane wrongly concluded that the source has lost stored records: %v, %v", a.Reason, o.lane.takeover.Err())
 	}
 }
 
@@ -435,9 +435,13 @@ func (w *world) expire() {
 // expireDuringTakeover makes producer IDs expire while a worker is querying the target's last sequence number. A
 // producer ID expires only if its last records have old timestamps. It can expire after a batch from a closed
 // connection is stored and before that batch is retried. No ID expires while several batches are in flight, because an
-// expiry right after a rejected batch is a known cause of loss (ADR 10).
+// expiry right after a rejected batch is a known cause of loss (ADR 10). For the same reason, no ID expires after the
+// broker has read the batch that confirms a takeover: the acknowledgement makes the worker send several batches at once.
 func (w *world) expireDuringTakeover() {
-	if w.owners[0].lane.takeover.State() == takeover.Replicating || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
+	o := w.owners[0]
+	state := o.lane.takeover.State()
+	confirmed := state == takeover.Confirming && o.lane.out.inFlight.len() > 0 && o.conn != nil && len(o.conn.pending) == 0
+	if state == takeover.Replicating || confirmed || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
 		return
 	}
 	for _, r := range w.target.replicas {

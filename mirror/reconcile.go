@@ -66,6 +66,13 @@ func (l *Lane) reconcileLocked() {
 	}
 }
 
+// reconcileNeedsRecordsLocked reports whether the lane can neither send nor free a batch until it has fetched more
+// records. It must then fetch even if its buffer is full. The queue holds only the records of the target's last batch,
+// but the previous owner may have merged that batch from more records than fit into this lane's buffer.
+func (l *Lane) reconcileNeedsRecordsLocked() bool {
+	return l.takeover.State() == takeover.Reconciling && l.in.handled == l.in.position && l.takeover.StoredFrom(l.out.ready) >= 0
+}
+
 // confirmLocked selects entry i as the batch that is sent alone with acks=all to verify the target's last sequence.
 func (l *Lane) confirmLocked(i uint64) {
 	d := l.takeover.BeginConfirm(l.stream.now())

@@ -180,7 +180,7 @@ func TestExclusiveOwnerNeverWaitsAsAStandby(t *testing.T) {
 // Several simulated workers copy the partition as standbys for each other.
 func TestStandbysPreserveExactlyOnce(t *testing.T) {
 	t.Parallel()
-	seeds := seedCount(150, 300)
+	seeds := seedCount(150, 1000)
 	for seed := range seeds {
 		if err := run(t, seed, variant{standbys: true}); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
