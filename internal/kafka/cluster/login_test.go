@@ -63,6 +63,7 @@ func TestLoginsFromProperties(t *testing.T) {
 			SASL{Mechanism: "PLAIN", Username: "u", Password: "p"},
 		},
 	} {
+		row.give["security.protocol"] = "SASL_SSL"
 		cfg, err := FromProperties("x", row.give)
 		require.NoError(t, err, name)
 		require.Equal(t, row.want, cfg.SASL, name)
@@ -99,6 +100,20 @@ func TestInvalidLogins(t *testing.T) {
 		var invalid *ConfigError
 		require.ErrorAs(t, Config{Bootstrap: []string{mskBroker}, SASL: row.give}.Validate(), &invalid, row.key)
 		require.Equal(t, row.key, invalid.Key)
+	}
+}
+
+func TestCloudTokensAreNeverSentInClearText(t *testing.T) {
+	t.Parallel()
+	for _, s := range []SASL{
+		{Mechanism: "AWS_MSK_IAM"}, {Mechanism: "OAUTHBEARER", Provider: "google"}, {Mechanism: "OAUTHBEARER", Provider: "azure"},
+	} {
+		cfg := Config{Bootstrap: []string{mskBroker}, SASL: s}
+		var invalid *ConfigError
+		require.ErrorAs(t, cfg.Validate(), &invalid)
+		require.Equal(t, "tls.enabled", invalid.Key)
+		cfg.TLS = TLS{Enabled: true}
+		require.NoError(t, cfg.Validate())
 	}
 }
 

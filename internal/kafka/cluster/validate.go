@@ -29,6 +29,7 @@ func (c Config) check() error {
 	v.bootstrap(c.Bootstrap)
 	v.errs = append(v.errs, c.tlsErrors()...)
 	v.sasl(c.SASL, c.Bootstrap)
+	v.cloudTLS(c)
 	errs := make([]error, len(v.errs))
 	for i, err := range v.errs {
 		errs[i] = c.withUserKey(err)
@@ -40,6 +41,7 @@ func (c Config) check() error {
 func javaNames() map[string]string {
 	return map[string]string{ //nolint:gosec // these are names of settings
 		"bootstrap":                   "bootstrap.servers",
+		"tls.enabled":                 "security.protocol",
 		"tls.truststore":              "ssl.truststore.location",
 		"tls.truststore.location":     "ssl.truststore.location",
 		"tls.truststore.type":         "ssl.truststore.type",

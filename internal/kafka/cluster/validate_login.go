@@ -38,6 +38,15 @@ func (v *validator) unusedLoginKeys(s SASL) {
 		"is missing, but an assertion is configured", "set the URL to which the assertion is sent")
 }
 
+// cloudTLS rejects a cloud login without TLS. The managed services accept only TLS, so such a login can only reach a
+// wrong address, and it would send the token of the host's cloud identity there in clear text. A Google token is valid
+// for all Google Cloud APIs.
+func (v *validator) cloudTLS(c Config) {
+	cloud := strings.EqualFold(c.SASL.Mechanism, mechanismMSK) || c.SASL.Provider != ""
+	v.reject(cloud && !c.TLS.On(), "tls.enabled", "", "does not enable TLS, so the token of the cloud identity would be sent in clear text",
+		"set tls.enabled: true, or security.protocol=SASL_SSL in a properties file")
+}
+
 // msk checks the settings of AWS_MSK_IAM. It does not look for credentials, because that can need the network.
 func (v *validator) msk(s SASL, bootstrap []string) {
 	v.reject(s.Region != "" && !awsRegion.MatchString(s.Region), "sasl.region", s.Region, "is not an AWS region", "example: us-east-1")
