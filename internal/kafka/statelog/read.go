@@ -18,7 +18,9 @@ import (
 func (l *Log) read(ctx context.Context) {
 	for retry := backoff.New(50*time.Millisecond, 5*time.Second); ; {
 		err := l.prepare(ctx)
-		l.update(func() { l.prepared, l.problem = err == nil, err })
+		if !errors.Is(err, errCreated) { // creating the topic is part of a normal first start
+			l.update(func() { l.prepared, l.problem = err == nil, err })
+		}
 		if err == nil {
 			break
 		}
