@@ -27,7 +27,7 @@ type DocumentStore interface {
 // both limited to about 1 MB by default.
 const MaxDocumentBytes = 900_000
 
-// ErrTableFull means that a Table has no room for more rows. The rows that it has are intact.
+// ErrTableFull means that a Table has reached its size limit. Its existing rows are intact.
 var ErrTableFull = errors.New("the table is full")
 
 // The shard count and the hash function in Update are part of the stored format.

@@ -3,6 +3,8 @@ package producer
 import (
 	"context"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // smallBatchBytes is the mean batch size below which a request costs the broker more than its data does.
@@ -26,13 +28,7 @@ func (g *gatherer) built(batches, bytes int) {
 
 // wait sleeps for d if a burst of small batches is starting. It ignores wake-ups, because every partition sends one.
 func (g *gatherer) wait(ctx context.Context, d time.Duration) {
-	if d <= 0 || !g.small || !g.empty {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
+	if d > 0 && g.small && g.empty {
+		backoff.Sleep(ctx, d)
 	}
 }

@@ -21,7 +21,7 @@ type situation struct {
 	lastWritten *marker
 
 	refresh time.Duration // the age at which an unchanged offset is committed again
-	force   bool          // replace the offset, whoever committed it
+	force   bool          // replace the offset, even if another client committed it
 }
 
 // decision is the outcome for one group and one target partition.

@@ -85,7 +85,7 @@ type Partition struct {
 	SourceOffset    route.Offset `json:"source_offset"` // the last known committed offset on the source
 	TargetTopic     string       `json:"target_topic"`
 	TargetPartition int32        `json:"target_partition"`
-	TargetOffset    route.Offset `json:"target_offset"` // the committed offset on the target, whoever committed it
+	TargetOffset    route.Offset `json:"target_offset"` // the committed offset on the target, from any client
 
 	Result
 

@@ -293,7 +293,7 @@ paths:
   /api/v1/sync/plan:
     get:
       operationId: getSyncPlan
-      summary: List the differences in topic configs and ACLs between the source and the target, also if sync is disabled. Both clusters are read again for each page.
+      summary: List the differences in topic configs and ACLs between the source and the target, even if sync is disabled. Both clusters are read again for each page.
       tags: [read]
       x-roles: [standalone, controller]
       parameters:

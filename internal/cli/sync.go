@@ -23,7 +23,7 @@ func newSync(stdout io.Writer) *cobra.Command {
 
 func newSyncPlan(stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "plan", Short: "List the config and ACL changes that sync would make (read-only; also if sync is disabled)", Args: argsFromUsage,
+		Use: "plan", Short: "List the config and ACL changes that sync would make (read-only; works even if sync is disabled)", Args: argsFromUsage,
 		Example: "  causeway sync plan\n  causeway sync plan --offline --config causeway.yaml",
 	}
 	var out output

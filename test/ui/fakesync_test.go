@@ -27,6 +27,6 @@ func (fakeSyncPlanner) Plan(context.Context) metasync.Plan {
 		config("topic-0002", "retention.bytes", "1073741824 -1", metasync.Blocked, "POLICY_VIOLATION: retention.bytes must be at most 1 GiB"),
 		config("topic-0003", "compression.type", "producer zstd", metasync.Skipped, "the mirror did not create the target topic"),
 		acl("ALLOW User:billing READ on TOPIC topic-0004", metasync.Waiting, "partition topic-0004-0 has not started yet, or is being padded"),
-		acl("ALLOW User:shop WRITE on TOPIC prefix topic-", metasync.Withheld, "only the mirror may change the target topic until the topic is promoted"),
+		acl("ALLOW User:shop WRITE on TOPIC prefix topic-", metasync.Withheld, "only the mirror may change the target topic while it is mirrored"),
 	}}
 }

@@ -30,17 +30,14 @@ func (a *Admin) Groups(ctx context.Context, prefix string) ([]string, error) {
 // each topic. Topics without metadata are omitted.
 func (a *Admin) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[string]string, error) {
-		metadata := map[string]string{}
-		response, err := s.admin.ListConsumerGroupOffsets(group, nil)
-		// For an unknown group, some brokers return this error and others return no offsets.
-		if errors.Is(err, sarama.ErrGroupIDNotFound) {
-			return metadata, nil
-		} else if err != nil {
+		committed, err := s.committedOffsets(group)
+		if err != nil {
 			return nil, a.denied(GroupACL("Describe", group), err)
 		}
-		for topic, partitions := range response.Blocks {
-			if block := partitions[0]; block != nil && block.Metadata != "" {
-				metadata[topic] = block.Metadata
+		metadata := map[string]string{}
+		for p, block := range committed {
+			if p.Partition == 0 && block.Metadata != "" {
+				metadata[p.Topic] = block.Metadata
 			}
 		}
 		return metadata, nil
@@ -50,23 +47,36 @@ func (a *Admin) GroupMetadata(ctx context.Context, group string) (map[string]str
 // GroupOffsets returns a group's committed offsets. The result is empty if the group does not exist.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) (map[route.Partition]route.Offset, error) {
 	return do(ctx, a, "read offsets of group "+group, func(s *session) (map[route.Partition]route.Offset, error) {
-		all := map[route.Partition]route.Offset{}
-		response, err := s.admin.ListConsumerGroupOffsets(group, nil)
-		// For an unknown group, some brokers return this error and others return no offsets.
-		if errors.Is(err, sarama.ErrGroupIDNotFound) {
-			return all, nil
-		} else if err != nil {
+		committed, err := s.committedOffsets(group)
+		if err != nil {
 			return nil, a.denied(GroupACL("Describe", group), err)
 		}
-		for topic, partitions := range response.Blocks {
-			for p, block := range partitions {
-				if block != nil && block.Err == sarama.ErrNoError && block.Offset >= 0 {
-					all[route.Partition{Topic: topic, Partition: p}] = route.Offset(block.Offset)
-				}
-			}
+		all := make(map[route.Partition]route.Offset, len(committed))
+		for p, block := range committed {
+			all[p] = route.Offset(block.Offset)
 		}
 		return all, nil
 	})
+}
+
+// committedOffsets returns the partitions in which a group has an offset. A group that does not exist has none.
+func (s *session) committedOffsets(group string) (map[route.Partition]*sarama.OffsetFetchResponseBlock, error) {
+	committed := map[route.Partition]*sarama.OffsetFetchResponseBlock{}
+	response, err := s.admin.ListConsumerGroupOffsets(group, nil)
+	// For an unknown group, some brokers return this error and others return no offsets.
+	if errors.Is(err, sarama.ErrGroupIDNotFound) {
+		return committed, nil
+	} else if err != nil {
+		return nil, err
+	}
+	for topic, partitions := range response.Blocks {
+		for p, block := range partitions {
+			if block != nil && block.Err == sarama.ErrNoError && block.Offset >= 0 {
+				committed[route.Partition{Topic: topic, Partition: p}] = block
+			}
+		}
+	}
+	return committed, nil
 }
 
 // SaveGroupMetadata commits offset 0 for partition 0 of each topic, with the given metadata string. The topics must

@@ -32,18 +32,12 @@ func (a *Admin) InspectGroup(ctx context.Context, group string) (GroupContents, 
 
 func (s *session) inspectGroup(group string) (GroupContents, error) {
 	contents := GroupContents{Metadata: map[route.Partition]string{}}
-	response, err := s.admin.ListConsumerGroupOffsets(group, nil) // first, because this call finds a moved coordinator
-	if errors.Is(err, sarama.ErrGroupIDNotFound) {
-		return contents, nil
-	} else if err != nil {
+	committed, err := s.committedOffsets(group) // first, because this call finds a moved coordinator
+	if err != nil {
 		return contents, err
 	}
-	for topic, partitions := range response.Blocks {
-		for p, block := range partitions {
-			if block != nil && block.Offset >= 0 {
-				contents.Metadata[route.Partition{Topic: topic, Partition: p}] = block.Metadata
-			}
-		}
+	for p, block := range committed {
+		contents.Metadata[p] = block.Metadata
 	}
 	described, err := s.admin.DescribeConsumerGroups([]string{group})
 	for _, g := range described {
