@@ -69,11 +69,12 @@ func (r series) total() segment {
 // The encoding of a series starts with an unsigned varint. Its two low bits are one of these tags, and the other bits
 // are a number. docs/formats.md describes the encoding.
 const (
-	tagMarker  = iota // the number of records after a source gap of one offset
-	tagGap            // the number of records; the length of the source gap follows
-	tagRepeat         // the count of the series; its segment follows
-	tagGeneral        // twice the number of records, plus 1 if exact; the source gap and the target gap follow
-	tagBits    = 2
+	tagMarker  = 0 // the number of records after a source gap of one offset
+	tagGap     = 1 // the number of records; the length of the source gap follows
+	tagRepeat  = 2 // the count of the series; its segment follows
+	tagGeneral = 3 // twice the number of records, plus 1 if exact; the source gap and the target gap follow
+
+	tagBits = 2
 )
 
 // maxOffset limits the offsets in a map, so that no sum or tagged number overflows.

@@ -90,7 +90,7 @@ func (t Translator) openSource(ctx context.Context, from offsets.Checkpoint) (*l
 	defer cancel()
 	log, err := logscan.Open(ctx, t.Source, p, t.ReadCommitted)
 	if err != nil && !logscan.IsMissing(err) {
-		return nil, nil //nolint:nilerr,nilnil // the offset map does not need the source
+		return nil, nil //nolint:nilnil // the offset map does not need the source
 	}
 	return &logscan.Source{Log: log, Records: topic.Records}, checkOpened("source", p, from.SourceTopicID, log, err)
 }

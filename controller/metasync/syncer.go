@@ -204,7 +204,7 @@ func (s *Syncer) CheckInterval() time.Duration {
 }
 
 // Lead starts a term of leadership, which ends with ctx. The returned function runs a round if one is due. It returns
-// no errors, because Sync reports each problem only once.
+// only the error of its context, because Sync reports each problem only once.
 //
 // New topics should not wait a whole interval for their ACLs. A round is therefore also due when the topics have
 // changed, and a round that failed or found topics that were not ready is repeated with exponential backoff.
@@ -230,6 +230,6 @@ func (s *Syncer) Lead(ctx context.Context) func(context.Context) error {
 			delay = s.cfg.Interval
 		}
 		due, delay = time.Now().Add(delay), min(2*delay, s.cfg.Interval)
-		return nil
+		return ctx.Err()
 	}
 }

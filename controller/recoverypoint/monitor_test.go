@@ -19,6 +19,7 @@ var part = route.Partition{Topic: "t"}
 
 // world is a source with one partition, and a route that mirrors it. Time is simulated.
 type world struct {
+	t       *testing.T
 	monitor Monitor
 
 	mu       sync.Mutex
@@ -83,17 +84,17 @@ func (w *world) after(d time.Duration) time.Duration {
 const s = time.Second
 
 // simulate runs a scenario. The monitor measures when the scenario first calls after, and then every 10 s.
-func simulate(t *testing.T, name string, scenario func(t *testing.T, w *world)) {
+func simulate(t *testing.T, name string, scenario func(w *world)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			w := &world{}
+			w := &world{t: t}
 			go func() {
 				<-time.After(time.Nanosecond)
 				w.monitor.Run(t.Context(), MaxInterval, w, w, hclog.NewNullLogger())
 			}()
-			scenario(t, w)
+			scenario(w)
 		})
 	})
 }
@@ -114,96 +115,96 @@ func TestTimestamps(t *testing.T) {
 		"future":   {func() time.Time { return time.Now().Add(time.Hour) }, 63 * s, 53 * s},
 		"missing":  {func() time.Time { return time.Time{} }, 63 * s, 63 * s},
 	} {
-		simulate(t, name+" in a backlog", func(t *testing.T, w *world) {
+		simulate(t, name+" in a backlog", func(w *world) {
 			w.append(c.timestamp())
 			w.report(Progress{Acked: route.NoOffset, NeverStarted: true})
-			requireAge(t, c.backlog, w.after(63*s))
-			require.Equal(t, 1, w.fetches, "the record of a stalled partition is read once")
+			requireAge(w.t, c.backlog, w.after(63*s))
+			require.Equal(w.t, 1, w.fetches, "the record of a stalled partition is read once")
 		})
-		simulate(t, name+" in a new record", func(t *testing.T, w *world) {
-			require.Zero(t, w.after(3*s))
+		simulate(t, name+" in a new record", func(w *world) {
+			require.Zero(w.t, w.after(3*s))
 			w.append(c.timestamp())
-			requireAge(t, c.arrived, w.after(60*s))
+			requireAge(w.t, c.arrived, w.after(60*s))
 		})
 	}
 }
 
 func TestZeroMeansThatNoRecordIsMissing(t *testing.T) {
 	t.Parallel()
-	simulate(t, "only markers remain", func(t *testing.T, w *world) {
+	simulate(t, "only markers remain", func(w *world) {
 		w.with(func() { w.log = make([]logscan.First, 2) })
-		require.Zero(t, w.after(15*s))
+		require.Zero(w.t, w.after(15*s))
 		w.append(time.Now())
-		requireAge(t, 20*s, w.after(20*s))
+		requireAge(w.t, 20*s, w.after(20*s))
 	})
-	simulate(t, "the worker sees a record before the next listing", func(t *testing.T, w *world) {
-		require.Zero(t, w.after(4*s))
+	simulate(t, "the worker sees a record before the next listing", func(w *world) {
+		require.Zero(w.t, w.after(4*s))
 		w.report(Progress{End: 1, LaggingSince: time.Now()})
-		requireAge(t, 2*s, w.after(2*s))
+		requireAge(w.t, 2*s, w.after(2*s))
 	})
-	simulate(t, "the source becomes unreachable", func(t *testing.T, w *world) {
+	simulate(t, "the source becomes unreachable", func(w *world) {
 		w.report(Progress{CaughtUp: true})
-		require.Zero(t, w.after(15*s))
+		require.Zero(w.t, w.after(15*s))
 		w.with(func() { w.down = true })
-		requireAge(t, 65*s, w.after(60*s))
+		requireAge(w.t, 65*s, w.after(60*s))
 		w.with(func() { w.down = false })
-		require.Zero(t, w.after(2*s))
+		require.Zero(w.t, w.after(2*s))
 	})
-	simulate(t, "the source was never reachable", func(t *testing.T, w *world) {
+	simulate(t, "the source was never reachable", func(w *world) {
 		w.with(func() { w.down = true })
-		require.Equal(t, Unknown, w.after(time.Minute))
+		require.Equal(w.t, Unknown, w.after(time.Minute))
 	})
 	for name, p := range map[string]Progress{
 		"the checkpoint is beyond the log": {Acked: 5},
 		"the checkpoint cannot be read":    {Acked: route.NoOffset},
 		"halted at the end of the log":     {Acked: 1, Halted: true},
 	} {
-		simulate(t, name, func(t *testing.T, w *world) {
+		simulate(t, name, func(w *world) {
 			w.append(time.Now())
 			w.report(p)
-			require.Equal(t, Unknown, w.after(time.Minute))
+			require.Equal(w.t, Unknown, w.after(time.Minute))
 		})
 	}
-	simulate(t, "a transaction hangs", func(t *testing.T, w *world) {
+	simulate(t, "a transaction hangs", func(w *world) {
 		w.report(Progress{CaughtUp: true})
-		require.Zero(t, w.after(5*s))
+		require.Zero(w.t, w.after(5*s))
 		w.append(time.Now())
-		require.Zero(t, w.after(10*s), "a short transaction does not count")
-		requireAge(t, 30*s, w.after(20*s))
+		require.Zero(w.t, w.after(10*s), "a short transaction does not count")
+		requireAge(w.t, 30*s, w.after(20*s))
 	})
-	simulate(t, "the partition is reset to an earlier offset", func(t *testing.T, w *world) {
+	simulate(t, "the partition is reset to an earlier offset", func(w *world) {
 		w.append(time.Now().Add(-time.Hour))
 		w.report(Progress{Acked: 1})
-		require.Zero(t, w.after(5*s))
+		require.Zero(w.t, w.after(5*s))
 		w.report(Progress{Acked: 0})
-		require.Equal(t, Unknown, w.after(s))
-		requireAge(t, time.Hour+15*s, w.after(9*s))
+		require.Equal(w.t, Unknown, w.after(s))
+		requireAge(w.t, time.Hour+15*s, w.after(9*s))
 	})
 }
 
 func TestBusyPartitionHasASmallRecoveryPointAndNeedsNoFetch(t *testing.T) {
 	t.Parallel()
-	simulate(t, "always one record behind", func(t *testing.T, w *world) {
+	simulate(t, "always one record behind", func(w *world) {
 		start := time.Now()
 		for offset := range route.Offset(100) {
 			w.append(time.Now())
 			w.report(Progress{Acked: offset, End: offset + 1, Oldest: time.Now(), LaggingSince: start})
-			requireAge(t, 700*time.Millisecond, w.after(700*time.Millisecond))
+			requireAge(w.t, 700*time.Millisecond, w.after(700*time.Millisecond))
 		}
-		require.Zero(t, w.fetches)
+		require.Zero(w.t, w.fetches)
 	})
 }
 
 func TestLongOutageKeepsABoundedHistoryAndNeverUnderstatesTheAge(t *testing.T) {
 	t.Parallel()
-	simulate(t, "records without timestamps", func(t *testing.T, w *world) {
+	simulate(t, "records without timestamps", func(w *world) {
 		w.after(5 * s)
 		for range 200 {
 			w.append(time.Time{})
 			w.after(10 * s)
 		}
-		require.Len(t, w.monitor.histories[part].listings, maxListings)
+		require.Len(w.t, w.monitor.histories[part].listings, maxListings)
 		w.report(Progress{Acked: 100})
-		require.InDelta(t, 1100, w.after(0).Seconds(), 100)
+		require.InDelta(w.t, 1100, w.after(0).Seconds(), 100)
 	})
 }

@@ -12,6 +12,7 @@ import (
 )
 
 func testTableUpdates(t *testing.T, open Open) {
+	t.Helper()
 	s := open()
 	table := offsets.Table[int]{Store: s, Name: "counters"}
 	const writers = 4
@@ -32,6 +33,7 @@ func testTableUpdates(t *testing.T, open Open) {
 }
 
 func testTableLimits(t *testing.T, open Open) {
+	t.Helper()
 	s := opened(t, open)
 	table := offsets.Table[string]{Store: s, Name: "texts"}
 	store := func(size int) error {

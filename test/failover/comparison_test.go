@@ -64,7 +64,7 @@ func (s *scenario) startMirrorMaker(t *testing.T, name, maxLag string) {
 }
 
 // awaitCopy waits until the target has as many records as the source.
-func (s *scenario) awaitCopy(t *testing.T, admin *kadm.Client, name string, want values) {
+func awaitCopy(t *testing.T, admin *kadm.Client, name string, want values) {
 	t.Helper()
 	for topic := range want {
 		awaitFor(t, 10*time.Minute, func() error {
@@ -115,7 +115,7 @@ func TestRecordsReadAgain(t *testing.T) {
 	s.startMirrorMaker(t, "tuned", "0")
 	want, admin := s.all(t), kadm.NewClient(s.target.Client(t))
 	for _, tool := range tools {
-		s.awaitCopy(t, admin, tool.name, want)
+		awaitCopy(t, admin, tool.name, want)
 	}
 
 	before := map[string]values{}
@@ -191,10 +191,11 @@ func writeComparison(t *testing.T, table string) {
 	text := fmt.Sprintf("Each topic has %d partitions, and %s records were produced to each partition. The brokers run Kafka %s.\n"+
 		"MirrorMaker 2 is from Kafka %s and runs in dedicated mode with these settings:\n\n```properties\n",
 		partitions, human.Count(comparedRecords), kafkatest.Kafka4, kafkatest.Kafka3)
+	var properties strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		text += strings.ReplaceAll(key, "SOURCE", "source") + " = " + settings[key] + "\n"
+		fmt.Fprintf(&properties, "%s = %s\n", strings.ReplaceAll(key, "SOURCE", "source"), settings[key])
 	}
-	text += "```\n\nRecords read again, by topic, and records skipped in all three topics:\n\n" + table
+	text += properties.String() + "```\n\nRecords read again, by topic, and records skipped in all three topics:\n\n" + table
 	t.Log(text)
 	if !*write {
 		return

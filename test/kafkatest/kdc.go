@@ -88,7 +88,7 @@ func kerberosConfig(dir, address string) string {
 
 // kerberosProgram finds a program of MIT Kerberos. Debian installs them in /usr/sbin, which only root has in PATH.
 func kerberosProgram(name string) (string, error) {
-	if path, err := exec.LookPath(filepath.Join("/usr/sbin", name)); err == nil {
+	if path, err := exec.LookPath("/usr/sbin/" + name); err == nil {
 		return path, nil
 	}
 	return exec.LookPath(name)
@@ -103,7 +103,7 @@ func (k *KDC) command(program string, args ...string) []string {
 func (k *KDC) run(t testing.TB, program string, args ...string) {
 	t.Helper()
 	line := k.command(program, args...)
-	out, err := exec.CommandContext(t.Context(), line[0], line[1:]...).CombinedOutput() //nolint:gosec // our own argument list
+	out, err := exec.CommandContext(t.Context(), line[0], line[1:]...).CombinedOutput()
 	require.NoError(t, err, "%s %s: %s", program, args, out)
 }
 

@@ -38,7 +38,7 @@ func (c *Controller) addGroupSync(p *process.Process, s *settings, store control
 	})
 	c.groups = syncer
 	// The syncer keeps its own interval, because a slow round must not make the next one start even later.
-	run := func(ctx context.Context) error { syncer.Run(ctx); return nil }
+	run := func(ctx context.Context) error { syncer.Run(ctx); return ctx.Err() }
 	deps.Jobs = append(deps.Jobs, controller.Job{
 		Name: "groups", Interval: cfg.Interval, Start: func(context.Context, *controller.Term) func(context.Context) error { return run },
 	})

@@ -101,9 +101,9 @@ func (a *Admin) Bindings(ctx context.Context) (Bindings, error) {
 		for _, r := range response.ResourceAcls {
 			for _, acl := range r.Acls {
 				found.All = append(found.All, Binding{
-					Resource: kmsg.ACLResourceType(r.ResourceType), Name: r.ResourceName, //nolint:gosec // an int8 in the protocol
+					Resource: kmsg.ACLResourceType(r.ResourceType), Name: r.ResourceName,
 					Prefixed: r.ResourcePatternType == sarama.AclPatternPrefixed, Principal: acl.Principal, Host: acl.Host,
-					Operation: kmsg.ACLOperation(acl.Operation), Deny: acl.PermissionType != sarama.AclPermissionAllow, //nolint:gosec // as above
+					Operation: kmsg.ACLOperation(acl.Operation), Deny: acl.PermissionType != sarama.AclPermissionAllow,
 				})
 			}
 		}

@@ -43,7 +43,7 @@ func (r *javaReader) seconds(key, value string) time.Duration {
 	if err != nil {
 		r.addError(key, value, "is not a number of seconds", "example: 300")
 	}
-	return time.Duration(seconds) * time.Second //nolint:gosec // the value has at most 31 bits
+	return time.Duration(seconds) * time.Second
 }
 
 // simpleName returns the name of a Java class without its package. Packages differ between releases and shaded jars.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -101,7 +102,7 @@ func (c *Client) probe(ctx context.Context, broker int32) {
 		if _, err := c.wire.Request(ctx, broker, probeRequest()); !isTimeout(err) {
 			break
 		}
-		time.Sleep(probePause)
+		backoff.Sleep(ctx, probePause)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

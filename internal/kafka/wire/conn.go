@@ -127,7 +127,8 @@ func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client
 	c.stage.Store(int32(cluster.StageAPIVersions))
 	c.cond = sync.NewCond(&c.mu)
 	c.out = newWriter(nc, clientID)
-	go c.read() // Close waits for this goroutine through c.done
+	// Close waits for this goroutine through c.done.
+	go c.read() //nolint:contextcheck // the reader uses c.life, which is derived from ctx
 	return c
 }
 
