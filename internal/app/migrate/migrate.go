@@ -77,7 +77,8 @@ func (s *side) export(ctx context.Context, c coordination.Cluster) (*state, erro
 		return nil, err
 	}
 	all.record.Group, all.record.ID = "", "" // these fields belong to the old backend
-	return all, all.dropForeign()
+	err = all.dropForeign()
+	return all, err
 }
 
 // add writes the part of the state that the new side does not have yet.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"testing"
 	"time"
@@ -169,7 +168,7 @@ func TestUnsafeTopicIsNotUsed(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	for partitions, policy := range map[int]string{1: "compact,delete", 2: "compact"} {
-		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
+		t.Run(strconv.Itoa(partitions), func(t *testing.T) {
 			t.Parallel()
 			cfg := config(t, k.Bootstrap())
 			cfg.Timeout = time.Second
