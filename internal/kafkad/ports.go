@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"syscall"
 )
 
 // ListenFree listens on a free loopback port below the kernel's ephemeral port range. A killed server can therefore
@@ -15,6 +16,10 @@ func ListenFree() (net.Listener, error) {
 	var errs error
 	for range 50 {
 		port := low + rand.IntN(high-low)
+		if err := reserve(port); err != nil {
+			errs = errors.Join(errs, err)
+			continue
+		}
 		l, err := net.Listen("tcp", Loopback(port)) //nolint:noctx // listening on loopback does not block
 		if err == nil {
 			return l, nil
@@ -24,22 +29,38 @@ func ListenFree() (net.Listener, error) {
 	return nil, fmt.Errorf("find free port: %w", errs)
 }
 
-// FreePorts returns n different ports that were free a moment ago.
+// reserve keeps ListenFree, in this and every other process, from choosing a port again until this process exits. A
+// broker needs seconds to bind its ports. If another test took one of them in the meantime, the broker's clients would
+// talk to the wrong server. The reservation is a UDP socket with the same port number, which does not conflict with TCP.
+func reserve(port int) error {
+	syscall.ForkLock.RLock() // child processes must not inherit the socket
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_DGRAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fd)
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return fmt.Errorf("reserve port %d: %w", port, err)
+	}
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		return errors.Join(fmt.Errorf("reserve port %d: %w", port, err), syscall.Close(fd))
+	}
+	return nil
+}
+
+// FreePorts returns n different free ports. No other call of FreePorts or ListenFree returns them while this process
+// runs.
 func FreePorts(n int) ([]int, error) {
-	held := make([]net.Listener, 0, n) // keep the listeners open until the function returns, so that the ports are distinct
-	defer func() {
-		for _, l := range held {
-			_ = l.Close()
-		}
-	}()
 	ports := make([]int, 0, n)
 	for range n {
 		l, err := ListenFree()
 		if err != nil {
 			return nil, err
 		}
-		held = append(held, l)
 		ports = append(ports, PortOf(l.Addr()))
+		if err := l.Close(); err != nil {
+			return nil, fmt.Errorf("release port: %w", err)
+		}
 	}
 	return ports, nil
 }
