@@ -42,7 +42,7 @@ func (l *testEnv) tiny(ctx context.Context) (*report, error) {
 // holds one or two records.
 func (l *testEnv) steady(ctx context.Context) (*report, error) {
 	load := steadyLoad{partitions: 100, value: smallValue, linger: 5 * time.Millisecond, length: 20 * time.Second}
-	return l.measureLatency(ctx, load, l.causeway("causeway", ""), l.mirrorMaker())
+	return l.measureLatency(ctx, load, l.causeway("causeway", ""), l.causeway("linger-30ms", "", "--linger", "30ms"), l.mirrorMaker())
 }
 
 // tls measures the volume benchmark's main case with TLS and SASL to both clusters.

@@ -58,6 +58,9 @@ func (l *testEnv) measureLatency(ctx context.Context, load steadyLoad, candidate
 		ratios:  table{head: []string{"case", "ratio", "p99", "mirror CPU", "source broker CPU", "target broker CPU"}},
 	}
 	results := map[string][]delays{}
+	if !l.opts.quick { // the first run of all would also pay for the just-in-time compilation in the brokers
+		l.delay(ctx, l.causeway("warm-up", "", "--linger", "0"), load)
+	}
 	var err error
 	for round := range l.opts.pairs {
 		for i := range candidates {
