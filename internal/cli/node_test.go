@@ -54,9 +54,10 @@ func awaitOutput(t *testing.T, text string, args ...string) {
 func (p *running) awaitProblem(t *testing.T, text string) {
 	t.Helper()
 	awaitOutput(t, text, "status", "--api", p.api(t))
-	code, body := get(t, p.api(t)+"/readyz")
-	require.Equal(t, http.StatusServiceUnavailable, code)
-	require.Contains(t, body, text)
+	require.True(t, eventually(func() bool { // the status comes from the leader, which may notice the problem first
+		code, body := get(t, p.api(t)+"/readyz")
+		return code == http.StatusServiceUnavailable && strings.Contains(body, text)
+	}, deploymentTimeout), text)
 	require.Eventually(t, func() bool { return strings.Contains(p.errs.String(), text) }, deploymentTimeout, 20*time.Millisecond)
 }
 

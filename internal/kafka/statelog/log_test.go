@@ -71,6 +71,7 @@ func TestCompetingWritersLoseNoUpdateWhileTheLogCleanerRuns(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	cfg := config(t, k.Bootstrap())
 	cfg.TopicConfigs = map[string]string{"segment.ms": "100", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0"}
+	cfg.TopicConfigs["min.compaction.lag.ms"] = "2000" // a writer that falls behind the cleaner would get an unknown outcome
 	writers, total := []*statelog.Log{open(t, cfg), open(t, cfg), open(t, cfg)}, 0
 	require.NoError(t, writers[0].Sync(t.Context()))
 	// Compete until the cleaner has removed most records. Each round ends with a new process that reads the whole topic.
