@@ -31,6 +31,8 @@ type Deps struct {
 	Liveness       Liveness
 	Events         *events.Log
 	Jobs           []Job
+	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
+	IgnoredPatterns func() []string
 }
 
 // Job is a periodic job of the leader that another package implements.

@@ -87,7 +87,8 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 // resumeMissing halts a partition whose checkpoint is lost, unless the route may resume after the target's last record.
 func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	if !d.cfg.StartAtTarget {
-		return halt.Errorf("%w. Restore the state directory or the ZooKeeper nodes, or start with `--start target` to resume after "+
+		return halt.Errorf("%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
+			"backend with `causeway state migrate`, or start with `--start target` to resume after "+
 			"the target's last record, or run `causeway partitions reset --topic %s --partition %d --to target|earliest|latest|OFFSET`",
 			evidence, d.source.Topic, d.source.Partition)
 	}

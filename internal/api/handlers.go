@@ -194,6 +194,9 @@ func (s *Server) writeUnknownTopic(w http.ResponseWriter, topic string, mirror S
 
 func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 	s.addProof(w, r)
+	if s.deps.Deployment != "" {
+		w.Header().Set(DeploymentHeader, s.deps.Deployment)
+	}
 	respond(w, http.StatusOK, map[string]string{"status": "alive"})
 }
 

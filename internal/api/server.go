@@ -100,7 +100,12 @@ type Deps struct {
 	Worker *LocalWorker
 	// Address is the base URL that this process publishes to the cluster. It is empty in standalone mode.
 	Address string
+	// Deployment identifies the deployment of a process of `causeway run`. GET /healthz returns it in DeploymentHeader.
+	Deployment string
 }
+
+// DeploymentHeader is the HTTP response header that holds Deps.Deployment.
+const DeploymentHeader = "Causeway-Deployment"
 
 // SessionHeader is the HTTP response header that holds a worker's session. A caller uses it to detect that a
 // different process now listens at the worker's address.

@@ -41,7 +41,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	f.mirrorFlags(cmd)
 	f.deploymentFlags(cmd)
 	f.logFlags(cmd)
-	cmd.Flags().Lookup("listen").Usage += "; without this flag, a free port is used if the default port is taken"
+	cmd.Flags().Lookup("listen").Usage += "; without this flag, a free port is used if the same deployment uses the default port"
 	return cmd
 }
 

@@ -203,3 +203,25 @@ func TestRunAndCheckNameTheMissingACLOfTheStateTopic(t *testing.T) {
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stdout, missing)
 }
+
+func TestRunReportsTopicsThatOnlyAFollowerSelects(t *testing.T) {
+	t.Parallel()
+	skipDeployment(t)
+	source, target := embedded(t, "orders", "payments"), embedded(t)
+	leader := startNode(t, source, target, "--topics", "orders")
+	leader.awaitReady(t)
+	follower := startNode(t, source, target, "--topics", "orders,payments")
+	awaitOutput(t, `"payments" is not mirrored`, "wait", "--timeout", "1s", "--api", leader.api(t))
+	require.Zero(t, follower.end(t))
+	require.Zero(t, leader.end(t))
+}
+
+func TestRunWarnsAboutSpillingWithTheStateOnTheTarget(t *testing.T) {
+	t.Parallel()
+	skipDeployment(t)
+	file := writeFile(t, "worker: {spill: {max_bytes: 64MiB, dir: '"+t.TempDir()+"'}}")
+	p := startNode(t, embedded(t, "orders"), embedded(t), "--topics", "orders", "--config", file)
+	p.awaitReady(t)
+	require.Zero(t, p.end(t))
+	require.Contains(t, p.errs.String(), "cannot spill")
+}

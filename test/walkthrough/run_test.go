@@ -26,9 +26,12 @@ func TestRunGuide(t *testing.T) {
 	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	s.do(t, s.tagged(t, "check", 1)[0])
 
-	// The processes use the default port if it is free, so the test reads their addresses from their output.
+	// Another program may use the default port, so the processes use free ports and print their addresses.
 	var address string
 	launch := func(dir string, c command) *kafkatest.Program {
+		if !slices.Contains(c.words, "--listen") {
+			c.words = append(slices.Clone(c.words), "--listen", "127.0.0.1:0")
+		}
 		p := s.start(t, dir, c)
 		awaitLog(t, p, "joining the deployment")
 		address = regexp.MustCompile(`api=(http://\S+)`).FindStringSubmatch(p.Log())[1]

@@ -43,6 +43,9 @@ type Kafka struct {
 // cluster. The caller must have validated f, and called p.Listen if the process serves HTTP.
 func OpenKafka(ctx context.Context, p *process.Process, f *config.File, roles Roles) (*Kafka, error) {
 	log := p.Log.Named("coordination")
+	if roles.Worker && f.Worker.Spill.MaxBytes > 0 && !f.StateOnSource() {
+		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; see docs/guarantees.md")
+	}
 	topic := statelog.DefaultConfig()
 	topic.Cluster, topic.Topic, topic.ReplicationFactor = f.StateCluster(), f.StateName(), f.Coordination.Kafka.ReplicationFactor
 	topic.Timeout = max(f.Coordination.SessionTimeout.Duration(), minStateTimeout)
@@ -90,6 +93,9 @@ func (c coordinator) Campaign(ctx context.Context, lead func(context.Context, co
 
 // Problem returns the reason why the state topic or the group is unusable at the moment, or nil. It does no I/O.
 func (k *Kafka) Problem() error { return cmp.Or(k.state.Problem(), k.node.Problem()) }
+
+// IgnoredPatterns returns the include patterns that only other processes of the deployment have. It does no I/O.
+func (k *Kafka) IgnoredPatterns() []string { return k.node.IgnoredPatterns() }
 
 // String names the backend for an operator.
 func (*Kafka) String() string { return "the Kafka group coordinator" }

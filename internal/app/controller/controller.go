@@ -29,6 +29,8 @@ type Deps struct {
 	ResetError error
 	// Backend is nil if the coordination backend reports no problems of its own.
 	Backend Backend
+	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
+	IgnoredPatterns func() []string
 }
 
 // Backend reports the health of a coordination backend. Its String method names the backend in messages.
@@ -76,6 +78,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 	inputs := controller.Deps{
 		Log: p.Log.Named("controller"), Registerer: p.Registry, Route: s.route, ID: p.ID(), Events: p.Events,
 		Coordinator: deps.Coordinator, Checkpoints: c.workers.withAcked(deps.Checkpoints), Workload: c.workers, Liveness: c.workers,
+		IgnoredPatterns: deps.IgnoredPatterns,
 	}
 	connect := func(at endpoint, role string) controller.Kafka {
 		if !at.known() {

@@ -143,5 +143,5 @@ func onKafka(ctx context.Context, p *process.Process, s *settings) (Deps, error)
 // OnKafka returns the dependencies of a controller on the Kafka backend, and makes the process follow the stored events.
 func OnKafka(p *process.Process, kafka *backend.Kafka) Deps {
 	p.Go(func(ctx context.Context) { p.History.Follow(ctx, kafka.Store, pollInterval) })
-	return Deps{Coordinator: kafka.Coordinator(), Checkpoints: kafka.Store, Backend: kafka}
+	return Deps{Coordinator: kafka.Coordinator(), Checkpoints: kafka.Store, Backend: kafka, IgnoredPatterns: kafka.IgnoredPatterns}
 }

@@ -12,11 +12,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
 // ErrNoState means that the old side has never mirrored anything, which suggests a wrong configuration.
 var ErrNoState = errors.New("no mirror has stored its state there; check the coordination and offsets sections of --from")
+
+// ErrSpilled means that the spill directory of the old side holds records, which the source may already have deleted.
+var ErrSpilled = errors.New("spilled records are not migrated; run the old mirror until it has caught up, then stop it and try again")
 
 // Result describes a finished migration. The counts include the entries that an earlier attempt has copied.
 type Result struct {
@@ -28,7 +32,7 @@ type Result struct {
 }
 
 // Run copies the state between the backends of two validated configurations. Its errors include ErrRunning, ErrNoState,
-// ErrDifferentState and *coordination.RouteMismatchError.
+// ErrSpilled, ErrDifferentState and *coordination.RouteMismatchError.
 func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result Result, err error) {
 	result = Result{From: location(from), To: location(to)}
 	if result.From == result.To {
@@ -38,6 +42,9 @@ func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result R
 		if _, err := os.Stat(filepath.Join(from.Offsets.Dir, bolt.FileName)); errors.Is(err, os.ErrNotExist) {
 			return result, fmt.Errorf("%s: %w", result.From, ErrNoState)
 		}
+	}
+	if err = requireNoSpill(from.Spill().Dir); err != nil {
+		return result, err
 	}
 	err = asLeader(ctx, from, log, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
 		all, err := old.export(ctx, oldCluster)
@@ -53,6 +60,18 @@ func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result R
 		})
 	})
 	return result, err
+}
+
+// requireNoSpill checks the spill directory on this host. The directories of other hosts cannot be checked.
+func requireNoSpill(dir string) error {
+	spilled, err := queue.PartitionsIn(dir)
+	switch {
+	case len(spilled) > 0:
+		return fmt.Errorf("directory %s has spill files of partition %s: %w", dir, spilled[0], ErrSpilled)
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("read the spill directory: %w", err)
+	}
+	return nil
 }
 
 func asLeader(ctx context.Context, f *config.File, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {

@@ -2,6 +2,8 @@ package migrate
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -92,6 +94,13 @@ func TestUnsafeMigrationsAreRefused(t *testing.T) {
 	renamed.Route.Topics.Rename = "copy.{topic}"
 	_, err = Run(t.Context(), from, renamed, log)
 	require.ErrorAs(t, err, new(*coordination.RouteMismatchError))
+
+	spilled := filepath.Join(from.Spill().Dir, "orders-1")
+	require.NoError(t, os.MkdirAll(spilled, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(spilled, "00000000000000000005.spill"), nil, 0o600))
+	_, err = Run(t.Context(), from, directory(t), log)
+	require.ErrorIs(t, err, ErrSpilled)
+	require.NoError(t, os.RemoveAll(spilled))
 
 	if !testing.Short() { // opening a locked store waits for bolt.LockTimeout
 		running, err := bolt.Open(from.Offsets.Dir)

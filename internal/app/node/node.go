@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"net"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -19,7 +18,7 @@ import (
 // Config describes a process of a deployment.
 type Config struct {
 	File *config.File // validated
-	// AnyPort makes the process use a free port if the port of server.listen is in use.
+	// AnyPort makes the process use a free port if another process of its deployment uses the port of server.listen.
 	AnyPort bool
 }
 
@@ -43,8 +42,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Node, error) {
 	n := &Node{Process: p}
 	err := p.Listen(ctx)
 	if err != nil && cfg.AnyPort {
-		host, _, _ := net.SplitHostPort(f.Server.Listen) // the address was validated
-		err = p.ListenAt(ctx, net.JoinHostPort(host, "0"))
+		err = listenNextToPeer(ctx, p, f, err)
 	}
 	if err = errors.Join(err, p.LoadHandler(f)); err == nil {
 		err = n.compose(ctx, f)
@@ -69,7 +67,7 @@ func (n *Node) compose(ctx context.Context, f *config.File) error {
 		return err
 	}
 	deps := n.controller.API()
-	deps.Address = n.Address()
+	deps.Address, deps.Deployment = n.Address(), deploymentID(f)
 	deps.Worker = &api.LocalWorker{
 		Mirror: n.Worker, Translator: n.Worker, CommitCheckpoints: n.Worker.CommitCheckpoints,
 		Session: func() string { return member.Status().Session },

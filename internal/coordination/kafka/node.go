@@ -105,9 +105,16 @@ func NewNode(ctx context.Context, cfg Config, state *statelog.Log, log hclog.Log
 // member call it. A process that has not passed the route check therefore cannot be elected.
 func (n *Node) Join() { n.start() }
 
-// SetTopics sets the node's topic patterns, which the next rebalance compares with those of the other nodes.
+// SetTopics sets the node's topic patterns. A change starts a rebalance, which passes them to the other nodes.
 func (n *Node) SetTopics(patterns []string) {
 	n.topics.Store(new(slices.Sorted(slices.Values(patterns))))
+}
+
+// IgnoredPatterns returns the topic patterns that other nodes have and this node lacks. They select no topics while this
+// node is the leader.
+func (n *Node) IgnoredPatterns() []string {
+	s, _ := n.snapshot()
+	return s.roster.patternsExcept(n.session, *n.topics.Load())
 }
 
 // Problem returns the reason why the node cannot use the group at the moment, or nil. It does no I/O.
@@ -231,7 +238,8 @@ func (n *Node) participant() participant {
 	s, _ := n.snapshot()
 	return participant{
 		ID: n.cfg.ID, Session: n.session, Address: n.cfg.Address, Host: n.cfg.Host, Topics: *n.topics.Load(),
-		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Admitted: !s.expired, Leading: n.leads(s),
+		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Known: s.roster.has(n.session),
+		Admitted: !s.expired, Leading: n.leads(s),
 	}
 }
 
@@ -293,6 +301,10 @@ func (n *Node) heartbeat(ctx context.Context, generation int32, expiry *time.Tim
 		}
 		expiry.Reset(n.cfg.SessionTimeout - time.Since(sent))
 		n.update(func(s *status) { s.expired, s.problem = false, nil })
+		s, _ := n.snapshot()
+		if self, _ := s.roster.find(n.session); !slices.Equal(self.Topics, *n.topics.Load()) {
+			return kerr.RebalanceInProgress // a JoinGroup request with new metadata starts the rebalance
+		}
 	}
 	return ctx.Err()
 }

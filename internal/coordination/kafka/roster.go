@@ -18,7 +18,10 @@ type participant struct {
 	// Worker and Candidate are the node's roles. A worker and a controller may have the same ID.
 	Worker    bool `json:"worker,omitempty"`
 	Candidate bool `json:"candidate,omitempty"`
-	// Admitted and Leading are true if the node's previous roster listed it, or named it as the leader.
+	// Known is true if a previous roster listed the node, even if the node's session has expired since then.
+	Known bool `json:"known,omitempty"`
+	// Admitted and Leading are true if the node's previous roster listed it, or named it as the leader. Both are false
+	// after the session has expired.
 	Admitted bool `json:"admitted,omitempty"`
 	Leading  bool `json:"leading,omitempty"`
 }
@@ -42,7 +45,8 @@ func newRoster(joined []participant) roster {
 		return 1
 	}
 	joined = slices.SortedFunc(slices.Values(joined), func(a, b participant) int {
-		return cmp.Or(first(a.Leading, b.Leading), first(a.Admitted, b.Admitted), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Session, b.Session))
+		return cmp.Or(first(a.Leading, b.Leading), first(a.Admitted, b.Admitted), first(a.Known, b.Known),
+			cmp.Compare(a.ID, b.ID), cmp.Compare(a.Session, b.Session))
 	})
 	var r roster
 	for _, p := range joined {
@@ -70,12 +74,23 @@ func (r *roster) refusal(p participant) error {
 	}
 	leader, _ := r.find(r.Leader)
 	common := slices.ContainsFunc(p.Topics, func(pattern string) bool { return slices.Contains(leader.Topics, pattern) })
-	if p.Admitted || common || len(p.Topics) == 0 || len(leader.Topics) == 0 {
+	if p.Known || common || len(p.Topics) == 0 || len(leader.Topics) == 0 {
 		return nil
 	}
 	return fmt.Errorf("%w: route.topics.include (--topics) is %q in this process, but %q in process %s; start a separate "+
 		"deployment with another coordination.name (--name), or keep one common pattern while you replace the processes",
 		ErrOtherTopics, p.Topics, leader.Topics, leader.ID)
+}
+
+// patternsExcept returns the sorted topic patterns of the other nodes that are not in own.
+func (r *roster) patternsExcept(session string, own []string) (patterns []string) {
+	for _, p := range r.Nodes {
+		if p.Session != session {
+			patterns = append(patterns, p.Topics...)
+		}
+	}
+	slices.Sort(patterns)
+	return slices.DeleteFunc(slices.Compact(patterns), func(pattern string) bool { return slices.Contains(own, pattern) })
 }
 
 // warnings lists the problems in the configuration of an admitted node.

@@ -12,7 +12,7 @@ func TestRosterAllowsARollingChangeOfTopicsButNoOtherDeployment(t *testing.T) {
 		return participant{ID: id, Session: id, Host: "a", Address: "http://127.0.0.1:8080", Candidate: true, Topics: topics}
 	}
 	leader, same, changed, other, reloaded := node("z", "orders"), node("s", "orders"), node("c", "orders", "users"), node("o", "users"), node("r", "users")
-	leader.Leading, reloaded.Admitted = true, true
+	leader.Leading, reloaded.Known = true, true
 	r := newRoster([]participant{other, changed, same, reloaded, leader})
 	require.Equal(t, roster{Leader: "z", Nodes: []participant{leader, reloaded, changed, same}}, r)
 	require.ErrorIs(t, r.refusal(other), ErrOtherTopics)
@@ -23,4 +23,18 @@ func TestRosterAllowsARollingChangeOfTopicsButNoOtherDeployment(t *testing.T) {
 	require.Len(t, r.warnings(same), 1, "a loopback address is unreachable from another host")
 	same.Address = "http://b:8080"
 	require.Empty(t, r.warnings(same))
+}
+
+func TestNewProcessCannotEvictAProcessWhoseSessionHasExpired(t *testing.T) {
+	t.Parallel()
+	n := &Node{cfg: Config{ID: "z", Candidate: true}, session: "z"}
+	n.status = &status{roster: &roster{Leader: "z", Nodes: []participant{{Session: "z"}}}, expired: true}
+	n.SetTopics([]string{"orders"})
+	running, started := n.participant(), participant{ID: "a", Session: "a", Candidate: true, Topics: []string{"users"}}
+	require.Equal(t, roster{Leader: "z", Nodes: []participant{running}}, newRoster([]participant{started, running}))
+
+	started.Admitted, started.Leading = true, true // the new process was elected during the outage
+	require.Equal(t, []participant{started, running}, newRoster([]participant{started, running}).Nodes)
+	started.ID = running.ID
+	require.Equal(t, []participant{started}, newRoster([]participant{started, running}).Nodes)
 }

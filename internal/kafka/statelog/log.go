@@ -52,7 +52,7 @@ type Log struct {
 	admin   *cluster.Admin
 	stop    func()
 	running sync.WaitGroup
-	topicID kadm.TopicID // constant after the topic is prepared; zero before Kafka 2.8
+	topicID kadm.TopicID // used only by prepare and then by inspect; zero before Kafka 2.8
 
 	mu     sync.Mutex
 	table  *table

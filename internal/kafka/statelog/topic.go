@@ -18,13 +18,15 @@ import (
 // maxReplicas is the replication factor of the state topic on a cluster with at least that many brokers.
 const maxReplicas = 3
 
+const uncleanElection = "unclean.leader.election.enable"
+
 // topicConfigs returns the configs of a new state topic. The log cleaner never compacts the active segment, so small
 // segments bound the size of the topic and the time that a starting process needs to read it.
 func (c Config) topicConfigs(replicas int) map[string]string {
 	configs := map[string]string{
 		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.3", "min.compaction.lag.ms": "0",
 		"segment.bytes": strconv.Itoa(16 << 20), "segment.ms": "3600000",
-		"unclean.leader.election.enable": "false", "min.insync.replicas": strconv.Itoa(max(1, replicas-1)),
+		uncleanElection: "false", "min.insync.replicas": strconv.Itoa(max(1, replicas-1)),
 		"max.message.bytes": "1048588", // Kafka's default; the broker may be configured with a lower one
 	}
 	maps.Copy(configs, c.TopicConfigs)
@@ -77,7 +79,26 @@ func (l *Log) prepare(ctx context.Context) error {
 		return err
 	}
 	l.topicID = topic.ID
-	return l.pinLogStart(ctx, client)
+	if err = l.pinLogStart(ctx, client); err != nil {
+		return err
+	}
+	configs, _ := l.admin.NamedTopicConfigs(ctx, []string{uncleanElection}, l.cfg.Topic) // an error only omits a warning
+	for _, risk := range durabilityRisks(len(topic.Partitions[0].Replicas), len(metadata.Brokers), configs[l.cfg.Topic]) {
+		l.log.Warn("a broker failure can lose checkpoints in the state topic", "topic", l.cfg.Topic, "problem", risk)
+	}
+	return nil
+}
+
+// durabilityRisks lists the settings of a usable state topic that can lose records when a broker fails. For example, a
+// topic that was created while other brokers were down has too few replicas.
+func durabilityRisks(replicas, brokers int, configs map[string]string) (risks []string) {
+	if want := min(brokers, maxReplicas); replicas < want {
+		risks = append(risks, fmt.Sprintf("its replication factor is %d; increase it to %d with kafka-reassign-partitions.sh", replicas, want))
+	}
+	if configs[uncleanElection] == "true" {
+		risks = append(risks, uncleanElection+" is true; set it to false")
+	}
+	return risks
 }
 
 // errCreated makes the caller of prepare try again, because the metadata of a new topic takes a moment to spread.
@@ -113,7 +134,7 @@ func (l *Log) inspect(ctx context.Context) {
 			l.unusable = fmt.Errorf("%w: %s no longer exists; if it was deleted, %s", ErrDamaged, l, recovery)
 		})
 	case topic.Err != nil:
-	case topic.ID != l.topicID:
+	case !l.acceptID(topic.ID):
 		l.update(func() { l.damage = cmp.Or(l.damage, l.lost()) })
 	default:
 		if err = CheckTopic(ctx, l.admin, l.cfg.Topic, len(topic.Partitions)); errors.Is(err, errUnsafe) {
@@ -122,6 +143,13 @@ func (l *Log) inspect(ctx context.Context) {
 			l.update(func() { l.unusable = nil })
 		}
 	}
+}
+
+// acceptID reports whether a topic ID can belong to the prepared topic, and remembers the first ID that is not zero.
+// Brokers before Kafka 2.8 report a zero ID, and an upgrade gives the existing topic an ID.
+func (l *Log) acceptID(id kadm.TopicID) bool {
+	l.topicID = cmp.Or(l.topicID, id)
+	return id == l.topicID || id == kadm.TopicID{}
 }
 
 // explain names the missing ACL if err is an authorization error.

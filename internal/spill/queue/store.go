@@ -100,8 +100,11 @@ func (s *Store) Run(ctx context.Context) error {
 }
 
 // Partitions returns the partitions that have files in the directory, in sorted order.
-func (s *Store) Partitions() ([]route.Partition, error) {
-	entries, err := os.ReadDir(s.cfg.Dir)
+func (s *Store) Partitions() ([]route.Partition, error) { return PartitionsIn(s.cfg.Dir) }
+
+// PartitionsIn is like Store.Partitions, for a directory that need not be open.
+func PartitionsIn(dir string) ([]route.Partition, error) {
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +114,7 @@ func (s *Store) Partitions() ([]route.Partition, error) {
 		if !ok || !e.IsDir() {
 			continue
 		}
-		bases, err := segments(s.dir(p))
+		bases, err := segments(filepath.Join(dir, e.Name()))
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,35 @@
+package kafka
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+)
+
+func TestIgnoredPatternsFollowAReloadOfAnotherNode(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("waits for group rebalances; skipped with -short")
+	}
+	c, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	join := func(id string, patterns ...string) *Node {
+		cfg := DefaultConfig()
+		cfg.Cluster.Bootstrap, cfg.Group, cfg.ID, cfg.Candidate = c.ListenAddrs(), "group", id, true
+		n, err := NewNode(t.Context(), cfg, nil, hclog.NewNullLogger())
+		require.NoError(t, err)
+		t.Cleanup(n.Close)
+		n.SetTopics(patterns)
+		n.Join()
+		return n
+	}
+	first, second := join("a", "orders"), join("b", "orders", "users")
+	require.Eventually(t, func() bool { return slices.Equal(first.IgnoredPatterns(), []string{"users"}) }, time.Minute, 10*time.Millisecond)
+	second.SetTopics([]string{"orders", "bills"})
+	require.Eventually(t, func() bool { return slices.Equal(first.IgnoredPatterns(), []string{"bills"}) }, time.Minute, 10*time.Millisecond)
+}
