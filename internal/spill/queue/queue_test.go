@@ -406,6 +406,7 @@ func TestRunSyncsPeriodically(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- r.store.Run(ctx) }() // the test waits for this goroutine
+		synctest.Wait()                          // Run syncs once at its start
 		next := r.fill(0, 5)
 		require.Equal(t, route.NoOffset, r.queue.Stats().Safe)
 		time.Sleep(time.Second)
