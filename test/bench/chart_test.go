@@ -60,7 +60,7 @@ func measured(t *testing.T, document string, c chartCase, mirror, column string)
 func drawChart(t *testing.T, document string) string {
 	t.Helper()
 	const (
-		width, height         = 900, 306
+		width, height         = 900, 364
 		left, panelWidth      = 160, 246
 		top, caseHeight       = 100, 58
 		longestBar, barHeight = 160, 18
@@ -70,6 +70,7 @@ func drawChart(t *testing.T, document string) string {
 		{"volume", "8, lz4, 64 KB", "64 KB batches", "8 partitions, 1 replica"},
 		{"volume", "8, lz4, 16 KB", "16 KB batches", "8 partitions, 1 replica"},
 		{"replicas", "3 replicas", "16 KB batches", "1 partition, 3 replicas"},
+		{"tiny", "8 partitions", "1-record batches", "8 partitions, 1 replica"},
 	}
 	panels := []struct{ column, title, hint string }{
 		{"records/s", "Records per second", "higher is better"},
@@ -129,7 +130,7 @@ func drawChart(t *testing.T, document string) string {
 		}
 	}
 	text(20, height-18, 12, "normal", muted, fmt.Sprintf(
-		"Medians for %d-byte records with lz4. MirrorMaker 2 is tuned for throughput and has a 2 GB heap.",
-		valueSize))
+		"Medians with lz4 and %d-byte records (%d bytes in the last row). MirrorMaker 2 is tuned for throughput and has a 2 GB heap.",
+		valueSize, smallValue))
 	return b.String() + "</svg>\n"
 }
