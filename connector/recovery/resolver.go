@@ -177,6 +177,9 @@ func (a *attempt) resolve(ctx context.Context) error {
 	if err := a.load(ctx); err != nil {
 		return err
 	}
+	if err := a.confirmTopicIDs(ctx); err != nil {
+		return err
+	}
 	var storeFailure *offsets.StorageError
 	if err := a.storeFirstCheckpoints(ctx); errors.As(err, &storeFailure) {
 		return err
@@ -259,6 +262,37 @@ func (a *attempt) load(ctx context.Context) (err error) {
 		if p.HasRun && a.isNew(p) {
 			a.markMissing(p.Source, fmt.Errorf("load checkpoint of %s: %w", p.Source, offsets.ErrMissing))
 		}
+	}
+	return nil
+}
+
+// confirmTopicIDs requests the metadata again if a checkpoint has another topic ID than a.pair, and returns a retriable
+// error if a.pair is out of date. The pair was read before the checkpoints, and the store may have been unreachable for
+// a long time in between. If another owner has already moved on to a recreated topic, the old ID would look like one
+// more recreation. The checkpoint would go back to the old topic, and the new topic would then be copied twice.
+func (a *attempt) confirmTopicIDs(ctx context.Context) error {
+	var sourceDiffers, targetDiffers bool
+	for _, at := range a.stored {
+		sourceDiffers = sourceDiffers || at.SourceTopicID.Differs(a.pair.Source.ID)
+		targetDiffers = targetDiffers || at.TargetTopicID.Differs(a.pair.Target.ID)
+	}
+	confirm := func(side string, client *wire.Client, topic string, id route.TopicID) error {
+		metadata, err := client.Metadata(ctx, topic)
+		if err != nil {
+			return fmt.Errorf("%s: %w", side, err)
+		}
+		if metadata.Topics[topic].ID != id {
+			return fmt.Errorf("%s: topic %s was deleted or recreated while its partitions were starting", side, topic)
+		}
+		return nil
+	}
+	if sourceDiffers {
+		if err := confirm("source", a.deps.Source, a.pair.Mapping.Source, a.pair.Source.ID); err != nil {
+			return err
+		}
+	}
+	if targetDiffers {
+		return confirm("target", a.deps.Target, a.pair.Mapping.Target, a.pair.Target.ID)
 	}
 	return nil
 }

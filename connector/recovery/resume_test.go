@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/connector/halt"
+	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -233,4 +234,26 @@ func TestRetriedResetIsReportedOnce(t *testing.T) {
 	outdated.ProducerEpoch++
 	reset()
 	require.Len(t, f.emitted(), 4, "a reset in another epoch is another reset")
+}
+
+// A worker can wait a long time for the store. In that time the topic can be recreated, and another owner can copy
+// records of the new topic. The worker's old topic ID must not count as another recreation.
+func TestTopicIDThatIsOlderThanTheCheckpointIsRetried(t *testing.T) {
+	t.Parallel()
+	for side, makeStale := range map[string]func(*topics.Pair){
+		"source": func(pair *topics.Pair) { pair.Source.ID = route.TopicID{1} },
+		"target": func(pair *topics.Pair) { pair.Target.ID = route.TopicID{1} },
+	} {
+		t.Run(side, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			at := f.store(func(c *offsets.Checkpoint) { c.SourceTopicID, c.TargetTopicID = f.pair.Source.ID, f.pair.Target.ID })
+			makeStale(f.pair)
+			_, err := f.Resolve(t.Context(), f.pair, []*Partition{{Source: at.Partition}})
+			require.Empty(t, f.emitted())
+			require.Equal(t, at, f.load())
+			require.Error(t, err)
+			require.False(t, halt.Is(err))
+		})
+	}
 }
