@@ -46,15 +46,23 @@ func TestPartitionAddedLaterIsCopiedFromItsStart(t *testing.T) {
 	require.Equal(t, source0.Offset-100, target0.Offset)
 }
 
+// awaitCopied waits until the partitions have no lag. The reported lag is that of the latest Fetch response, and a
+// fetcher lingers between requests. So the lag must stay 0, without further progress, for several linger intervals.
 func awaitCopied(t *testing.T, c *connector.Connector, parts ...route.Partition) {
 	t.Helper()
+	const quietPolls = 8
+	quiet, before := 0, route.Offset(0)
 	require.Eventually(t, func() bool {
-		copied := 0
+		copied, acked := 0, route.Offset(0)
 		for _, p := range c.Status().Partitions {
 			if p.LagRecords == 0 && slices.Contains(parts, p.Source) {
-				copied++
+				copied, acked = copied+1, acked+p.Acked
 			}
 		}
-		return copied == len(parts)
+		if quiet++; copied != len(parts) || acked != before {
+			quiet = 0
+		}
+		before = acked
+		return quiet >= quietPolls
 	}, 60*time.Second, 20*time.Millisecond)
 }

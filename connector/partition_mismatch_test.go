@@ -1,6 +1,7 @@
 package connector_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -51,7 +52,12 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 		cl.Produce(t.Context(), &kgo.Record{Topic: topic, Partition: int32(i % 2), Value: value}, nil)
 	}
 	require.NoError(t, cl.Flush(t.Context()))
-	awaitCopied(t, c, first, added)
+	require.Eventually(t, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		_, caughtUp, _ := c.WaitCaughtUp(ctx, topic, 0) // retried after an error
+		return caughtUp
+	}, time.Minute, 20*time.Millisecond)
 	stop()
 	ends, err := admin.ListEndOffsets(t.Context(), topic, topic+"-copy")
 	require.NoError(t, err)

@@ -268,7 +268,7 @@ func (l *loginLab) testMirror(t *testing.T) {
 	f := l.startFeed(t, topic, 200)
 	b.post(t, "/topics", fmt.Sprintf(`{"topic": %q, "numPartitions": 2}`, topic), http.StatusOK)
 
-	// Each of the two processes has one ticket and one token at a time, so these numbers include renewals.
+	// Each of the two processes has one ticket and one token at a time, so these numbers include the renewed ones.
 	tokens := l.issuer.issued.Load()
 	require.Eventually(t, func() bool {
 		return l.kdc.Issued(principal, brokerPrincipal) >= 5 && l.issuer.issued.Load() >= tokens+5

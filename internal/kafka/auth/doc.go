@@ -9,7 +9,7 @@
 //   - Key files, keytabs and assertion files are read for each renewal, so rotation needs no restart.
 //
 // Concurrency: a request to an issuer runs in its own goroutine, because several logins wait for it and each of them can
-// be canceled. Timeouts end that goroutine. No goroutine runs between renewals, so there is nothing to close.
+// be canceled. Timeouts end that goroutine. No goroutine runs at other times, so there is nothing to close.
 //
 // Package cluster maps the configuration to this package. Only this package imports the cloud and Kerberos libraries.
 package auth

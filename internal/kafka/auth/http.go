@@ -32,7 +32,7 @@ type issuerClient struct {
 }
 
 // newIssuerClient returns a client that uses the proxy of the environment. If roots is nil, it trusts the system's CA
-// certificates. Keep-alive is disabled, because renewals are rare.
+// certificates. Keep-alive is disabled, because tokens are requested rarely.
 func newIssuerClient(roots *x509.CertPool) *issuerClient {
 	return &issuerClient{transport: &http.Transport{
 		Proxy:             http.ProxyFromEnvironment,
