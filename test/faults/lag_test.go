@@ -159,7 +159,8 @@ func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 	const topic, to, poll = "measured", "measured.copy", 5 * time.Second
 	k.CreateTopic(t, topic, 2, nil)
 	k.CreateTopic(t, to, 2, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	// The test derives the lag in bytes from the two log sizes. Merged batches would take less space on the target.
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--merge-batches=false")...)
 	m.start(t)
 	m.awaitMirroring(t, k, topic)
 	m.limit(t, topic, 1000)
