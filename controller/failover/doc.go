@@ -1,0 +1,2 @@
+// Package failover promotes mirrored topics, fails over and fails back.
+package failover
