@@ -24,6 +24,7 @@ const defaultAPI = "http://127.0.0.1:8080"
 type apiFlags struct {
 	cmd                            *cobra.Command
 	url, config, tokenFile, caFile string
+	route                          string
 	log                            config.Log
 }
 
@@ -34,6 +35,7 @@ func (f *apiFlags) register(cmd *cobra.Command) {
 	set.StringVar(&f.config, "config", "", "the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
 	set.StringVar(&f.tokenFile, "token-file", os.Getenv("CAUSEWAY_TOKEN_FILE"), "`FILE` that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)")
 	set.StringVar(&f.caFile, "api-ca", "", "PEM `FILE` of the CA certificates that verify the API's certificate (default: the system's CAs)")
+	set.StringVar(&f.route, "route", "", "`NAME` of the route; optional if there is only one route")
 	cmd.Flag("api").DefValue, cmd.Flag("token-file").DefValue = defaultAPI, "" // keep the help text independent of the environment
 	d := config.Default().Log
 	set.StringVar(&f.log.Level, "log-level", d.Level, "log `LEVEL`: trace, debug, info, warn, error or off; debug logs each HTTP request")
@@ -82,7 +84,9 @@ func (f *apiFlags) open() (*client.Client, error) {
 		return nil, err
 	}
 	token := func() (string, error) { return config.ReadToken("--token-file", f.tokenFile) }
-	return client.New(client.Config{URL: address, Token: token, RootCAs: roots}, s.Logger("causeway", f.cmd.ErrOrStderr())), nil
+	c := client.New(client.Config{URL: address, Token: token, RootCAs: roots}, s.Logger("causeway", f.cmd.ErrOrStderr()))
+	c.Route = f.route
+	return c, nil
 }
 
 // address returns the value of --api as a URL.

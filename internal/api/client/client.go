@@ -39,6 +39,10 @@ type Config struct {
 
 // Client calls the API of one Causeway process. It is safe for concurrent use.
 type Client struct {
+	// Route is the name of the route that the requests refer to. It may be empty if the deployment has one route. Do not
+	// change it while requests are in progress; use ForRoute instead.
+	Route string
+
 	cfg  Config
 	http *http.Client
 	log  hclog.Logger
@@ -69,6 +73,13 @@ func (c *Client) Waiting(d time.Duration) *Client {
 	slow := *c
 	slow.wait = d
 	return &slow
+}
+
+// ForRoute returns a copy of the client whose requests refer to the named route. The copy shares the connections.
+func (c *Client) ForRoute(name string) *Client {
+	other := *c
+	other.Route = name
+	return &other
 }
 
 // Get decodes the JSON response into v. An error response is returned as an *Error.

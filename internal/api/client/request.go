@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -55,8 +56,17 @@ func (c *Client) do(ctx context.Context, req request, v any) error {
 		return err
 	}
 	text := c.cfg.URL + req.path
-	if len(req.query) > 0 {
-		text += "?" + req.query.Encode()
+	query := url.Values{}
+	maps.Copy(query, req.query)
+	if c.Route != "" {
+		query.Set("route", c.Route)
+	}
+	switch {
+	case len(query) == 0:
+	case strings.Contains(req.path, "?"):
+		text += "&" + query.Encode()
+	default:
+		text += "?" + query.Encode()
 	}
 	target, err := url.Parse(text)
 	if err != nil {

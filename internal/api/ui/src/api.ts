@@ -125,6 +125,18 @@ let skew = 0; // server clock minus browser clock, in milliseconds
 /** Returns the server's time in milliseconds. A clock skew of up to three seconds is ignored. */
 export const now = (): number => Date.now() + skew;
 
+/**
+ * Returns the name of the selected route, or "" for none. The name is in the page's query string and not in its fragment,
+ * so that every link between views keeps the route.
+ */
+export const selectedRoute = (): string => new URLSearchParams(location.search).get("route") ?? "";
+
+/** Returns the URL of an API path. The URL refers to the selected route, unless the path is about the routes themselves. */
+export function apiURL(path: string): string {
+  const route = /^routes\b/.test(path) ? "" : selectedRoute();
+  return "../api/v1/" + path + (route && (path.includes("?") ? "&" : "?") + "route=" + encodeURIComponent(route));
+}
+
 const requestTimeoutMs = 15_000;
 
 async function call(method: string, path: string, init: RequestInit, wait = 0): Promise<Response> {
@@ -135,7 +147,7 @@ async function call(method: string, path: string, init: RequestInit, wait = 0): 
   const headers = { ...init.headers, ...(token !== "" && { Authorization: "Bearer " + token }) };
   try {
     // Redirects are not followed, so the token is sent only to the server of this page.
-    response = await fetch("../api/v1/" + path, { ...init, method, headers, redirect: "error", cache: "no-store", signal: AbortSignal.any(signals) });
+    response = await fetch(apiURL(path), { ...init, method, headers, redirect: "error", cache: "no-store", signal: AbortSignal.any(signals) });
   } catch (err) {
     throw new ApiError(0, err instanceof DOMException && err.name === "TimeoutError" ? "the request timed out" : "cannot reach the server");
   }
