@@ -44,6 +44,7 @@ func (s *Server) routes() *router {
 	mux.HandleFunc("GET /api/v1/events", s.onLeader(s.events))
 	mux.HandleFunc("GET /api/v1/history", s.onLeader(s.getHistory))
 	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
+	mux.HandleFunc("GET /api/v1/config", s.getConfig)
 	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
 	if s.deps.Translator != nil {
 		mux.HandleFunc("GET /api/v1/offsets/translate", s.onLeader(s.translate))

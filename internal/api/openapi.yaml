@@ -83,6 +83,23 @@ paths:
       responses:
         '200': {description: The status., content: {application/json: {schema: {$ref: '#/components/schemas/Status'}}}}
         '503': {$ref: '#/components/responses/NoLeader'}
+  /api/v1/config:
+    get:
+      operationId: getConfig
+      summary: Get the effective configuration of the responding process, with secrets masked. It is not forwarded, and it requires the token if one is configured.
+      tags: [read]
+      x-roles: [standalone, worker, controller]
+      responses:
+        '200':
+          description: The configuration.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [yaml]
+                properties:
+                  yaml: {type: string, description: "The configuration as YAML. Empty if the process was configured only with uReplicator's options."}
+        '401': {$ref: '#/components/responses/Unauthorized'}
   /api/v1/topics:
     get:
       operationId: listTopics

@@ -91,6 +91,9 @@ type Deps struct {
 	CommitCheckpoints func(context.Context)
 	// SyncPlanner is nil if the controller has no configuration file.
 	SyncPlanner SyncPlanner
+	// Config returns the effective configuration, as a value whose YAML encoding masks all secrets. It is nil if the
+	// process has no YAML configuration.
+	Config func() any
 	// Translator translates source offsets to target offsets. If it is nil, the endpoint is not registered.
 	Translator Translator
 	// Session returns the worker's current session, or "" while the worker is not a cluster member. Every

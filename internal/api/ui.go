@@ -2,8 +2,11 @@ package api
 
 import (
 	"embed"
+	"io"
 	"io/fs"
 	"net/http"
+
+	"github.com/causeway-mirror/causeway/docs"
 )
 
 //go:embed web
@@ -26,6 +29,11 @@ func ui() http.Handler {
 		w.Header().Set("Content-Security-Policy", uiContentPolicy)
 		w.Header().Set("Referrer-Policy", "no-referrer")
 		w.Header().Set("Cache-Control", "no-cache") // a cached UI from another release may not match this API
+		if r.URL.Path == "/ui/runbook.md" {
+			w.Header().Set("Content-Type", "text/markdown; charset=utf-8")
+			_, _ = io.WriteString(w, docs.Runbook) // the client may have disconnected
+			return
+		}
 		files.ServeHTTP(w, r)
 	})
 }
