@@ -96,7 +96,11 @@ const (
 // NewPeerTransport returns a transport for requests to the other processes of the cluster. It uses TLS for https
 // addresses. A peer's certificate must be signed by a CA in caFile, which is read for every new connection. If caFile
 // is empty, the system CAs are used. The caller must close idle connections on shutdown.
-func NewPeerTransport(caFile string) *http.Transport {
+func NewPeerTransport(caFile string) *http.Transport { return NewNamedPeerTransport(caFile, "") }
+
+// NewNamedPeerTransport is like NewPeerTransport, but verifies every certificate for the given DNS name. That is for
+// processes whose addresses are not known when their certificate is issued. An empty name means the host of the URL.
+func NewNamedPeerTransport(caFile, name string) *http.Transport {
 	dialer := &net.Dialer{Timeout: peerDialTimeout}
 	return &http.Transport{
 		DialContext: dialer.DialContext,
@@ -107,7 +111,7 @@ func NewPeerTransport(caFile string) *http.Transport {
 			}
 			ctx, cancel := context.WithTimeout(ctx, peerDialTimeout)
 			defer cancel()
-			secure := &tls.Dialer{NetDialer: dialer, Config: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}}
+			secure := &tls.Dialer{NetDialer: dialer, Config: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: name}}
 			return secure.DialContext(ctx, protocol, address)
 		},
 		MaxIdleConnsPerHost: peerMaxIdleConns, IdleConnTimeout: peerIdleTimeout,

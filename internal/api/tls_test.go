@@ -123,6 +123,21 @@ func TestPeerTransportReloadsCAFile(t *testing.T) {
 	require.ErrorContains(t, get(), "contains no PEM certificate")
 }
 
+func TestPeerCertificateIsVerifiedForThePeerName(t *testing.T) {
+	t.Parallel()
+	ca := testkit.NewAuthority(t)
+	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
+	dial := func(name string) error {
+		conn, err := NewNamedPeerTransport(ca.File, name).DialTLSContext(t.Context(), "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
+	require.NoError(t, dial("localhost"))
+	require.ErrorAs(t, dial("other.example.com"), &x509.HostnameError{})
+}
+
 func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)

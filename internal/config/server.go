@@ -20,7 +20,8 @@ import (
 
 // Server configures the HTTP server for the API, metrics and web UI.
 type Server struct {
-	Listen                   string         `yaml:"listen"` // the HOST:PORT to listen on; causeway standalone defaults to 127.0.0.1:8080
+	Listen                   string         `yaml:"listen"`    // the HOST:PORT to listen on; causeway standalone defaults to 127.0.0.1:8080
+	Advertise                string         `yaml:"advertise"` // the host name or IP address at which the other processes reach this one; defaults to the host of listen, or to the host name
 	TLS                      ServerTLS      `yaml:"tls"`
 	Auth                     ServerAuth     `yaml:"auth"`
 	ReadOnly                 bool           `yaml:"read_only"`                   // reject all write requests, even with a valid token
@@ -36,6 +37,7 @@ type ServerTLS struct {
 	CertFile string `yaml:"cert_file"` // the server certificate and its chain
 	KeyFile  string `yaml:"key_file"`  // the private key of the server certificate
 	CAFile   string `yaml:"ca_file"`   // the CA certificates that verify the other workers and controllers
+	PeerName string `yaml:"peer_name"` // the DNS name that the certificates of the other processes must have; defaults to the host that each one advertises
 }
 
 // Enabled reports whether TLS is configured.
@@ -60,6 +62,7 @@ func (f *File) ValidateServer() error {
 		AtLeastOne("server.max_connections", s.MaxConnections),
 		AtLeastOne("server.max_connections_per_address", s.MaxConnectionsPerAddress), Positive("server.idle_timeout", s.IdleTimeout),
 		ValidateHosts("server.allowed_hosts", s.AllowedHosts),
+		validateHost("server.advertise", s.Advertise), validateHost("server.tls.peer_name", s.TLS.PeerName),
 	}
 	if s.Auth.ProtectReads && s.Auth.TokenFile == "" {
 		errs = append(errs, InvalidValue("server.auth.protect_reads", "true", "requires server.auth.token_file"))
@@ -78,6 +81,14 @@ func ValidateHosts(key string, hosts []string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// validateHost checks an optional host name or IP address.
+func validateHost(key, host string) error {
+	if ip := net.ParseIP(host); host == "" || ip != nil && !ip.IsUnspecified() || ip == nil && plainName.MatchString(host) {
+		return nil
+	}
+	return InvalidValue(key, host, "must be the name or IP address of a host, without scheme and port")
 }
 
 // validateOverrides validates server.max_connections_of. A limit of 0 blocks an address.

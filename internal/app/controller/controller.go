@@ -62,7 +62,7 @@ func New(p *process.Process, f *config.File, deps Deps) (*Controller, error) {
 }
 
 func newController(p *process.Process, s *settings, deps Deps) (*Controller, error) {
-	c := &Controller{coordinator: deps.Coordinator, peers: api.NewPeerTransport(s.server.TLS.CAFile)}
+	c := &Controller{coordinator: deps.Coordinator, peers: api.NewNamedPeerTransport(s.server.TLS.CAFile, s.server.TLS.PeerName)}
 	p.OnClose(func() error { c.peers.CloseIdleConnections(); return nil })
 	cfg := s.controller
 	cfg.ResetError = deps.ResetError

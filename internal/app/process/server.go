@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"os"
@@ -28,7 +29,7 @@ func APIConfig(s config.Server) api.Config {
 
 // advertisedAddress returns the base URL that other processes use to reach this API. It uses the host in server.listen
 // if possible, because a TLS certificate is issued for a host name. If the API listens on a wildcard address, it uses
-// the given host name, which defaults to the name of this machine.
+// the given host name, which defaults to the name of this machine. server.advertise overrides both.
 func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	scheme := "http://"
 	if s.TLS.Enabled() {
@@ -47,7 +48,7 @@ func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
 	if host == "" {
 		host = machine()
 	}
-	return scheme + net.JoinHostPort(host, port)
+	return scheme + net.JoinHostPort(cmp.Or(s.Advertise, host), port)
 }
 
 // machine returns the host name of this machine.

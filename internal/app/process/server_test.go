@@ -45,4 +45,6 @@ func TestAdvertisedAddress(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, row.want, advertisedAddress(at, config.Server{Listen: row.listen, TLS: row.tls}, row.hostname))
 	}
+	everywhere := &net.TCPAddr{IP: net.IPv6unspecified, Port: 8080}
+	require.Equal(t, "http://[fd00::5]:8080", advertisedAddress(everywhere, config.Server{Listen: ":8080", Advertise: "fd00::5"}, "named"))
 }
