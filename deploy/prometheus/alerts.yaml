@@ -171,8 +171,9 @@ groups:
           summary: "Route {{ $labels.route }} has no leader controller. Assigned partitions are still mirrored, but a failed worker's partitions are not reassigned, and no changes can be made."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaynoleader
       - alert: CausewayWorkerLost
+        # Only a number of workers that lasted for 10 minutes counts, because a rolling upgrade briefly adds a worker.
         expr: >-
-          max by (route) (causeway_workers) < max by (route) (max_over_time(causeway_workers[1h]))
+          max by (route) (causeway_workers) < max_over_time(min_over_time((max by (route) (causeway_workers))[10m:1m])[1h:1m])
           and on (route) max by (route) (causeway_controller_leader) == 1
         for: 5m
         labels: {severity: warning}

@@ -239,6 +239,17 @@ tests:
           - {labels: '{alertname="CausewayPartitionUnmirrored"}', value: 1}
           - {labels: '{alertname="CausewayControllerTaskFails"}', value: 1}
 
+  - name: a rolling upgrade that starts each new worker first loses no worker
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="c1"}', values: "1x60"}
+      - {series: 'causeway_controller_leader{route="r",instance="c1"}', values: "1x60"}
+      - {series: 'causeway_workers{route="r",instance="c1"}', values: "3x20 4x3 3x35"}
+    promql_expr_test:
+      - eval_time: 45m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples: []
+
   - name: ZooKeeper is unreachable and there is no leader
     interval: 1m
     input_series:
