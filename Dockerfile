@@ -1,15 +1,39 @@
-# The image contains only the three programs. It has no shell, package manager or Go toolchain.
+# The image contains only the static programs and CA certificates. It has no base image, shell or package manager.
 #   docker build -t causeway . && docker run --rm -p 8080:8080 causeway
-FROM golang:1.26-bookworm AS build
+# `make image-buildah` replaces the stages programs and certificates with local directories, and pulls no image.
+
+# source compiles the programs. prebuilt takes them from the build context, such as linux/amd64/causeway.
+ARG PROGRAMS=source
+
+FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS toolchain
+
+FROM toolchain AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=dev
 ARG REVISION=unknown
-RUN make build VERSION="$VERSION" REVISION="$REVISION" && mkdir /state
+ARG TARGETARCH
+RUN GOARCH="$TARGETARCH" make build VERSION="$VERSION" REVISION="$REVISION"
 
-FROM gcr.io/distroless/static-debian12:nonroot
+FROM scratch AS source
+COPY --from=build /src/bin/causeway* /
+
+FROM scratch AS prebuilt
+ARG TARGETPLATFORM
+COPY $TARGETPLATFORM/causeway* /
+
+FROM $PROGRAMS AS programs
+
+FROM scratch AS certificates
+COPY --from=toolchain /etc/ssl/certs/ca-certificates.crt /
+
+# Without a shell, WORKDIR is the only instruction that creates an empty directory.
+FROM scratch AS directories
+WORKDIR /empty
+
+FROM scratch
 ARG VERSION=dev
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="causeway" \
@@ -18,9 +42,12 @@ LABEL org.opencontainers.image.title="causeway" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"
-COPY --from=build /src/bin/causeway /src/bin/causeway-worker /src/bin/causeway-controller /usr/local/bin/
+COPY --from=certificates /ca-certificates.crt /etc/ssl/certs/
+COPY --from=programs /causeway* /usr/local/bin/
+COPY --from=directories --chown=65532:65532 /empty /tmp
+ENV PATH=/usr/local/bin
 # Standalone mode stores its checkpoints here, in ./causeway-state. Mount a volume, or they are lost with the container.
-COPY --from=build --chown=65532:65532 /state /var/lib/causeway
+COPY --from=directories --chown=65532:65532 /empty /var/lib/causeway
 WORKDIR /var/lib/causeway
 USER 65532:65532
 EXPOSE 8080

@@ -3,6 +3,9 @@ GO       ?= go
 FUZZTIME ?= 30s
 CHAOS_FOR ?= 10m
 PKG      ?= ./...
+BUILDAH  ?= buildah
+CERTIFICATES ?= /etc/ssl/certs
+CAUSEWAY_KUBERNETES_HOME ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/causeway-kubernetes
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 REVISION ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 PROGRAM  := github.com/causeway-mirror/causeway/internal/app/program
@@ -17,7 +20,7 @@ RACED     = $(if $(filter ./...,$(PKG)),$(UNIT) ./test/kafkatest ./test/bench,$(
 BENCHED   = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help build ui ui-check demo test test-integration test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzz api-fuzzer bench bench-kafka dashboard chart-lint image clean
+.PHONY: help build ui ui-check demo test test-integration test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzz api-fuzzer bench bench-kafka dashboard chart-lint image image-buildah kubernetes clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -124,8 +127,17 @@ dashboard: ## regenerate the Grafana dashboard
 chart-lint: ## lint and render the Helm chart, and check it against golden files and the Kubernetes API types
 	cd test/chart && $(GO) test -shuffle=on ./...
 
+IMAGE_ARGS = --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t causeway:$(VERSION)
+
 image: ## build the container image causeway:VERSION (needs docker)
-	docker build --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t causeway:$(VERSION) .
+	docker build $(IMAGE_ARGS) .
+
+image-buildah: build ## build the same image from bin/ and this machine's CA certificates, without pulling any image
+	$(BUILDAH) build --format docker --pull-never --build-context programs=bin --build-context certificates=$(CERTIFICATES) $(IMAGE_ARGS) .
+
+kubernetes: ## install Kubernetes, etcd and Helm for test/kubernetes from conda-forge (needs micromamba)
+	[ -x $(CAUSEWAY_KUBERNETES_HOME)/bin/kube-apiserver ] || micromamba create -q -y -p $(CAUSEWAY_KUBERNETES_HOME) -c conda-forge \
+		kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-node=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16
 
 clean: ## remove build output (keeps the Kafka jars)
 	rm -rf bin

@@ -3,7 +3,7 @@ name: causeway
 description: Mirrors topics from one Kafka cluster to another, exactly once
 type: application
 version: 0.1.0
-appVersion: dev
+appVersion: "0.1.0"
 kubeVersion: ">=1.27.0-0"
 home: https://github.com/causeway-mirror/causeway
 sources: [https://github.com/causeway-mirror/causeway]

@@ -1,47 +1,64 @@
-# One release mirrors one route. See docs/deploy.md. values.schema.json validates these values.
+# See docs/deploy.md. values.schema.json validates these values, including every key of config.
 
+# run: one Deployment of `causeway run`, which keeps its state in Kafka.
 # cluster: controllers and workers, coordinated through ZooKeeper.
 # standalone: one process, with its checkpoints on a volume.
 # gateway: only the gateway, without a mirror.
-mode: cluster
+mode: run
+
+# The chart rejects an upgrade that would leave the checkpoints behind, such as a change of mode. The error names the
+# value to set here after you have moved the checkpoints (docs/migrate-state.md).
+stateMovedTo: ""
 
 nameOverride: ""
 fullnameOverride: ""
 clusterDomain: cluster.local
 
+# No image is published yet. Build one with `make image`, push it to your registry, and name it here.
 image:
-  repository: causeway # the name that `make image` builds; prefix it with your registry
+  repository: causeway
   tag: "" # defaults to the chart's appVersion
+  digest: "" # such as sha256:…; takes precedence over the tag
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The configuration file (docs/configuration.md). The chart sets worker.id, controller.id, worker.shutdown_timeout and
-# server.listen. It sets server.tls and server.auth if tls.secret and auth.secret are set, and offsets.dir in standalone
-# mode. Refer to the files of a Secret by their path under its mountPath.
+# The configuration file (docs/configuration.md). It needs either route, or clusters and routes. Without them the
+# release runs no pods. Refer to the files of a Secret by their path under its mountPath.
+#
+# The chart sets the IDs, coordination.backend, offsets.dir, worker.spill.dir, worker.shutdown_timeout, server.listen,
+# server.advertise, server.tls and server.auth. It also provides these defaults:
+# - coordination.name (coordination.cluster in cluster mode) is NAMESPACE-RELEASE.
+# - worker.memory is two thirds of worker.resources.limits.memory. More than three quarters is rejected.
 config:
-  route:
-    source: {name: source, bootstrap: ["source-kafka:9092"]}
-    target: {name: target, bootstrap: ["target-kafka:9092"]}
-    topics: {include: [".*"]}
-  worker: {memory: 256MiB}
-  # Without coordination.auth, any ZooKeeper client can change offsets and topics. ci/zookeeper-values.yaml sets auth and tls from a Secret.
-  coordination: {zookeeper: "zookeeper:2181", cluster: causeway}
+  # route:
+  #   source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
+  #   target: {name: dca1, bootstrap: ["kafka-b:9092"]}
+  #   topics: {include: ["orders"]}
+  # coordination: {zookeeper: "zookeeper:2181"} # only in cluster mode; ci/zookeeper-values.yaml adds auth and tls
   log: {format: json}
+
+# The pod that checks the configuration, for `helm test` and before an upgrade replaces running pods.
+check:
+  # connect runs `causeway check`, which needs both clusters. validate runs `causeway config validate`, which works
+  # during an outage. none skips the check.
+  beforeUpgrade: connect
+  resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
 
 # How long a worker or a gateway may drain during shutdown. Kubernetes kills the pod 15 seconds after that.
 shutdownTimeoutSeconds: 30
 
-controller:
+controller: # only in cluster mode
   replicas: 2 # one is the leader; the others are standbys
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
 
-worker: # standalone mode also uses worker.resources
+worker: # the pods that mirror; standalone mode uses only worker.resources
   replicas: 3
-  resources: {requests: {cpu: "1", memory: 384Mi}, limits: {memory: 384Mi}} # memory must exceed config.worker.memory
+  resources: {requests: {cpu: "1", memory: 384Mi}, limits: {memory: 384Mi}}
   # A spill volume for each worker. It must be larger than config.worker.spill.max_bytes. An empty size means no volume.
-  # The chart sets worker.spill.dir.
+  # With a volume, the pods of run mode form a StatefulSet, so that each keeps its ID and its spilled data.
   storage: {size: "", className: ""}
-  # Adds workers when the lag grows. It requires an adapter that provides the metric to Kubernetes as an external metric.
+  # Adds workers when the lag grows. It requires an adapter that provides the metric to Kubernetes as an external metric,
+  # with the labels namespace and helm_release that the ServiceMonitor adds.
   autoscaling:
     enabled: false
     minReplicas: 3
@@ -70,9 +87,11 @@ gateway:
   # ClusterIP or LoadBalancer. NodePort is not supported, because its ports would differ from the advertised ports.
   service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
   clients: [] # with networkPolicy: the peers that may use the gateway, in addition to the release's own pods
-  # Like the top-level secretMounts and extraEnv. The gateway faces external clients, so it does not get the mirror's secrets.
+  # Like the top-level values. The gateway faces external clients, so it does not get the mirror's secrets.
   secretMounts: []
   extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
 
 # Secrets with certificates, keys and passwords for Kafka and ZooKeeper, mounted as files. Updates take effect without
 # a restart, except for the ZooKeeper password.
@@ -83,14 +102,18 @@ secretMounts: []
 extraEnv: []
 #  - {name: KAFKA_USER, valueFrom: {secretKeyRef: {name: kafka-target, key: user}}}
 
-# The Secret with the bearer token that API writes require. Without a token, the API is read-only unless
-# config.server.read_only is false. It then also accepts only the host names of the chart's Services and those in
-# config.server.allowed_hosts, so add the host name of an Ingress there.
+# Other volumes, such as a CSI secret store or a ConfigMap with a topic mapping file.
+extraVolumes: []
+extraVolumeMounts: []
+
+# The Secret with the bearer token that API writes require. If secret is empty, the chart generates a token and keeps
+# it across upgrades. Name a Secret if you use `helm template` or Argo CD, which would generate a new token each time.
 # protectReads also requires the token for reads and metrics. The ServiceMonitor then sends the token.
 auth: {secret: "", key: token, protectReads: false}
 
-# HTTPS. The Secret contains tls.crt, tls.key and ca.crt. The certificate must cover the pod names and the Service names.
-tls: {secret: ""}
+# HTTPS. The Secret contains tls.crt, tls.key and ca.crt. The pods verify each other's certificate for peerName, which
+# defaults to the name of the Service, FULLNAME.NAMESPACE.svc.
+tls: {secret: "", peerName: ""}
 
 service: {type: ClusterIP, port: 8080, annotations: {}}
 
@@ -106,6 +129,7 @@ serviceMonitor:
   labels: {}
   tlsConfig: {} # required if tls.secret is set
 
+# The alerts and the dashboard select this release by the labels namespace and helm_release, which the ServiceMonitor adds.
 prometheusRule: {enabled: false, labels: {}}
 dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
 
@@ -117,4 +141,8 @@ podLabels: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}
+# The chart adds the labelSelector of each workload.
+topologySpreadConstraints:
+  - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
+  - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
 priorityClassName: ""

@@ -11,9 +11,11 @@ func TestAPISettingsFollowFromTheToken(t *testing.T) {
 	t.Parallel()
 	const service = "- mirror-causeway.mirrors.svc\n"
 	for text, want := range map[string]struct{ has, lacks []string }{
-		`{}`:                                     {has: []string{"read_only: true", service}},
-		`{config: {server: {read_only: false}}}`: {has: []string{"read_only: false", service}},
-		`{auth: {secret: s}}`:                    {lacks: []string{"read_only", "allowed_hosts", "protect_reads"}},
+		`{}`:                  {has: []string{"kind: Secret", "secretName: mirror-causeway-token", "token_file: "}, lacks: []string{"allowed_hosts"}},
+		`{auth: {secret: s}}`: {has: []string{"secretName: s,", "token_file: "}, lacks: []string{"kind: Secret", "protect_reads: true"}},
+		`{auth: {protectReads: true}, serviceMonitor: {enabled: true}}`: {
+			has: []string{"protect_reads: true", "credentials: {name: mirror-causeway-token, key: token}"},
+		},
 		`{auth: {secret: s}, config: {server: {allowed_hosts: [ingress.example.com]}}}`: {
 			has: []string{"- ingress.example.com\n", service},
 		},
@@ -35,6 +37,4 @@ func TestAPISettingsFollowFromTheToken(t *testing.T) {
 			require.NotContains(t, manifests, part, text)
 		}
 	}
-	_, err := render(t, map[string]any{"auth": map[string]any{"protectReads": true}})
-	require.ErrorContains(t, err, "auth.secret")
 }

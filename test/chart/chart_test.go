@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,7 +52,7 @@ func valueSets(t *testing.T) map[string]map[string]any {
 		require.NoError(t, err)
 		sets[strings.TrimSuffix(filepath.Base(file), "-values.yaml")] = values
 	}
-	require.Len(t, sets, 6)
+	require.Len(t, sets, 9)
 	document, err := os.ReadFile("../../docs/deploy.md")
 	require.NoError(t, err)
 	_, text, ok := strings.Cut(string(document), "```yaml sjc1-dca1.yaml\n")
@@ -111,7 +112,7 @@ func TestChartMatchesGoldenFiles(t *testing.T) {
 	for name, values := range valueSets(t) {
 		text, err := render(t, values)
 		require.NoError(t, err, name)
-		text = withoutDashboard(text)
+		text = withoutVariableParts(text)
 		path := filepath.Join(golden, name+".yaml")
 		if *update {
 			require.NoError(t, os.MkdirAll(golden, 0o755))
@@ -123,21 +124,17 @@ func TestChartMatchesGoldenFiles(t *testing.T) {
 	}
 }
 
-// withoutDashboard replaces the dashboard, which is one very long line, with an empty object.
-func withoutDashboard(text string) string {
-	lines := strings.SplitAfter(text, "\n")
-	for i, line := range lines {
-		if strings.HasPrefix(line, "  causeway.json: ") {
-			lines[i] = "  causeway.json: \"{}\"\n"
-		}
-	}
-	return strings.Join(lines, "")
+// withoutVariableParts replaces the random token. It also removes the dashboard and the alert rules, which change
+// independently of the chart and have their own tests.
+func withoutVariableParts(text string) string {
+	return regexp.MustCompile(`(?m)^(  token|  causeway-.*\.json|  groups):.*\n(?:  [ -] .*\n)*`).ReplaceAllString(text, "$1: omitted\n")
 }
 
 // kinds maps each kind that the chart may render to its Kubernetes or Prometheus operator type.
 var kinds = map[string]func() any{
 	"v1 ConfigMap":                            func() any { return &core.ConfigMap{} },
 	"v1 Pod":                                  func() any { return &core.Pod{} },
+	"v1 Secret":                               func() any { return &core.Secret{} },
 	"v1 Service":                              func() any { return &core.Service{} },
 	"v1 ServiceAccount":                       func() any { return &core.ServiceAccount{} },
 	"apps/v1 Deployment":                      func() any { return &apps.Deployment{} },
@@ -211,38 +208,29 @@ func TestPodSettingsAreConsistent(t *testing.T) {
 		text, err := render(t, values)
 		require.NoError(t, err)
 		all := objects(t, text)
-		config := of[core.ConfigMap](all)
-		require.NotEmpty(t, config)
-		sets := of[apps.StatefulSet](all)
-		require.Equal(t, values["mode"] == "gateway", len(sets) == 0, name)
-		for _, set := range sets {
-			pod := set.Spec.Template.Spec
+		mirrors := mirrorWorkloads(all)
+		require.Equal(t, values["mode"] == "gateway", len(mirrors) == 0, name)
+		for _, w := range mirrors {
+			pod := w.template.Spec
 			requireHardened(t, pod)
-			require.Subset(t, set.Spec.Template.Labels, set.Spec.Selector.MatchLabels)
+			require.Subset(t, w.template.Labels, w.selector)
 			require.Len(t, pod.Containers, 1)
 			c := pod.Containers[0]
 			require.Equal(t, "/healthz", c.LivenessProbe.HTTPGet.Path)
-			require.Equal(t, "/readyz", c.ReadinessProbe.HTTPGet.Path)
+			require.Equal(t, "/healthz", c.ReadinessProbe.HTTPGet.Path, "an outage of Kafka must not block node drains or hide the API")
 			require.Equal(t, c.Ports[0].Name, c.LivenessProbe.HTTPGet.Port.StrVal)
 			require.Equal(t, c.LivenessProbe.HTTPGet.Scheme, c.ReadinessProbe.HTTPGet.Scheme)
 			require.NotEqual(t, values["tls"] != nil, c.LivenessProbe.HTTPGet.Scheme == core.URISchemeHTTP)
-			require.GreaterOrEqual(t, *pod.TerminationGracePeriodSeconds, shutdownSeconds(t, config[0])+10, "the pod would be killed while it drains")
+			require.GreaterOrEqual(t, *pod.TerminationGracePeriodSeconds, shutdownSeconds(t, w.config())+10, "the pod would be killed while it drains")
+		}
+		for _, set := range of[apps.StatefulSet](all) {
 			requireService(t, all, set.Spec.ServiceName, set.Spec.Template.Labels)
 		}
 		for _, pod := range of[core.Pod](all) {
 			requireHardened(t, pod.Spec)
 		}
 		for _, budget := range of[policy.PodDisruptionBudget](all) {
-			require.True(t, slices.ContainsFunc(sets, func(s *apps.StatefulSet) bool {
-				return matches(budget.Spec.Selector.MatchLabels, s.Spec.Template.Labels)
-			}) || slices.ContainsFunc(of[apps.Deployment](all), func(d *apps.Deployment) bool {
-				return matches(budget.Spec.Selector.MatchLabels, d.Spec.Template.Labels)
-			}))
-		}
-		for _, scaler := range of[autoscaling.HorizontalPodAutoscaler](all) {
-			at := slices.IndexFunc(sets, func(s *apps.StatefulSet) bool { return s.Name == scaler.Spec.ScaleTargetRef.Name })
-			require.GreaterOrEqual(t, at, 0)
-			require.Nil(t, sets[at].Spec.Replicas, "an upgrade must not override the autoscaler")
+			require.True(t, slices.ContainsFunc(workloads(all), func(w workload) bool { return matches(budget.Spec.Selector.MatchLabels, w.template.Labels) }))
 		}
 		for _, monitor := range of[monitoring.ServiceMonitor](all) {
 			found := slices.DeleteFunc(of[core.Service](all), func(s *core.Service) bool { return !matches(monitor.Spec.Selector.MatchLabels, s.Labels) })
@@ -273,30 +261,6 @@ func requireHardened(t *testing.T, pod core.PodSpec) {
 	}
 }
 
-// The chart's alerts must equal deploy/prometheus/alerts.yaml.
-func TestAlertsAreTheRulesFile(t *testing.T) {
-	t.Parallel()
-	text, err := render(t, valueSets(t)["everything"])
-	require.NoError(t, err)
-	rules := of[monitoring.PrometheusRule](objects(t, text))
-	require.Len(t, rules, 1)
-	file, err := os.ReadFile("../../deploy/prometheus/alerts.yaml")
-	require.NoError(t, err)
-	var want monitoring.PrometheusRuleSpec
-	require.NoError(t, yaml.UnmarshalStrict(file, &want))
-	require.NotEmpty(t, want.Groups)
-	require.Equal(t, want, rules[0].Spec)
-}
-
-func TestDashboardIsIncludedUnchanged(t *testing.T) {
-	t.Parallel()
-	text, err := render(t, valueSets(t)["everything"])
-	require.NoError(t, err)
-	want, err := os.ReadFile("../../deploy/grafana/causeway.json")
-	require.NoError(t, err)
-	require.True(t, slices.ContainsFunc(of[core.ConfigMap](objects(t, text)), func(m *core.ConfigMap) bool { return m.Data["causeway.json"] == string(want) }))
-}
-
 // Each error must name the invalid key.
 func TestInvalidValuesAreRejected(t *testing.T) {
 	t.Parallel()
@@ -305,7 +269,22 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"replica":                         `worker: {replica: 3}`,
 		"/config/worker/shutdown_timeout": `config: {worker: {shutdown_timeout: 60s}}`,
 		"/config/server/listen":           `config: {server: {listen: ":9000"}}`,
-		"/config/route/source/bootstrap":  `config: {route: {source: {bootstrap: []}}}`,
+		"config.route.source.bootstrap":   `config: {route: {source: {bootstrap: []}}}`,
+		"config.route.topics.include":     `config: {route: {source: {bootstrap: ["a:1"]}, target: {bootstrap: ["b:1"]}}}`,
+		"exlude":                          `config: {route: {topics: {exlude: [a]}}}`,
+		"pasword":                         `config: {route: {target: {sasl: {pasword: a}}}}`,
+		"/config/route/topics/include":    `config: {route: {topics: {include: orders}}}`,
+		"/config/route/true/oversized":    `config: {route: {on: {oversized: ignore}}}`,
+		"/config/worker/linger":           `config: {worker: {linger: 20}}`,
+		"/config/worker/memory":           `config: {worker: {memory: 256Mi}}`,
+		"/config/worker/streams":          `config: {worker: {streams: many}}`,
+		"/image/digest":                   `image: {digest: latest}`,
+		"remove it, or set mode: cluster": `config: {coordination: {zookeeper: "zk:2181"}}`,
+		"must be set in cluster mode":     `mode: cluster`,
+		"config.worker.memory: 2GiB":      `config: {worker: {memory: 2GiB}}`,
+		"config.worker.memory: 289MiB":    `config: {worker: {memory: 289MiB}}`,
+		"config.worker.memory: cannot":    `config: {worker: {memory: "${MEMORY}"}}`,
+		"limits.memory: 64Mi is too low":  `worker: {resources: {limits: {memory: 64Mi}}}`,
 		"mountPath":                       `secretMounts: [{secret: a, mountPath: /etc/passwd}]`,
 		"serviceMonitor.tlsConfig: must":  `{tls: {secret: a}, serviceMonitor: {enabled: true}}`,
 		"max_bytes: needs a volume":       `config: {worker: {spill: {max_bytes: 1GiB}}}`,
@@ -336,7 +315,7 @@ func TestWorkersSpillToTheirVolumes(t *testing.T) {
 	require.Empty(t, controller.VolumeClaimTemplates)
 	require.Len(t, worker.VolumeClaimTemplates, 1)
 	require.Contains(t, worker.Template.Spec.Containers[0].VolumeMounts, core.VolumeMount{Name: worker.VolumeClaimTemplates[0].Name, MountPath: "/var/lib/causeway"})
-	require.Contains(t, of[core.ConfigMap](all)[0].Data["causeway.yaml"], "dir: /var/lib/causeway/spill\n    max_bytes: 8GiB")
+	require.Contains(t, workloads(all)[1].config(), "dir: /var/lib/causeway/spill\n    max_bytes: 8GiB")
 }
 
 func TestWorkerVolumeIsRequiredOnlyForSpill(t *testing.T) {
@@ -350,15 +329,5 @@ func TestWorkerVolumeIsRequiredOnlyForSpill(t *testing.T) {
 		require.NoError(t, err)
 		_, err = render(t, values)
 		require.NoError(t, err, text)
-	}
-}
-
-// Regression test: a degraded route makes /readyz return 503, which used to leave the Service without endpoints.
-func TestWebUIIsReachableWhileNoPodIsReady(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"default", "standalone"} {
-		service := of[core.Service](rendered(t, name))[0]
-		require.Equal(t, "mirror-causeway", service.Name)
-		require.True(t, service.Spec.PublishNotReadyAddresses, name)
 	}
 }

@@ -48,7 +48,7 @@ func TestGatewayIsIsolatedFromTheMirror(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"gateway-tls", "gateway-upstream"}, secrets)
-	require.Len(t, pod.Containers[0].Env, 1)
+	require.Len(t, pod.Containers[0].Env, 2)
 	for _, port := range pod.Containers[0].Ports {
 		require.NotEqual(t, "http", port.Name, "the mirror's ServiceMonitor would scrape it with TLS and report it as down")
 	}
@@ -59,9 +59,11 @@ func TestGatewayModeHasNoMirrorChecksOrAlerts(t *testing.T) {
 	all := rendered(t, "gateway")
 	require.Empty(t, of[core.Pod](all), "there is no route to check")
 	alerts := map[string]string{}
-	for _, rule := range of[monitoring.PrometheusRule](all)[0].Spec.Groups[0].Rules {
-		alerts[rule.Alert] = rule.Expr.String()
+	for _, group := range of[monitoring.PrometheusRule](all)[0].Spec.Groups {
+		for _, rule := range group.Rules {
+			alerts[rule.Alert] = rule.Expr.String()
+		}
 	}
 	require.Len(t, alerts, 3)
-	require.Equal(t, "absent(causeway_gateway_brokers)", alerts["CausewayAbsent"])
+	require.Equal(t, "absent(causeway_gateway_brokers{"+scope+"})", alerts["CausewayAbsent"])
 }

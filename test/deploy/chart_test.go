@@ -1,6 +1,7 @@
 package deploy_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,18 +24,15 @@ import (
 
 // manifest holds the fields of a rendered manifest that these tests need.
 type manifest struct {
-	Kind string
-	Data map[string]string
-	Spec podSpec
-}
-
-type podSpec struct {
-	Containers []struct {
-		Name    string
-		Command []string
-		Env     []struct{ Name string }
+	Metadata struct{ Annotations map[string]string }
+	Spec     struct {
+		Containers []struct {
+			Name    string
+			Command []string
+			Env     []struct{ Name string }
+		}
+		Template *manifest
 	}
-	Template struct{ Spec *podSpec }
 }
 
 // renderedChart holds the chart's output for one set of Helm values: the mirror's and the gateway's configuration
@@ -57,19 +55,15 @@ func newRenderedChart(t *testing.T, values string) renderedChart {
 			break
 		}
 		require.NoError(t, err)
-		if text := m.Data["causeway.yaml"]; text != "" {
-			c.config = text
-		}
-		if text := m.Data["gateway.yaml"]; text != "" {
-			c.gateway = text
-		}
-		pod := &m.Spec
-		if pod.Template.Spec != nil {
-			pod = pod.Template.Spec
-		}
-		for _, container := range pod.Containers {
-			require.Equal(t, "POD_NAME", container.Env[0].Name)
+		pod := cmp.Or(m.Spec.Template, &m)
+		for _, container := range pod.Spec.Containers {
+			require.Equal(t, []struct{ Name string }{{"POD_NAME"}, {"POD_IP"}}, container.Env[:2])
 			c.commands[container.Name] = container.Command
+			if text := pod.Metadata.Annotations["causeway.io/config"]; container.Name == "gateway" {
+				c.gateway = text
+			} else {
+				c.config = text
+			}
 		}
 	}
 	require.NotEmpty(t, c.config+c.gateway)
@@ -79,10 +73,10 @@ func newRenderedChart(t *testing.T, values string) renderedChart {
 // localHost returns the path and address replacements needed to run a pod's command on this machine.
 func (c renderedChart) localHost(t *testing.T, l *lab, pod string, more ...string) host {
 	t.Helper()
-	more = append(more, "source-kafka:9092", l.source.Bootstrap()[0], "kafka-a:9092", l.source.Bootstrap()[0],
-		"target-kafka:9092", l.target.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0], "listen: :8080", `listen: ":8080"`)
+	more = append(more, "kafka-a:9092", l.source.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0], "listen: :8080", `listen: ":8080"`,
+		"/etc/causeway/auth/token", write(t, t.TempDir(), "token", "s3cret"), "- orders", "- "+l.topic, "mirrors-mirror", l.topic)
 	h := l.localHost(t, strings.NewReplacer(more...).Replace(c.config))
-	h.environ["POD_NAME"] = pod
+	h.environ["POD_NAME"], h.environ["POD_IP"] = pod, "127.0.0.1"
 	return h
 }
 
@@ -95,26 +89,30 @@ func (h host) run(t *testing.T, line []string) string {
 	return string(out)
 }
 
-// The test runs the commands of the chart's pods in cluster mode and in standalone mode: first the `helm test` check,
+// The test runs the commands of the chart's pods in each mode: first the `helm test` check,
 // then the mirror.
 func TestChartCommandsMirrorRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	cluster, together := newRenderedChart(t, "default"), newLab(t, "charted")
+	cluster, together := newRenderedChart(t, "cluster"), newLab(t, "charted")
 	require.ElementsMatch(t, []string{"check", "controller", "worker"}, slices.Collect(maps.Keys(cluster.commands)))
-	only := []string{`- .*`, "- charted", "cluster: causeway", "cluster: charted"}
-	output := cluster.localHost(t, together, "check-0", only...).run(t, cluster.commands["check"])
+	output := cluster.localHost(t, together, "check-0").run(t, cluster.commands["check"])
 	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(output, -1), 2, output)
-	require.Equal(t, 2, strings.Count(output, "warning  coordination.auth "), "the default values leave ZooKeeper open")
+	require.Equal(t, 2, strings.Count(output, "warning  coordination.auth "), "these values leave ZooKeeper open")
 	for _, name := range []string{"controller", "worker"} {
-		start(t, name, cluster.localHost(t, together, name+"-0", only...).command(t, cluster.commands[name])...)
+		start(t, name, cluster.localHost(t, together, name+"-0").command(t, cluster.commands[name])...)
 	}
 
 	single, alone := newRenderedChart(t, "standalone"), newLab(t, "charted-alone")
 	require.ElementsMatch(t, []string{"check", "standalone"}, slices.Collect(maps.Keys(single.commands)))
-	only = []string{"- orders", "- charted-alone", "/var/lib/causeway/", t.TempDir() + "/"}
+	only := []string{"/var/lib/causeway/", t.TempDir() + "/"}
 	require.NotRegexp(t, `(?m)^(warning|error) `, single.localHost(t, alone, "check-0", only...).run(t, single.commands["check"]))
 	start(t, "standalone", single.localHost(t, alone, "standalone-0", only...).command(t, single.commands["standalone"])...)
+
+	deployment, onKafka := newRenderedChart(t, "run"), newLab(t, "charted-run")
+	deployment.localHost(t, onKafka, "check-0").run(t, deployment.commands["check"])
+	start(t, "run", deployment.localHost(t, onKafka, "run-0").command(t, deployment.commands["run"])...)
+	onKafka.requireMirrored(t)
 	together.requireMirrored(t)
 	alone.requireMirrored(t)
 }
@@ -156,7 +154,7 @@ func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 	t.Parallel()
 	c, l, volume := newRenderedChart(t, "spill"), newLab(t, "charted-spill"), t.TempDir()
 	pod := func(name, dir string) host {
-		return c.localHost(t, l, name+"-0", "- .*", "- "+l.topic, "cluster: causeway", "cluster: "+l.topic, "/var/lib/causeway", dir)
+		return c.localHost(t, l, name+"-0", "/var/lib/causeway", dir)
 	}
 	absent := filepath.Join(t.TempDir(), "absent")
 	pod("check", absent).run(t, c.commands["check"])
@@ -168,12 +166,12 @@ func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 	require.DirExists(t, filepath.Join(volume, "spill"))
 }
 
-// A pod that is not ready still serves the web UI, which is why the Service includes such pods.
-func TestChartUnreadyPodServesTheWebUI(t *testing.T) {
+// A pod that cannot reach Kafka passes its probes, and still serves the web UI.
+func TestChartPodServesTheWebUIDuringAnOutage(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	c, l := newRenderedChart(t, "standalone"), newLab(t, "charted-unready")
-	h := c.localHost(t, l, "standalone-0", "kafka-b:9092", "127.0.0.1:1", "- orders", "- "+l.topic, "/var/lib/causeway", t.TempDir())
+	h := c.localHost(t, l, "standalone-0", "kafka-b:9092", "127.0.0.1:1", "/var/lib/causeway", t.TempDir())
 	start(t, "standalone", h.command(t, c.commands["standalone"])...)
 	api := h.environ["CAUSEWAY_API"]
 	eventually(t, "/readyz reports the unreachable target", func() bool {

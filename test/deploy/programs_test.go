@@ -67,9 +67,7 @@ func TestImageStartsADemo(t *testing.T) {
 	t.Parallel()
 	image := dockerfile(t)
 	require.Equal(t, [][]string{{"65532:65532"}}, image["USER"], "runAsNonRoot in Kubernetes requires a numeric, non-root user")
-	for _, program := range programs(t) {
-		require.Contains(t, image["COPY"][0], "/src/bin/"+program)
-	}
+	require.Contains(t, image["COPY"], []string{"--from=programs", "/causeway*", installed}, "the image must have every program")
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	api := "http://" + kafkad.Loopback(ports[0])

@@ -1,6 +1,7 @@
 # Cluster mode with every feature enabled: TLS to Kafka and for the API, a token, alerts, the dashboard and autoscaling.
+mode: cluster
 fullnameOverride: sjc1-dca1
-image: {repository: registry.example.com/causeway, tag: "1.2.3"}
+image: {repository: registry.example.com/causeway, tag: "1.2.3", digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}
 imagePullSecrets: [{name: registry}]
 config:
   route:
@@ -23,13 +24,15 @@ config:
 shutdownTimeoutSeconds: 120
 controller: {replicas: 3}
 worker:
-  resources: {requests: {cpu: "2", memory: 1280Mi}, limits: {memory: 1280Mi}}
+  resources: {requests: {cpu: "2", memory: 1536Mi}, limits: {memory: 1536Mi}}
   autoscaling: {enabled: true, minReplicas: 4, maxReplicas: 20, lagPerWorker: "500000"}
 secretMounts:
   - {secret: kafka-source, mountPath: /etc/causeway/source}
   - {secret: kafka-target, mountPath: /etc/causeway/target}
 extraEnv:
   - {name: KAFKA_USER, valueFrom: {secretKeyRef: {name: kafka-source, key: user}}}
+extraVolumes: [{name: vault, csi: {driver: secrets-store.csi.k8s.io, readOnly: true, volumeAttributes: {secretProviderClass: kafka}}}]
+extraVolumeMounts: [{name: vault, mountPath: /etc/causeway/vault, readOnly: true}]
 auth: {secret: causeway-token, protectReads: true}
 tls: {secret: causeway-tls}
 service: {type: LoadBalancer, port: 443, annotations: {example.com/internal: "true"}}

@@ -1,5 +1,11 @@
 # Cluster mode in which each worker spills to its own volume during an outage of the target.
+mode: cluster
 config:
+  route:
+    source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
+    target: {name: dca1, bootstrap: ["kafka-b:9092"]}
+    topics: {include: ["orders"]}
+  coordination: {zookeeper: "zookeeper:2181"}
   worker: {spill: {max_bytes: 8GiB}}
 worker:
   storage: {size: 10Gi, className: fast}

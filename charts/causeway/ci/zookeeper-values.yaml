@@ -1,5 +1,10 @@
 # A cluster on a secured ZooKeeper. The Secret has the keys password, ca.crt, tls.crt and tls.key.
+mode: cluster
 config:
+  route:
+    source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
+    target: {name: dca1, bootstrap: ["kafka-b:9092"]}
+    topics: {include: ["orders"]}
   coordination:
     zookeeper: "zk-0.zk:2281,zk-1.zk:2281/mirrors"
     auth: {username: causeway, password_file: /etc/causeway/zookeeper/password}

@@ -53,20 +53,3 @@ app.kubernetes.io/component: gateway
 {{- end -}}
 {{- toYaml (mergeOverwrite (deepCopy $g.config) $own) -}}
 {{- end -}}
-
-{{- /* The alerts for gateway mode. Unchanged, CausewayAbsent would always fire, because there is no mirror process. */ -}}
-{{- define "causeway.gateway.alerts" -}}
-{{- $rules := list -}}
-{{- range (.Files.Get "files/alerts.yaml" | fromYaml).groups -}}
-{{- range .rules -}}
-{{- if eq .alert "CausewayAbsent" -}}
-{{- $_ := set . "expr" "absent(causeway_gateway_brokers)" -}}
-{{- $_ := set .annotations "summary" "Prometheus has no metrics from any gateway. Either the gateways are down or scraping is broken." -}}
-{{- end -}}
-{{- if has .alert (list "CausewayDown" "CausewayAbsent" "CausewayRestarts") -}}
-{{- $rules = append $rules . -}}
-{{- end -}}
-{{- end -}}
-{{- end -}}
-{{- toYaml (dict "groups" (list (dict "name" "causeway-gateway" "rules" $rules))) -}}
-{{- end -}}

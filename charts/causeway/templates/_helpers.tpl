@@ -38,46 +38,17 @@ default
 {{- end -}}
 {{- end -}}
 
-{{- /* The configuration file: the user's values, overridden by the settings that the chart controls. */ -}}
-{{- define "causeway.config" -}}
-{{- $config := deepCopy .Values.config -}}
-{{- $worker := dict "id" "${POD_NAME}" "shutdown_timeout" (printf "%ds" (int .Values.shutdownTimeoutSeconds)) -}}
-{{- $server := dict "listen" ":8080" -}}
-{{- if .Values.tls.secret -}}
-{{- $_ := set $server "tls" (dict "cert_file" "/etc/causeway/tls/tls.crt" "key_file" "/etc/causeway/tls/tls.key" "ca_file" "/etc/causeway/tls/ca.crt") -}}
+{{- /* The name of the Secret with the API token. */ -}}
+{{- define "causeway.tokenSecret" -}}
+{{- .Values.auth.secret | default (printf "%s-token" (include "causeway.fullname" .)) -}}
 {{- end -}}
-{{- if .Values.auth.secret -}}
-{{- $_ := set $server "auth" (dict "token_file" "/etc/causeway/auth/token") -}}
-{{- if .Values.auth.protectReads -}}
-{{- $_ := set $server.auth "protect_reads" true -}}
-{{- end -}}
-{{- else if .Values.auth.protectReads -}}
-{{- fail "auth.protectReads: requires auth.secret" -}}
-{{- else if not (hasKey ($config.server | default dict) "read_only") -}}
-{{- $_ := set $server "read_only" true -}}
-{{- end -}}
-{{- $hosts := ($config.server | default dict).allowed_hosts | default list -}}
-{{- if or $hosts (not .Values.auth.secret) -}}
-{{- $name := include "causeway.fullname" . -}}
-{{- $namespace := printf ".%s" .Release.Namespace -}}
-{{- range list "" $namespace (printf "%s.svc" $namespace) (printf "%s.svc.%s" $namespace .Values.clusterDomain) -}}
-{{- $hosts = concat $hosts (list (print $name .) (print $name "-peers" .) (print "*." $name "-peers" .)) -}}
-{{- end -}}
-{{- $_ := set $server "allowed_hosts" $hosts -}}
-{{- end -}}
-{{- $own := dict "worker" $worker "server" $server -}}
-{{- if eq .Values.mode "standalone" -}}
-{{- $_ := unset $config "coordination" -}}
-{{- $_ := set $own "offsets" (dict "store" "file" "dir" "/var/lib/causeway/state") -}}
-{{- else -}}
-{{- $_ := set $own "controller" (dict "id" "${POD_NAME}") -}}
-{{- if .Values.worker.storage.size -}}
-{{- $_ := set $worker "spill" (dict "dir" "/var/lib/causeway/spill") -}}
-{{- else if not (regexMatch "^0+ *[A-Za-z]*$" (dig "worker" "spill" "max_bytes" 0 $config | default 0 | toString)) -}}
-{{- fail "config.worker.spill.max_bytes: needs a volume, because the root file system is read-only; set worker.storage.size to more than max_bytes" -}}
-{{- end -}}
-{{- end -}}
-{{- toYaml (mergeOverwrite $config $own) -}}
+
+{{- /* The component whose pods mirror partitions. */ -}}
+{{- define "causeway.workers" -}}{{ ternary "worker" .Values.mode (eq .Values.mode "cluster") }}{{- end -}}
+
+{{- /* Only the pods of run mode without a volume are interchangeable. The others need a stable name as their ID. */ -}}
+{{- define "causeway.kind" -}}
+{{- ternary "Deployment" "StatefulSet" (and (eq .Values.mode "run") (not .Values.worker.storage.size)) -}}
 {{- end -}}
 
 {{- define "causeway.scheme" -}}{{ ternary "HTTPS" "HTTP" (ne .Values.tls.secret "") }}{{- end -}}
@@ -108,18 +79,38 @@ affinity: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
+{{- /* Arguments: root and component. */ -}}
+{{- define "causeway.spread" -}}
+{{- $labels := set (include "causeway.selector" .root | fromYaml) "app.kubernetes.io/component" .component -}}
+topologySpreadConstraints:
+  {{- range .root.Values.topologySpreadConstraints }}
+  - {{ merge (deepCopy .) (dict "labelSelector" (dict "matchLabels" $labels)) | toJson }}
+  {{- end }}
+{{- end -}}
+
+{{- /*
+Each pod has its configuration file in an annotation. With a shared ConfigMap, an old pod that restarts would read
+the file of a failed upgrade.
+*/ -}}
+{{- define "causeway.configVolume" -}}
+- name: config
+  downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+{{- end -}}
+
+{{- /* With the argument placeholderToken, the token file has a random value that no process accepts. */ -}}
 {{- define "causeway.volumes" -}}
 volumes:
-  - name: config
-    configMap: {name: {{ include "causeway.fullname" . }}}
+  {{- include "causeway.configVolume" . | nindent 2 }}
   {{- with .Values.tls.secret }}
   - name: tls
     secret: {secretName: {{ . }}, defaultMode: 0440}
   {{- end }}
-  {{- with .Values.auth.secret }}
   - name: auth
-    secret: {secretName: {{ . }}, defaultMode: 0440, items: [{key: {{ $.Values.auth.key }}, path: token}]}
-  {{- end }}
+    {{- if .placeholderToken }}
+    downwardAPI: {items: [{path: token, fieldRef: {fieldPath: metadata.uid}}]}
+    {{- else }}
+    secret: {secretName: {{ include "causeway.tokenSecret" . }}, defaultMode: 0440, items: [{key: {{ .Values.auth.key }}, path: token}]}
+    {{- end }}
   {{- range $i, $mount := .Values.secretMounts }}
   - name: secret-{{ $i }}
     secret: {secretName: {{ $mount.secret }}, defaultMode: 0440}
@@ -128,10 +119,13 @@ volumes:
   - name: identity
     projected: {sources: [{serviceAccountToken: {audience: {{ quote . }}, path: token}}]}
   {{- end }}
+  {{- with .Values.extraVolumes }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end -}}
 
 {{- define "causeway.containerSettings" -}}
-image: "{{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}"
+image: "{{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:
   allowPrivilegeEscalation: false
@@ -144,24 +138,27 @@ securityContext:
 env:
   - name: POD_NAME
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
+  - name: POD_IP
+    valueFrom: {fieldRef: {fieldPath: status.podIP}}
   {{- with . }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end -}}
 
 {{- define "causeway.mounts" -}}
-- {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+- {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
 {{- if .Values.tls.secret }}
 - {name: tls, mountPath: /etc/causeway/tls, readOnly: true}
 {{- end }}
-{{- if .Values.auth.secret }}
 - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
-{{- end }}
 {{- range $i, $mount := .Values.secretMounts }}
 - {name: secret-{{ $i }}, mountPath: {{ $mount.mountPath }}, readOnly: true}
 {{- end }}
 {{- if .Values.serviceAccount.tokenAudience }}
 - {name: identity, mountPath: /var/run/secrets/causeway, readOnly: true}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
 {{- end }}
 {{- end -}}
 
@@ -173,15 +170,17 @@ env:
   command: {{ toJson .command }}
   ports:
     - {name: http, containerPort: 8080}
-  # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
   livenessProbe:
     httpGet: {path: /healthz, port: http, scheme: {{ include "causeway.scheme" .root }}}
     initialDelaySeconds: 10
     periodSeconds: 10
     timeoutSeconds: 5
     failureThreshold: 6
+  # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
+  # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
   readinessProbe:
-    httpGet: {path: /readyz, port: http, scheme: {{ include "causeway.scheme" .root }}}
+    httpGet: {path: /healthz, port: http, scheme: {{ include "causeway.scheme" .root }}}
+    initialDelaySeconds: 10
     periodSeconds: 5
     timeoutSeconds: 5
   {{- with .resources }}
@@ -194,22 +193,29 @@ env:
     {{- end }}
 {{- end -}}
 
-{{- /* A StatefulSet gives stable pod names, which are used as the worker and controller IDs. */ -}}
-{{- define "causeway.statefulSet" -}}
+{{- /* A Deployment or StatefulSet. Arguments: those of causeway.server, replicas and, optionally, scaled. */ -}}
+{{- define "causeway.workload" -}}
 {{- $root := .root -}}
+{{- $kind := include "causeway.kind" $root -}}
 apiVersion: apps/v1
-kind: StatefulSet
+kind: {{ $kind }}
 metadata:
   name: {{ include "causeway.fullname" $root }}-{{ .component }}
   labels:
     {{- include "causeway.labels" $root | nindent 4 }}
     app.kubernetes.io/component: {{ .component }}
 spec:
-  {{- if not .scaled }}
+  {{- if not (include "causeway.configured" $root) }}
+  replicas: 0
+  {{- else if not .scaled }}
   replicas: {{ .replicas }}
   {{- end }}
+  {{- if eq $kind "Deployment" }}
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  {{- else }}
   serviceName: {{ include "causeway.fullname" $root }}-peers
   podManagementPolicy: Parallel
+  {{- end }}
   selector:
     matchLabels:
       {{- include "causeway.selector" $root | nindent 6 }}
@@ -223,7 +229,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        checksum/config: {{ include "causeway.config" $root | sha256sum }}
+        causeway.io/config: |
+          {{- include "causeway.config" $root | nindent 10 }}
         {{- with $root.Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -232,17 +239,7 @@ spec:
       {{- include "causeway.podSettings" $root | nindent 6 }}
       {{- include "causeway.volumes" $root | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $root.Values.shutdownTimeoutSeconds 15 }}
-      # Controllers and workers reach each other by pod name.
-      dnsConfig:
-        searches: ["{{ include "causeway.fullname" $root }}-peers.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}"]
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              {{- include "causeway.selector" $root | nindent 14 }}
-              app.kubernetes.io/component: {{ .component }}
+      {{- include "causeway.spread" . | nindent 6 }}
       containers:
         {{- include "causeway.server" . | nindent 8 }}
   {{- if (.storage).size }}

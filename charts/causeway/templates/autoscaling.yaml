@@ -1,17 +1,21 @@
-{{- if and .Values.worker.autoscaling.enabled (eq .Values.mode "cluster") }}
+{{- if and .Values.worker.autoscaling.enabled (has .Values.mode (list "run" "cluster")) }}
+{{- $name := printf "%s-%s" (include "causeway.fullname" .) (include "causeway.workers" .) }}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
-  name: {{ include "causeway.fullname" . }}-worker
+  name: {{ $name }}
   labels: {{- include "causeway.labels" . | nindent 4 }}
 spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: {{ include "causeway.fullname" . }}-worker}
+  scaleTargetRef: {apiVersion: apps/v1, kind: {{ include "causeway.kind" . }}, name: {{ $name }}}
   minReplicas: {{ .Values.worker.autoscaling.minReplicas }}
   maxReplicas: {{ .Values.worker.autoscaling.maxReplicas }}
   metrics:
     - type: External
       external:
-        metric: {name: {{ .Values.worker.autoscaling.metric }}}
+        metric:
+          name: {{ .Values.worker.autoscaling.metric }}
+          selector:
+            matchLabels: {{- include "causeway.releaseLabels" . | nindent 14 }}
         target: {type: AverageValue, averageValue: {{ .Values.worker.autoscaling.lagPerWorker | quote }}}
   behavior:
     # Every scaling step moves partitions, so scale up only for sustained lag, and scale down slowly.

@@ -1,5 +1,5 @@
 {{- if .Values.podDisruptionBudget.enabled }}
-{{- $components := ternary (list "controller" "worker") (list) (eq .Values.mode "cluster") }}
+{{- $components := get (dict "run" (list "run") "cluster" (list "controller" "worker")) .Values.mode | default list }}
 {{- if include "causeway.gateway.on" . }}
 {{- $components = append $components "gateway" }}
 {{- end }}
@@ -12,6 +12,7 @@ metadata:
   labels: {{- include "causeway.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
   selector:
     matchLabels:
       {{- include "causeway.selector" $ | nindent 6 }}

@@ -26,12 +26,9 @@ spec:
       {{- end }}
       {{- if .Values.auth.protectReads }}
       authorization:
-        credentials: {name: {{ .Values.auth.secret }}, key: {{ .Values.auth.key }}}
+        credentials: {name: {{ include "causeway.tokenSecret" . }}, key: {{ .Values.auth.key }}}
       {{- end }}
-      relabelings:
-        # The alerts and the dashboard identify processes by this job name and by pod name.
-        - {targetLabel: job, replacement: causeway}
-        - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+      {{- include "causeway.relabelings" . | nindent 6 }}
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}
 ---
@@ -45,11 +42,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- if eq .Values.mode "gateway" }}
-  {{- include "causeway.gateway.alerts" . | nindent 2 }}
-  {{- else }}
-  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
-  {{- end }}
+  {{- include "causeway.alerts" . | nindent 2 }}
 {{- end }}
 {{- if .Values.dashboard.enabled }}
 ---
@@ -63,5 +56,6 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 data:
-  causeway.json: {{ .Files.Get "files/dashboard.json" | toJson }}
+  # Grafana's sidecar stores the dashboards of all releases in one directory, under their keys.
+  causeway-{{ .Release.Namespace }}-{{ .Release.Name }}.json: {{ include "causeway.dashboard" . | toJson }}
 {{- end }}

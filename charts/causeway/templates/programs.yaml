@@ -1,11 +1,14 @@
-{{- if eq .Values.mode "cluster" }}
-{{ include "causeway.statefulSet" (dict "root" . "component" "controller" "replicas" .Values.controller.replicas "resources" .Values.controller.resources
-  "command" (list "/usr/local/bin/causeway-controller" "--config" "/etc/causeway/causeway.yaml")) }}
+{{- $config := list "--config" "/etc/causeway/causeway.yaml" }}
+{{- $workers := dict "root" . "component" (include "causeway.workers" .) "resources" .Values.worker.resources }}
+{{- $scalable := dict "replicas" .Values.worker.replicas "scaled" .Values.worker.autoscaling.enabled "storage" .Values.worker.storage }}
+{{- if eq .Values.mode "run" }}
+{{ include "causeway.workload" (merge (dict "command" (concat (list "/usr/local/bin/causeway" "run") $config)) $workers $scalable) }}
+{{- else if eq .Values.mode "cluster" }}
+{{ include "causeway.workload" (dict "root" . "component" "controller" "replicas" .Values.controller.replicas "resources" .Values.controller.resources
+  "command" (prepend $config "/usr/local/bin/causeway-controller")) }}
 ---
-{{ include "causeway.statefulSet" (dict "root" . "component" "worker" "replicas" .Values.worker.replicas "resources" .Values.worker.resources
-  "scaled" .Values.worker.autoscaling.enabled "storage" .Values.worker.storage
-  "command" (list "/usr/local/bin/causeway-worker" "--config" "/etc/causeway/causeway.yaml")) }}
+{{ include "causeway.workload" (merge (dict "command" (prepend $config "/usr/local/bin/causeway-worker")) $workers $scalable) }}
 {{- else if eq .Values.mode "standalone" }}
-{{ include "causeway.statefulSet" (dict "root" . "component" "standalone" "replicas" 1 "resources" .Values.worker.resources "storage" .Values.standalone.storage
-  "command" (list "/usr/local/bin/causeway" "standalone" "--config" "/etc/causeway/causeway.yaml")) }}
+{{ include "causeway.workload" (merge (dict "replicas" 1 "storage" .Values.standalone.storage
+  "command" (concat (list "/usr/local/bin/causeway" "standalone") $config)) $workers) }}
 {{- end }}

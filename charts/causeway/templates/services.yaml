@@ -1,5 +1,5 @@
 {{- if ne .Values.mode "gateway" }}
-# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
+# The API and the web UI. Any of the selected pods can serve them, because it forwards requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,15 +10,13 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
-  publishNotReadyAddresses: true
   ports:
     - {name: http, port: {{ .Values.service.port }}, targetPort: http}
   selector:
     {{- include "causeway.selector" . | nindent 4 }}
-    app.kubernetes.io/component: {{ ternary "controller" "standalone" (eq .Values.mode "cluster") }}
+    app.kubernetes.io/component: {{ ternary "controller" .Values.mode (eq .Values.mode "cluster") }}
 ---
-# DNS names for the pods. Pods must reach each other before they are ready.
+# All pods, for Prometheus and for the StatefulSets.
 apiVersion: v1
 kind: Service
 metadata:

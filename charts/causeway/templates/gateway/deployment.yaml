@@ -1,16 +1,6 @@
 {{- if include "causeway.gateway.on" . }}
 {{- include "causeway.gateway.validate" . }}
 {{- $g := .Values.gateway }}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ include "causeway.fullname" . }}-gateway
-  labels:
-    {{- include "causeway.gateway.labels" . | nindent 4 }}
-data:
-  gateway.yaml: |
-    {{- include "causeway.gateway.config" . | nindent 4 }}
----
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -30,7 +20,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        checksum/config: {{ include "causeway.gateway.config" . | sha256sum }}
+        causeway.io/config: |
+          {{- include "causeway.gateway.config" . | nindent 10 }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -38,8 +29,7 @@ spec:
       serviceAccountName: {{ include "causeway.gateway.serviceAccount" . }}
       {{- include "causeway.podSettings" . | nindent 6 }}
       volumes:
-        - name: config
-          configMap: {name: {{ include "causeway.fullname" . }}-gateway}
+        {{- include "causeway.configVolume" . | nindent 8 }}
         {{- with $g.tls.secret }}
         - name: tls
           secret: {secretName: {{ . }}, defaultMode: 0440}
@@ -48,13 +38,11 @@ spec:
         - name: secret-{{ $i }}
           secret: {secretName: {{ $mount.secret }}, defaultMode: 0440}
         {{- end }}
+        {{- with $g.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       terminationGracePeriodSeconds: {{ add .Values.shutdownTimeoutSeconds 15 }}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {{- include "causeway.gateway.selector" . | nindent 14 }}
+      {{- include "causeway.spread" (dict "root" . "component" "gateway") | nindent 6 }}
       containers:
         - name: gateway
           {{- include "causeway.containerSettings" . | nindent 10 }}
@@ -79,11 +67,14 @@ spec:
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
           volumeMounts:
-            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: gateway.yaml, readOnly: true}
+            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: config.yaml, readOnly: true}
             {{- if $g.tls.secret }}
             - {name: tls, mountPath: /etc/causeway/tls, readOnly: true}
             {{- end }}
             {{- range $i, $mount := $g.secretMounts }}
             - {name: secret-{{ $i }}, mountPath: {{ $mount.mountPath }}, readOnly: true}
+            {{- end }}
+            {{- with $g.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
 {{- end }}

@@ -16,8 +16,5 @@ spec:
   endpoints:
     - port: metrics
       interval: {{ .Values.serviceMonitor.interval }}
-      relabelings:
-        # The alerts identify processes by this job name and by pod name.
-        - {targetLabel: job, replacement: causeway}
-        - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+      {{- include "causeway.relabelings" . | nindent 6 }}
 {{- end }}

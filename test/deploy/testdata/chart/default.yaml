@@ -1,127 +1,69 @@
 ---
-# Source: causeway/templates/configmap.yaml
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: mirror-causeway
-  labels:
-    app.kubernetes.io/name: causeway
-    app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: causeway-0.1.0
-data:
-  causeway.yaml: |
-    controller:
-      id: ${POD_NAME}
-    coordination:
-      cluster: causeway
-      zookeeper: zookeeper:2181
-    log:
-      format: json
-    route:
-      source:
-        bootstrap:
-        - source-kafka:9092
-        name: source
-      target:
-        bootstrap:
-        - target-kafka:9092
-        name: target
-      topics:
-        include:
-        - .*
-    server:
-      allowed_hosts:
-      - mirror-causeway
-      - mirror-causeway-peers
-      - '*.mirror-causeway-peers'
-      - mirror-causeway.mirrors
-      - mirror-causeway-peers.mirrors
-      - '*.mirror-causeway-peers.mirrors'
-      - mirror-causeway.mirrors.svc
-      - mirror-causeway-peers.mirrors.svc
-      - '*.mirror-causeway-peers.mirrors.svc'
-      - mirror-causeway.mirrors.svc.cluster.local
-      - mirror-causeway-peers.mirrors.svc.cluster.local
-      - '*.mirror-causeway-peers.mirrors.svc.cluster.local'
-      listen: :8080
-      read_only: true
-    worker:
-      id: ${POD_NAME}
-      memory: 256MiB
-      shutdown_timeout: 30s
----
 # Source: causeway/templates/disruption.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: mirror-causeway-controller
+  name: mirror-causeway-run
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
       app.kubernetes.io/instance: mirror
-      app.kubernetes.io/component: controller
----
-# Source: causeway/templates/disruption.yaml
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: mirror-causeway-worker
-  labels:
-    app.kubernetes.io/name: causeway
-    app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: causeway-0.1.0
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: causeway
-      app.kubernetes.io/instance: mirror
-      app.kubernetes.io/component: worker
+      app.kubernetes.io/component: run
 ---
 # Source: causeway/templates/programs.yaml
 apiVersion: apps/v1
-kind: StatefulSet
+kind: Deployment
 metadata:
-  name: mirror-causeway-controller
+  name: mirror-causeway-run
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
-    app.kubernetes.io/component: controller
+    app.kubernetes.io/component: run
 spec:
-  replicas: 2
-  serviceName: mirror-causeway-peers
-  podManagementPolicy: Parallel
+  replicas: 0
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
       app.kubernetes.io/instance: mirror
-      app.kubernetes.io/component: controller
+      app.kubernetes.io/component: run
   template:
     metadata:
       labels:
         app.kubernetes.io/name: causeway
         app.kubernetes.io/instance: mirror
-        app.kubernetes.io/version: "dev"
+        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: causeway-0.1.0
-        app.kubernetes.io/component: controller
+        app.kubernetes.io/component: run
       annotations:
-        checksum/config: d7e395b13737868276b7019c3811c76a4d4fb771048e308cc094a48fca9452bc
+        causeway.io/config: |
+          coordination:
+            backend: kafka
+            name: mirrors-mirror
+          log:
+            format: json
+          server:
+            advertise: ${POD_IP}
+            auth:
+              protect_reads: false
+              token_file: /etc/causeway/auth/token
+            listen: :8080
+          worker:
+            memory: 256MiB
+            shutdown_timeout: 30s
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
@@ -133,23 +75,16 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - name: config
-          configMap: {name: mirror-causeway}
+          downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+        - name: auth
+          secret: {secretName: mirror-causeway-token, defaultMode: 0440, items: [{key: token, path: token}]}
       terminationGracePeriodSeconds: 45
-      # Controllers and workers reach each other by pod name.
-      dnsConfig:
-        searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: causeway
-              app.kubernetes.io/instance: mirror
-              app.kubernetes.io/component: controller
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"run","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"ScheduleAnyway"}
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"run","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"ScheduleAnyway"}
       containers:
-        - name: controller
-          image: "causeway:dev"
+        - name: run
+          image: "causeway:0.1.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -158,109 +93,22 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-          command: ["/usr/local/bin/causeway-controller","--config","/etc/causeway/causeway.yaml"]
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+          command: ["/usr/local/bin/causeway","run","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
+          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
-            periodSeconds: 5
-            timeoutSeconds: 5
-          resources:
-            limits:
-              memory: 256Mi
-            requests:
-              cpu: 100m
-              memory: 128Mi
-          volumeMounts:
-            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
----
-# Source: causeway/templates/programs.yaml
-apiVersion: apps/v1
-kind: StatefulSet
-metadata:
-  name: mirror-causeway-worker
-  labels:
-    app.kubernetes.io/name: causeway
-    app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: causeway-0.1.0
-    app.kubernetes.io/component: worker
-spec:
-  replicas: 3
-  serviceName: mirror-causeway-peers
-  podManagementPolicy: Parallel
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: causeway
-      app.kubernetes.io/instance: mirror
-      app.kubernetes.io/component: worker
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: causeway
-        app.kubernetes.io/instance: mirror
-        app.kubernetes.io/version: "dev"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: causeway-0.1.0
-        app.kubernetes.io/component: worker
-      annotations:
-        checksum/config: d7e395b13737868276b7019c3811c76a4d4fb771048e308cc094a48fca9452bc
-    spec:
-      serviceAccountName: mirror-causeway
-      automountServiceAccountToken: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
-      volumes:
-        - name: config
-          configMap: {name: mirror-causeway}
-      terminationGracePeriodSeconds: 45
-      # Controllers and workers reach each other by pod name.
-      dnsConfig:
-        searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: causeway
-              app.kubernetes.io/instance: mirror
-              app.kubernetes.io/component: worker
-      containers:
-        - name: worker
-          image: "causeway:dev"
-          imagePullPolicy: IfNotPresent
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-          command: ["/usr/local/bin/causeway-worker","--config","/etc/causeway/causeway.yaml"]
-          ports:
-            - {name: http, containerPort: 8080}
-          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
-          livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -270,7 +118,8 @@ spec:
               cpu: "1"
               memory: 384Mi
           volumeMounts:
-            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
+            - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
 ---
 # Source: causeway/templates/serviceaccount.yaml
 apiVersion: v1
@@ -280,13 +129,13 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 automountServiceAccountToken: false
 ---
 # Source: causeway/templates/services.yaml
-# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
+# The API and the web UI. Any of the selected pods can serve them, because it forwards requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -294,22 +143,20 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
-  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
-  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/component: controller
+    app.kubernetes.io/component: run
 ---
 # Source: causeway/templates/services.yaml
-# DNS names for the pods. Pods must reach each other before they are ready.
+# All pods, for Prometheus and for the StatefulSets.
 apiVersion: v1
 kind: Service
 metadata:
@@ -317,7 +164,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     causeway.io/scraped: "true"
@@ -330,8 +177,22 @@ spec:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
 ---
+# Source: causeway/templates/state.yaml
+# Records where the checkpoints are, so that the next upgrade cannot leave them behind unnoticed.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mirror-causeway-state
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+data:
+  location: "none"
+---
 # Source: causeway/templates/tests/check.yaml
-# `helm test` runs `causeway check`, which connects with the mirror's settings and changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -339,13 +200,28 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: check
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-delete-policy: before-hook-creation
+    causeway.io/config: |
+      coordination:
+        backend: kafka
+        name: mirrors-mirror
+      log:
+        format: json
+      server:
+        advertise: ${POD_IP}
+        auth:
+          protect_reads: false
+          token_file: /etc/causeway/auth/token
+        listen: :8080
+      worker:
+        memory: 256MiB
+        shutdown_timeout: 30s
 spec:
   restartPolicy: Never
   serviceAccountName: mirror-causeway
@@ -358,10 +234,12 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   volumes:
     - name: config
-      configMap: {name: mirror-causeway}
+      downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+    - name: auth
+      downwardAPI: {items: [{path: token, fieldRef: {fieldPath: metadata.uid}}]}
   containers:
     - name: check
-      image: "causeway:dev"
+      image: "causeway:0.1.0"
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false
@@ -370,6 +248,29 @@ spec:
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
-      command: ["/usr/local/bin/causeway", "check", "--config", "/etc/causeway/causeway.yaml"]
+        - name: POD_IP
+          valueFrom: {fieldRef: {fieldPath: status.podIP}}
+      command: ["/usr/local/bin/causeway","check","--config","/etc/causeway/causeway.yaml"]
+      resources:
+        limits:
+          memory: 256Mi
+        requests:
+          cpu: 100m
+          memory: 128Mi
       volumeMounts:
-        - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+        - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
+        - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
+---
+# Source: causeway/templates/token.yaml
+apiVersion: v1
+kind: Secret
+metadata:
+  name: mirror-causeway-token
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+data:
+  token: omitted

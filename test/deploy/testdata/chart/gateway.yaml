@@ -7,39 +7,17 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
       app.kubernetes.io/instance: mirror
       app.kubernetes.io/component: gateway
----
-# Source: causeway/templates/gateway/deployment.yaml
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: mirror-causeway-gateway
-  labels:
-    app.kubernetes.io/name: causeway
-    app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: causeway-0.1.0
-    app.kubernetes.io/component: gateway
-data:
-  gateway.yaml: |
-    advertise: gate.example.com
-    drain_timeout: 30s
-    listen: :9092
-    log_format: json
-    metrics: :8080
-    port_range: 9100-9105
-    upstream:
-    - kafka-b:9092
 ---
 # Source: causeway/templates/gateway/deployment.yaml
 apiVersion: apps/v1
@@ -49,7 +27,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: gateway
@@ -66,12 +44,20 @@ spec:
       labels:
         app.kubernetes.io/name: causeway
         app.kubernetes.io/instance: mirror
-        app.kubernetes.io/version: "dev"
+        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: gateway
       annotations:
-        checksum/config: 0dd9738357bfbb31cd733783df7c1894a6608162dc42810d6edb67203b7b66f7
+        causeway.io/config: |
+          advertise: gate.example.com
+          drain_timeout: 30s
+          listen: :9092
+          log_format: json
+          metrics: :8080
+          port_range: 9100-9105
+          upstream:
+          - kafka-b:9092
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
@@ -83,20 +69,14 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - name: config
-          configMap: {name: mirror-causeway-gateway}
+          downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
       terminationGracePeriodSeconds: 45
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: causeway
-              app.kubernetes.io/instance: mirror
-              app.kubernetes.io/component: gateway
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"gateway","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"ScheduleAnyway"}
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"gateway","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"ScheduleAnyway"}
       containers:
         - name: gateway
-          image: "causeway:dev"
+          image: "causeway:0.1.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -105,6 +85,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
           ports:
             # If this port were named "http", the mirror's ServiceMonitor would also scrape it, possibly with TLS.
@@ -128,7 +110,7 @@ spec:
               cpu: 500m
               memory: 512Mi
           volumeMounts:
-            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: gateway.yaml, readOnly: true}
+            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: config.yaml, readOnly: true}
 ---
 # Source: causeway/templates/gateway/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -138,7 +120,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: gateway
@@ -151,10 +133,12 @@ spec:
   endpoints:
     - port: metrics
       interval: 15s
+      # The alerts and the dashboard identify processes by these labels.
       relabelings:
-        # The alerts identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+        - {targetLabel: helm_release, replacement: "mirror"}
+        - {targetLabel: namespace, replacement: "mirrors"}
 ---
 # Source: causeway/templates/gateway/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
@@ -164,7 +148,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: gateway
@@ -201,7 +185,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: gateway
@@ -232,7 +216,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: gateway
@@ -255,40 +239,11 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
-  groups:
-  - name: causeway-gateway
-    rules:
-    - alert: CausewayDown
-      annotations:
-        runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydown
-        summary: '{{ $labels.instance }} is not responding. In standalone mode, mirroring
-          has stopped. In a cluster, the other processes take over. Clients of a gateway
-          must use another gateway.'
-      expr: up{job=~"causeway.*"} == 0
-      for: 2m
-      labels:
-        severity: critical
-    - alert: CausewayAbsent
-      annotations:
-        runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayabsent
-        summary: Prometheus has no metrics from any gateway. Either the gateways are
-          down or scraping is broken.
-      expr: absent(causeway_gateway_brokers)
-      for: 5m
-      labels:
-        severity: critical
-    - alert: CausewayRestarts
-      annotations:
-        runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayrestarts
-        summary: '{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes.
-          Each restart interrupts its traffic.'
-      expr: changes(process_start_time_seconds{job=~"causeway.*"}[15m]) > 2
-      labels:
-        severity: warning
+  groups: omitted
 ---
 # Source: causeway/templates/serviceaccount.yaml
 apiVersion: v1
@@ -298,7 +253,22 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 automountServiceAccountToken: false
+---
+# Source: causeway/templates/state.yaml
+# Records where the checkpoints are, so that the next upgrade cannot leave them behind unnoticed.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mirror-causeway-state
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+data:
+  location: "none"

@@ -1,55 +1,4 @@
 ---
-# Source: causeway/templates/configmap.yaml
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: mirror-causeway
-  labels:
-    app.kubernetes.io/name: causeway
-    app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: causeway-0.1.0
-data:
-  causeway.yaml: |
-    log:
-      format: json
-    offsets:
-      dir: /var/lib/causeway/state
-      store: file
-    route:
-      source:
-        bootstrap:
-        - kafka-a:9092
-        name: sjc1
-      target:
-        bootstrap:
-        - kafka-b:9092
-        name: dca1
-      topics:
-        include:
-        - orders
-    server:
-      allowed_hosts:
-      - mirror-causeway
-      - mirror-causeway-peers
-      - '*.mirror-causeway-peers'
-      - mirror-causeway.mirrors
-      - mirror-causeway-peers.mirrors
-      - '*.mirror-causeway-peers.mirrors'
-      - mirror-causeway.mirrors.svc
-      - mirror-causeway-peers.mirrors.svc
-      - '*.mirror-causeway-peers.mirrors.svc'
-      - mirror-causeway.mirrors.svc.cluster.local
-      - mirror-causeway-peers.mirrors.svc.cluster.local
-      - '*.mirror-causeway-peers.mirrors.svc.cluster.local'
-      listen: :8080
-      read_only: true
-    worker:
-      id: ${POD_NAME}
-      memory: 256MiB
-      shutdown_timeout: 30s
----
 # Source: causeway/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -58,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
@@ -71,10 +20,12 @@ spec:
     - port: http
       interval: 15s
       scheme: http
+      # The alerts and the dashboard identify processes by these labels.
       relabelings:
-        # The alerts and the dashboard identify processes by this job name and by pod name.
         - {targetLabel: job, replacement: causeway}
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
+        - {targetLabel: helm_release, replacement: "mirror"}
+        - {targetLabel: namespace, replacement: "mirrors"}
 ---
 # Source: causeway/templates/programs.yaml
 apiVersion: apps/v1
@@ -84,7 +35,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: standalone
@@ -102,12 +53,39 @@ spec:
       labels:
         app.kubernetes.io/name: causeway
         app.kubernetes.io/instance: mirror
-        app.kubernetes.io/version: "dev"
+        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: standalone
       annotations:
-        checksum/config: 488609a49d36ea6327107937cfe50fee6fcf353e0408b04053d3b9dc6d1813bb
+        causeway.io/config: |
+          log:
+            format: json
+          offsets:
+            dir: /var/lib/causeway/state
+            store: file
+          route:
+            source:
+              bootstrap:
+              - kafka-a:9092
+              name: sjc1
+            target:
+              bootstrap:
+              - kafka-b:9092
+              name: dca1
+            topics:
+              include:
+              - orders
+          server:
+            advertise: ${POD_IP}
+            auth:
+              protect_reads: false
+              token_file: /etc/causeway/auth/token
+            listen: :8080
+          worker:
+            id: ${POD_NAME}
+            memory: 256MiB
+            shutdown_timeout: 30s
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -119,23 +97,16 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - name: config
-          configMap: {name: mirror-causeway}
+          downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+        - name: auth
+          secret: {secretName: mirror-causeway-token, defaultMode: 0440, items: [{key: token, path: token}]}
       terminationGracePeriodSeconds: 45
-      # Controllers and workers reach each other by pod name.
-      dnsConfig:
-        searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: causeway
-              app.kubernetes.io/instance: mirror
-              app.kubernetes.io/component: standalone
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"standalone","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"ScheduleAnyway"}
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"standalone","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"ScheduleAnyway"}
       containers:
         - name: standalone
-          image: "causeway:dev"
+          image: "causeway:0.1.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -144,18 +115,22 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           command: ["/usr/local/bin/causeway","standalone","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
+          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
+            httpGet: {path: /healthz, port: http, scheme: HTTP}
+            initialDelaySeconds: 10
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -165,7 +140,8 @@ spec:
               cpu: "1"
               memory: 384Mi
           volumeMounts:
-            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
+            - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
             - {name: state, mountPath: /var/lib/causeway}
   volumeClaimTemplates:
     - metadata: {name: state}
@@ -175,7 +151,7 @@ spec:
         resources: {requests: {storage: 5Gi}}
 ---
 # Source: causeway/templates/services.yaml
-# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
+# The API and the web UI. Any of the selected pods can serve them, because it forwards requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -183,13 +159,11 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
-  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
-  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:
@@ -198,7 +172,7 @@ spec:
     app.kubernetes.io/component: standalone
 ---
 # Source: causeway/templates/services.yaml
-# DNS names for the pods. Pods must reach each other before they are ready.
+# All pods, for Prometheus and for the StatefulSets.
 apiVersion: v1
 kind: Service
 metadata:
@@ -206,7 +180,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     causeway.io/scraped: "true"
@@ -219,8 +193,22 @@ spec:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
 ---
+# Source: causeway/templates/state.yaml
+# Records where the checkpoints are, so that the next upgrade cannot leave them behind unnoticed.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mirror-causeway-state
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+data:
+  location: "volume/mirror-causeway"
+---
 # Source: causeway/templates/tests/check.yaml
-# `helm test` runs `causeway check`, which connects with the mirror's settings and changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -228,13 +216,41 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: check
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-delete-policy: before-hook-creation
+    causeway.io/config: |
+      log:
+        format: json
+      offsets:
+        dir: /var/lib/causeway/state
+        store: file
+      route:
+        source:
+          bootstrap:
+          - kafka-a:9092
+          name: sjc1
+        target:
+          bootstrap:
+          - kafka-b:9092
+          name: dca1
+        topics:
+          include:
+          - orders
+      server:
+        advertise: ${POD_IP}
+        auth:
+          protect_reads: false
+          token_file: /etc/causeway/auth/token
+        listen: :8080
+      worker:
+        id: ${POD_NAME}
+        memory: 256MiB
+        shutdown_timeout: 30s
 spec:
   restartPolicy: Never
   serviceAccountName: default
@@ -247,10 +263,12 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   volumes:
     - name: config
-      configMap: {name: mirror-causeway}
+      downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+    - name: auth
+      downwardAPI: {items: [{path: token, fieldRef: {fieldPath: metadata.uid}}]}
   containers:
     - name: check
-      image: "causeway:dev"
+      image: "causeway:0.1.0"
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false
@@ -259,6 +277,29 @@ spec:
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
-      command: ["/usr/local/bin/causeway", "check", "--config", "/etc/causeway/causeway.yaml"]
+        - name: POD_IP
+          valueFrom: {fieldRef: {fieldPath: status.podIP}}
+      command: ["/usr/local/bin/causeway","check","--config","/etc/causeway/causeway.yaml"]
+      resources:
+        limits:
+          memory: 256Mi
+        requests:
+          cpu: 100m
+          memory: 128Mi
       volumeMounts:
-        - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+        - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
+        - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
+---
+# Source: causeway/templates/token.yaml
+apiVersion: v1
+kind: Secret
+metadata:
+  name: mirror-causeway-token
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+data:
+  token: omitted

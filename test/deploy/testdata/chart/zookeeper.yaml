@@ -1,64 +1,4 @@
 ---
-# Source: causeway/templates/configmap.yaml
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: mirror-causeway
-  labels:
-    app.kubernetes.io/name: causeway
-    app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: causeway-0.1.0
-data:
-  causeway.yaml: |
-    controller:
-      id: ${POD_NAME}
-    coordination:
-      auth:
-        password_file: /etc/causeway/zookeeper/password
-        username: causeway
-      cluster: causeway
-      tls:
-        ca_file: /etc/causeway/zookeeper/ca.crt
-        cert_file: /etc/causeway/zookeeper/tls.crt
-        key_file: /etc/causeway/zookeeper/tls.key
-      zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
-    log:
-      format: json
-    route:
-      source:
-        bootstrap:
-        - source-kafka:9092
-        name: source
-      target:
-        bootstrap:
-        - target-kafka:9092
-        name: target
-      topics:
-        include:
-        - .*
-    server:
-      allowed_hosts:
-      - mirror-causeway
-      - mirror-causeway-peers
-      - '*.mirror-causeway-peers'
-      - mirror-causeway.mirrors
-      - mirror-causeway-peers.mirrors
-      - '*.mirror-causeway-peers.mirrors'
-      - mirror-causeway.mirrors.svc
-      - mirror-causeway-peers.mirrors.svc
-      - '*.mirror-causeway-peers.mirrors.svc'
-      - mirror-causeway.mirrors.svc.cluster.local
-      - mirror-causeway-peers.mirrors.svc.cluster.local
-      - '*.mirror-causeway-peers.mirrors.svc.cluster.local'
-      listen: :8080
-      read_only: true
-    worker:
-      id: ${POD_NAME}
-      memory: 256MiB
-      shutdown_timeout: 30s
----
 # Source: causeway/templates/disruption.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -67,11 +7,12 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
@@ -86,11 +27,12 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
@@ -105,7 +47,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: controller
@@ -123,12 +65,48 @@ spec:
       labels:
         app.kubernetes.io/name: causeway
         app.kubernetes.io/instance: mirror
-        app.kubernetes.io/version: "dev"
+        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: controller
       annotations:
-        checksum/config: d014542df0964c64228ca8c721d201536f3e2084642ec6b8dff940aeed36ed3c
+        causeway.io/config: |
+          controller:
+            id: ${POD_NAME}
+          coordination:
+            auth:
+              password_file: /etc/causeway/zookeeper/password
+              username: causeway
+            cluster: mirrors-mirror
+            tls:
+              ca_file: /etc/causeway/zookeeper/ca.crt
+              cert_file: /etc/causeway/zookeeper/tls.crt
+              key_file: /etc/causeway/zookeeper/tls.key
+            zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
+          log:
+            format: json
+          route:
+            source:
+              bootstrap:
+              - kafka-a:9092
+              name: sjc1
+            target:
+              bootstrap:
+              - kafka-b:9092
+              name: dca1
+            topics:
+              include:
+              - orders
+          server:
+            advertise: ${POD_IP}
+            auth:
+              protect_reads: false
+              token_file: /etc/causeway/auth/token
+            listen: :8080
+          worker:
+            id: ${POD_NAME}
+            memory: 256MiB
+            shutdown_timeout: 30s
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
@@ -140,25 +118,18 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - name: config
-          configMap: {name: mirror-causeway}
+          downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+        - name: auth
+          secret: {secretName: mirror-causeway-token, defaultMode: 0440, items: [{key: token, path: token}]}
         - name: secret-0
           secret: {secretName: causeway-zookeeper, defaultMode: 0440}
       terminationGracePeriodSeconds: 45
-      # Controllers and workers reach each other by pod name.
-      dnsConfig:
-        searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: causeway
-              app.kubernetes.io/instance: mirror
-              app.kubernetes.io/component: controller
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"controller","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"ScheduleAnyway"}
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"controller","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"ScheduleAnyway"}
       containers:
         - name: controller
-          image: "causeway:dev"
+          image: "causeway:0.1.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -167,18 +138,22 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           command: ["/usr/local/bin/causeway-controller","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
+          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
+            httpGet: {path: /healthz, port: http, scheme: HTTP}
+            initialDelaySeconds: 10
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -188,7 +163,8 @@ spec:
               cpu: 100m
               memory: 128Mi
           volumeMounts:
-            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
+            - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
             - {name: secret-0, mountPath: /etc/causeway/zookeeper, readOnly: true}
 ---
 # Source: causeway/templates/programs.yaml
@@ -199,7 +175,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: worker
@@ -217,12 +193,48 @@ spec:
       labels:
         app.kubernetes.io/name: causeway
         app.kubernetes.io/instance: mirror
-        app.kubernetes.io/version: "dev"
+        app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: causeway-0.1.0
         app.kubernetes.io/component: worker
       annotations:
-        checksum/config: d014542df0964c64228ca8c721d201536f3e2084642ec6b8dff940aeed36ed3c
+        causeway.io/config: |
+          controller:
+            id: ${POD_NAME}
+          coordination:
+            auth:
+              password_file: /etc/causeway/zookeeper/password
+              username: causeway
+            cluster: mirrors-mirror
+            tls:
+              ca_file: /etc/causeway/zookeeper/ca.crt
+              cert_file: /etc/causeway/zookeeper/tls.crt
+              key_file: /etc/causeway/zookeeper/tls.key
+            zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
+          log:
+            format: json
+          route:
+            source:
+              bootstrap:
+              - kafka-a:9092
+              name: sjc1
+            target:
+              bootstrap:
+              - kafka-b:9092
+              name: dca1
+            topics:
+              include:
+              - orders
+          server:
+            advertise: ${POD_IP}
+            auth:
+              protect_reads: false
+              token_file: /etc/causeway/auth/token
+            listen: :8080
+          worker:
+            id: ${POD_NAME}
+            memory: 256MiB
+            shutdown_timeout: 30s
     spec:
       serviceAccountName: mirror-causeway
       automountServiceAccountToken: false
@@ -234,25 +246,18 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - name: config
-          configMap: {name: mirror-causeway}
+          downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+        - name: auth
+          secret: {secretName: mirror-causeway-token, defaultMode: 0440, items: [{key: token, path: token}]}
         - name: secret-0
           secret: {secretName: causeway-zookeeper, defaultMode: 0440}
       terminationGracePeriodSeconds: 45
-      # Controllers and workers reach each other by pod name.
-      dnsConfig:
-        searches: ["mirror-causeway-peers.mirrors.svc.cluster.local"]
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: causeway
-              app.kubernetes.io/instance: mirror
-              app.kubernetes.io/component: worker
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"worker","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"ScheduleAnyway"}
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"worker","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"ScheduleAnyway"}
       containers:
         - name: worker
-          image: "causeway:dev"
+          image: "causeway:0.1.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -261,18 +266,22 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
           command: ["/usr/local/bin/causeway-worker","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
-          # Liveness only checks that the process responds. A mirror that is waiting for Kafka is not ready, but a restart would not help.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             initialDelaySeconds: 10
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
+          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: HTTP}
+            httpGet: {path: /healthz, port: http, scheme: HTTP}
+            initialDelaySeconds: 10
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -282,7 +291,8 @@ spec:
               cpu: "1"
               memory: 384Mi
           volumeMounts:
-            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+            - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
+            - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
             - {name: secret-0, mountPath: /etc/causeway/zookeeper, readOnly: true}
 ---
 # Source: causeway/templates/serviceaccount.yaml
@@ -293,13 +303,13 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 automountServiceAccountToken: false
 ---
 # Source: causeway/templates/services.yaml
-# The API and the web UI. Any controller can serve them, because a standby forwards leader-only requests to the leader.
+# The API and the web UI. Any of the selected pods can serve them, because it forwards requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -307,13 +317,11 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
-  # A pod is not ready while its route is degraded, and that is when operators need the web UI and the API.
-  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:
@@ -322,7 +330,7 @@ spec:
     app.kubernetes.io/component: controller
 ---
 # Source: causeway/templates/services.yaml
-# DNS names for the pods. Pods must reach each other before they are ready.
+# All pods, for Prometheus and for the StatefulSets.
 apiVersion: v1
 kind: Service
 metadata:
@@ -330,7 +338,7 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     causeway.io/scraped: "true"
@@ -343,8 +351,22 @@ spec:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
 ---
+# Source: causeway/templates/state.yaml
+# Records where the checkpoints are, so that the next upgrade cannot leave them behind unnoticed.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: mirror-causeway-state
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+data:
+  location: "zookeeper/mirrors-mirror"
+---
 # Source: causeway/templates/tests/check.yaml
-# `helm test` runs `causeway check`, which connects with the mirror's settings and changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -352,13 +374,50 @@ metadata:
   labels:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "dev"
+    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
     app.kubernetes.io/component: check
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-delete-policy: before-hook-creation
+    causeway.io/config: |
+      controller:
+        id: ${POD_NAME}
+      coordination:
+        auth:
+          password_file: /etc/causeway/zookeeper/password
+          username: causeway
+        cluster: mirrors-mirror
+        tls:
+          ca_file: /etc/causeway/zookeeper/ca.crt
+          cert_file: /etc/causeway/zookeeper/tls.crt
+          key_file: /etc/causeway/zookeeper/tls.key
+        zookeeper: zk-0.zk:2281,zk-1.zk:2281/mirrors
+      log:
+        format: json
+      route:
+        source:
+          bootstrap:
+          - kafka-a:9092
+          name: sjc1
+        target:
+          bootstrap:
+          - kafka-b:9092
+          name: dca1
+        topics:
+          include:
+          - orders
+      server:
+        advertise: ${POD_IP}
+        auth:
+          protect_reads: false
+          token_file: /etc/causeway/auth/token
+        listen: :8080
+      worker:
+        id: ${POD_NAME}
+        memory: 256MiB
+        shutdown_timeout: 30s
 spec:
   restartPolicy: Never
   serviceAccountName: mirror-causeway
@@ -371,12 +430,14 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   volumes:
     - name: config
-      configMap: {name: mirror-causeway}
+      downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+    - name: auth
+      downwardAPI: {items: [{path: token, fieldRef: {fieldPath: metadata.uid}}]}
     - name: secret-0
       secret: {secretName: causeway-zookeeper, defaultMode: 0440}
   containers:
     - name: check
-      image: "causeway:dev"
+      image: "causeway:0.1.0"
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false
@@ -385,7 +446,30 @@ spec:
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
-      command: ["/usr/local/bin/causeway", "check", "--config", "/etc/causeway/causeway.yaml"]
+        - name: POD_IP
+          valueFrom: {fieldRef: {fieldPath: status.podIP}}
+      command: ["/usr/local/bin/causeway","check","--config","/etc/causeway/causeway.yaml"]
+      resources:
+        limits:
+          memory: 256Mi
+        requests:
+          cpu: 100m
+          memory: 128Mi
       volumeMounts:
-        - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: causeway.yaml, readOnly: true}
+        - {name: config, mountPath: /etc/causeway/causeway.yaml, subPath: config.yaml, readOnly: true}
+        - {name: auth, mountPath: /etc/causeway/auth, readOnly: true}
         - {name: secret-0, mountPath: /etc/causeway/zookeeper, readOnly: true}
+---
+# Source: causeway/templates/token.yaml
+apiVersion: v1
+kind: Secret
+metadata:
+  name: mirror-causeway-token
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+data:
+  token: omitted

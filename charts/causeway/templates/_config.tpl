@@ -1,0 +1,130 @@
+{{- /* Not empty if the values name any Kafka cluster. */ -}}
+{{- define "causeway.configured" -}}
+{{- if or .Values.config.route .Values.config.routes .Values.config.clusters }}true{{ end -}}
+{{- end -}}
+
+{{- /* The configuration file: the chart's defaults, then the user's values, then the settings that the chart controls. */ -}}
+{{- define "causeway.config" -}}
+{{- include "causeway.config.validate" . -}}
+{{- $name := printf "%s-%s" .Release.Namespace .Release.Name -}}
+{{- $worker := dict "shutdown_timeout" (printf "%ds" (int .Values.shutdownTimeoutSeconds)) -}}
+{{- $defaults := dict -}}
+{{- $own := dict "worker" $worker "server" (include "causeway.config.server" . | fromYaml) -}}
+{{- with include "causeway.config.memory" . -}}
+{{- $_ := set $worker "memory" . -}}
+{{- end -}}
+{{- /* A pod of a Deployment uses a new ID after each restart, so it need not wait for its old session to expire. */ -}}
+{{- if eq (include "causeway.kind" .) "StatefulSet" -}}
+{{- $_ := set $worker "id" "${POD_NAME}" -}}
+{{- end -}}
+{{- if eq .Values.mode "standalone" -}}
+{{- $_ := set $own "offsets" (dict "store" "file" "dir" "/var/lib/causeway/state") -}}
+{{- else if .Values.worker.storage.size -}}
+{{- $_ := set $worker "spill" (dict "dir" "/var/lib/causeway/spill") -}}
+{{- end -}}
+{{- if eq .Values.mode "run" -}}
+{{- $_ := set $defaults "coordination" (dict "backend" "kafka" "name" $name) -}}
+{{- else if eq .Values.mode "cluster" -}}
+{{- $_ := set $defaults "coordination" (dict "cluster" $name) -}}
+{{- $_ := set $own "controller" (dict "id" "${POD_NAME}") -}}
+{{- end -}}
+{{- $config := mergeOverwrite $defaults (deepCopy .Values.config) $own -}}
+{{- /* Helm reads YAML 1.1, in which the unquoted key on means true. */ -}}
+{{- range $route := append ($config.routes | default list) ($config.route | default dict) -}}
+{{- if hasKey $route "true" -}}
+{{- $_ := set $route "on" (merge ($route.on | default dict) (get $route "true" | default dict)) -}}
+{{- $_ := unset $route "true" -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $config -}}
+{{- end -}}
+
+{{- /* Rejects combinations of values with which the pods would not start. */ -}}
+{{- define "causeway.config.validate" -}}
+{{- $config := .Values.config -}}
+{{- $zookeeper := ($config.coordination).zookeeper -}}
+{{- if and $zookeeper (ne .Values.mode "cluster") -}}
+{{- fail (printf "config.coordination.zookeeper: is not used in %s mode; remove it, or set mode: cluster" .Values.mode) -}}
+{{- else if and (not $zookeeper) (eq .Values.mode "cluster") -}}
+{{- fail "config.coordination.zookeeper: must be set in cluster mode" -}}
+{{- end -}}
+{{- with $config.route -}}
+{{- range $side := list "source" "target" -}}
+{{- if not (get $config.route $side | default dict).bootstrap -}}
+{{- fail (printf "config.route.%s.bootstrap: must list the bootstrap brokers" $side) -}}
+{{- end -}}
+{{- end -}}
+{{- if and (not (.topics).include) (ne $.Values.mode "cluster") -}}
+{{- fail "config.route.topics.include: must list the topics to mirror, because nothing is mirrored by default" -}}
+{{- end -}}
+{{- end -}}
+{{- $spill := (($config.worker).spill).max_bytes | default 0 | toString -}}
+{{- if not (or (regexMatch "^0+ *[A-Za-z]*$" $spill) .Values.worker.storage.size (eq .Values.mode "standalone")) -}}
+{{- fail "config.worker.spill.max_bytes: needs a volume, because the root file system is read-only; set worker.storage.size to more than max_bytes" -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* The server section. The pods reach each other by IP address, so they do not depend on DNS. */ -}}
+{{- define "causeway.config.server" -}}
+{{- $name := include "causeway.fullname" . -}}
+{{- $service := printf "%s.%s.svc" $name .Release.Namespace -}}
+listen: ":8080"
+advertise: "${POD_IP}"
+auth: {token_file: /etc/causeway/auth/token, protect_reads: {{ .Values.auth.protectReads }}}
+{{- if .Values.tls.secret }}
+tls:
+  cert_file: /etc/causeway/tls/tls.crt
+  key_file: /etc/causeway/tls/tls.key
+  ca_file: /etc/causeway/tls/ca.crt
+  peer_name: {{ .Values.tls.peerName | default $service | quote }}
+{{- end }}
+{{- with (.Values.config.server).allowed_hosts }}
+allowed_hosts: {{ concat . (list $name (printf "%s.%s" $name $.Release.Namespace) $service (printf "%s.%s" $service $.Values.clusterDomain)) | toJson }}
+{{- end }}
+{{- end -}}
+
+{{- /*
+The default of worker.memory, or nothing if the values set it or the container has no limit. A process uses up to
+4/3 of worker.memory (docs/guarantees.md), so a value above 3/4 of the limit is rejected.
+*/ -}}
+{{- define "causeway.config.memory" -}}
+{{- with ((.Values.worker.resources).limits).memory -}}
+{{- $limit := include "causeway.bytes" (list "worker.resources.limits.memory" .) | int64 -}}
+{{- $memory := ($.Values.config.worker).memory -}}
+{{- if lt $limit 100663296 -}}
+{{- fail (printf "worker.resources.limits.memory: %v is too low; it must be at least 96Mi" .) -}}
+{{- else if not $memory -}}
+{{- div (mul $limit 2) (mul 3 1048576) | printf "%dMiB" -}}
+{{- else if gt (include "causeway.bytes" (list "config.worker.memory" $memory) | mul 4) (mul $limit 3) -}}
+{{- fail (printf "config.worker.memory: %v is more than three quarters of worker.resources.limits.memory (%v), so the pods could be killed; raise the limit, or remove config.worker.memory" $memory .) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* Converts a Kubernetes quantity (1.5Gi) or a Causeway size (256MiB) to bytes. The argument is [key, value]. */ -}}
+{{- define "causeway.bytes" -}}
+{{- $text := last . | toString | nospace | trimSuffix "B" -}}
+{{- $unit := regexFind "[A-Za-z]*$" $text -}}
+{{- $number := trimSuffix $unit $text | float64 -}}
+{{- $units := dict "" 1 "k" 1e3 "K" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- if not (and $number (hasKey $units $unit)) -}}
+{{- fail (printf "%s: cannot compare %v with other memory sizes; write a number with a unit" (first .) (last .)) -}}
+{{- end -}}
+{{- mulf $number (get $units $unit) | int64 -}}
+{{- end -}}
+
+{{- /* Identifies the place of the checkpoints. Pods with another location do not find them. */ -}}
+{{- define "causeway.stateLocation" -}}
+{{- if eq .Values.mode "gateway" -}}
+none
+{{- else if eq .Values.mode "standalone" -}}
+volume/{{ include "causeway.fullname" . }}
+{{- else -}}
+{{- $config := include "causeway.config" . | fromYaml -}}
+{{- if eq .Values.mode "run" -}}
+kafka/{{ ($config.coordination.kafka).cluster | default "target" }}/{{ $config.coordination.name }}
+{{- else -}}
+zookeeper/{{ $config.coordination.cluster }}{{ with ($config.offsets).group }}/{{ . }}{{ end }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
