@@ -1,0 +1,13 @@
+// Package kubernetes tests the Helm chart and the container image on real Kubernetes, without a Docker engine.
+//
+// The integration test installs and upgrades every mode on a real API server. The long test also builds the image with
+// buildah, and runs real pods with kubelet, containerd and crun. Each test runs itself again inside new network, mount
+// and PID namespaces, so no process, mount or network setting outlives it.
+//
+// `make kubernetes` installs Kubernetes, etcd and Helm into CAUSEWAY_KUBERNETES_HOME. The long test also needs root,
+// and Debian's buildah, containerd, crun and containernetworking-plugins. If a tool or a privilege is missing, the test
+// is skipped with a warning. Set CAUSEWAY_REQUIRE_KUBERNETES=1 to make it fail instead.
+//
+// There is no kube-proxy, no DNS and no cgroup, so Service addresses, network policies and resource limits have no
+// effect.
+package kubernetes
