@@ -81,7 +81,7 @@ func (c *Connector) Retry(source route.Partition) bool {
 }
 
 // Configure replaces the pauses and limits of a topic. They also apply to partitions that are assigned later. It does
-// not block.
+// not block. The topic control.AllTopics pauses the whole route.
 func (c *Connector) Configure(topic string, t control.Topic) {
 	t = t.Clone()
 	c.mu.Lock()
@@ -91,11 +91,11 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 		delete(c.settings, topic)
 	}
 	for source, p := range c.parts {
-		if source.Topic != topic {
+		if source.Topic != topic && topic != control.AllTopics {
 			continue
 		}
 		if p.lane != nil {
-			p.lane.Pause(t.IsPaused(source.Partition))
+			p.lane.Pause(c.pausedLocked(source))
 		}
 		c.updateSpillHoldLocked(p)
 	}
@@ -145,7 +145,7 @@ func (c *Connector) limitTopic(topic string) {
 
 // pausedLocked reports whether an operator has paused a partition.
 func (c *Connector) pausedLocked(p route.Partition) bool {
-	return c.settings[p.Topic].IsPaused(p.Partition)
+	return c.settings[p.Topic].IsPaused(p.Partition) || c.settings[control.AllTopics].Paused
 }
 
 // SetLimits sets the rate limits for all partitions together.

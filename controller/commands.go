@@ -20,6 +20,12 @@ func (t *Term) PauseTopic(ctx context.Context, topic string, on bool) error {
 	return t.configure(ctx, topic, func(s *control.Topic) { s.Paused = on })
 }
 
+// PauseRoute pauses or resumes all partitions of the route, including those that are discovered later. Topics and
+// partitions that were paused individually stay paused.
+func (t *Term) PauseRoute(ctx context.Context, on bool) error {
+	return t.cluster.Configure(ctx, control.AllTopics, func(s *control.Topic) { s.Paused = on })
+}
+
 // LimitTopic sets the rate limits of a topic. They apply to each worker separately. Errors: *control.NotFoundError and
 // *control.InvalidError.
 func (t *Term) LimitTopic(ctx context.Context, topic string, l control.Limits) error {

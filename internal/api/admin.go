@@ -39,6 +39,7 @@ type TopicAdmin interface {
 
 // PartitionAdmin pauses, throttles, resets and retries mirrored topics and partitions.
 type PartitionAdmin interface {
+	PauseRoute(ctx context.Context, on bool) error
 	PauseTopic(ctx context.Context, topic string, on bool) error
 	PausePartition(ctx context.Context, p route.Partition, on bool) error
 	LimitTopic(ctx context.Context, topic string, l control.Limits) error
@@ -152,6 +153,8 @@ func (s *Server) adminRoutes(mux *router) {
 		"GET /api/v1/groups":                      s.listGroups,
 		"GET /api/v1/groups/{group}":              s.getGroup,
 		"POST /api/v1/groups/{group}/sync":        s.syncGroup,
+		"POST /api/v1/routes/{name}/pause":        s.pauseRoute(true),
+		"POST /api/v1/routes/{name}/resume":       s.pauseRoute(false),
 		"POST /api/v1/rebalance":                  command(rebalance),
 		"POST /api/v1/topics":                     addTopic,
 		"DELETE " + topic:                         removeTopic,

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/causeway-mirror/causeway/controller"
@@ -35,7 +36,7 @@ func (r *router) HandleFunc(pattern string, h func(http.ResponseWriter, *http.Re
 }
 
 func (s *Server) routes() *router {
-	mux := &router{ServeMux: http.NewServeMux()}
+	mux := s.processRoutes()
 	mux.HandleFunc("GET /api/v1/status", s.onLeader(s.status))
 	mux.HandleFunc("GET /api/v1/topics", s.onLeader(s.topics))
 	mux.HandleFunc("GET /api/v1/topics/{topic}", s.onLeader(s.topic))
@@ -45,16 +46,26 @@ func (s *Server) routes() *router {
 	mux.HandleFunc("GET /api/v1/history", s.onLeader(s.getHistory))
 	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
 	mux.HandleFunc("GET /api/v1/config", s.getConfig)
-	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
 	if s.deps.Translator != nil {
 		mux.HandleFunc("GET /api/v1/offsets/translate", s.onLeader(s.translate))
 	}
 	if s.deps.Leadership != nil {
 		s.adminRoutes(mux)
 	}
+	return mux
+}
+
+// processRoutes returns the endpoints that do not belong to one route.
+func (s *Server) processRoutes() *router {
+	mux := &router{ServeMux: http.NewServeMux()}
+	mux.HandleFunc("GET /api/v1/routes", s.listRoutes)
+	mux.HandleFunc("GET /api/v1/routes/{name}", s.getRoute)
+	mux.HandleFunc("POST /api/v1/routes", s.addRoute)
+	mux.HandleFunc("DELETE /api/v1/routes/{name}", s.removeRoute)
+	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(s.deps.Registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.GathererFunc(s.gather), promhttp.HandlerOpts{}))
 	mux.Handle("GET /{$}", http.RedirectHandler("/ui/", http.StatusFound))
 	mux.Handle("GET /ui/", ui())
 	return mux

@@ -186,8 +186,8 @@ func metricIndex(key, name string) (int, error) {
 	return metric, nil
 }
 
-// sample records samples until ctx is canceled. A standby controller has no partition data and records nothing.
-func (s *Server) sample(ctx context.Context) {
+// Sample records samples until ctx is canceled. A standby controller has no partition data and records nothing.
+func (s *Server) Sample(ctx context.Context) {
 	ticker := time.NewTicker(historyInterval)
 	defer ticker.Stop()
 	for {

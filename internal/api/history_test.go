@@ -60,7 +60,7 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 		defer cancel()
 		m.set(Partition{Topic: "a", LagRecords: 4, LagSeconds: 9, RecordsPerSecond: 1}, Partition{Topic: "a", Partition: 1, LagRecords: -1, RecordsPerSecond: 2},
 			Partition{Topic: "b", LagRecords: 5, LagSeconds: 3, BytesPerSecond: 7})
-		go s.sample(ctx)
+		go s.Sample(ctx)
 		start := time.Now()
 		time.Sleep(historyInterval) // advances the simulated clock
 		synctest.Wait()
@@ -135,7 +135,7 @@ func TestStandbyTakesNoSamples(t *testing.T) {
 		s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry(), Leadership: standby{""}})
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
-		go s.sample(ctx)
+		go s.Sample(ctx)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		items, found := s.history.read("", 0, time.Time{})

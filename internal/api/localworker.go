@@ -22,13 +22,14 @@ type LocalWorker struct {
 func (s *Server) workerServer(w *LocalWorker) *Server {
 	deps := Deps{
 		Log: s.deps.Log, Identity: s.deps.Identity, Events: s.deps.Events, Registry: s.deps.Registry, Address: s.deps.Address,
+		Routes: s.deps.Routes,
 		Mirror: w.Mirror, Translator: w.Translator, CommitCheckpoints: w.CommitCheckpoints, Session: w.Session,
 	}
 	deps.Identity.Role = "worker"
 	// The leader holds a slot of its own semaphore while it waits for a worker's scan. Sharing that semaphore with the
 	// local worker would cause a deadlock.
 	limits := &admission{requests: s.admission.requests, waits: s.admission.waits, scans: make(chan struct{}, maxScans)}
-	worker := &Server{cfg: s.cfg, deps: deps, metrics: s.metrics, admission: limits, guard: s.guard, audit: s.audit, history: s.history}
+	worker := &Server{cfg: s.cfg, deps: deps, metrics: s.metrics, admission: limits, guard: s.guard, audit: s.audit, history: s.history, verifier: s.verifier}
 	worker.mux = worker.routes()
 	return worker
 }
@@ -40,6 +41,9 @@ func (s *Server) forWorker(r *http.Request) bool {
 
 // readiness returns the readiness of the process. With a local worker, both the controller and the worker must be ready.
 func (s *Server) readiness() Readiness {
+	if s.deps.Mirror == nil {
+		return s.readinessOfRoutes()
+	}
 	route := s.deps.Mirror.Snapshot()
 	r := readiness(route)
 	if s.worker != nil && r.Ready {

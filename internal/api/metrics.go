@@ -18,15 +18,18 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
 	labels := prometheus.Labels{"route": id.Route.String()}
 	auto := promauto.With(reg)
-	auto.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "causeway_build_info", Help: "Always 1. The labels identify the build.", ConstLabels: labels,
-	}, []string{"version", "revision", "goversion"}).WithLabelValues(id.Version, id.Revision, runtime.Version()).Set(1)
 	return &metrics{
 		requests: auto.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_http_requests_total", Help: "Completed HTTP requests by route pattern and status code.", ConstLabels: labels,
 		}, []string{"pattern", "code"}),
 		listener: network.NewMetrics("api", id.Route.String(), reg),
 	}
+}
+
+func exportBuildInfo(reg prometheus.Registerer, id Identity) {
+	promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{
+		Name: "causeway_build_info", Help: "Always 1. The labels identify the build.", ConstLabels: prometheus.Labels{"route": id.Route.String()},
+	}, []string{"version", "revision", "goversion"}).WithLabelValues(id.Version, id.Revision, runtime.Version()).Set(1)
 }
 
 // watchCertificate exports the time until the server certificate expires.

@@ -8,6 +8,10 @@ info:
     Responses are JSON with snake_case names. The body of an error response is a `Failure`. In addition to the listed statuses, the server returns
     404 for an unknown path, 405 for an unsupported method, and 503 with `Retry-After` if there are too many concurrent requests.
 
+    A deployment can have several routes. Every path under `/api/v1`, except `/api/v1/routes` and this document, belongs to one route, which the
+    query parameter `route=NAME` selects. The parameter is optional if there is one route. Otherwise a request without it returns 400
+    `route_required`. An unknown route returns 404, and a route that is not running returns 503. `/readyz` accepts the parameter too.
+
     A standby controller forwards every request under `/api/v1` to the leader, and responds 503 `no_leader` while there is no leader or the
     leader is unreachable. It never redirects. If a token is configured, every write requires it.
 
@@ -74,6 +78,76 @@ paths:
       responses:
         '200': {description: This document., content: {application/yaml: {schema: {type: object}}}}
 
+  /api/v1/routes:
+    get:
+      operationId: listRoutes
+      summary: List the clusters and the routes with their health.
+      tags: [read]
+      x-roles: [standalone, worker, controller]
+      responses:
+        '200': {description: The clusters and routes., content: {application/json: {schema: {$ref: '#/components/schemas/RouteList'}}}}
+    post:
+      operationId: addRoute
+      summary: Add a route between two clusters of the configuration.
+      tags: [write]
+      x-roles: [standalone, worker, controller]
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/RouteSpec'}}}}
+      responses:
+        '201': {description: The route was added., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/routes/{name}:
+    parameters: [{$ref: '#/components/parameters/routeName'}]
+    get:
+      operationId: getRoute
+      summary: Get a route with its health.
+      tags: [read]
+      x-roles: [standalone, worker, controller]
+      responses:
+        '200': {description: The route., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    delete:
+      operationId: removeRoute
+      summary: Stop and remove a route that was added at run time. Its checkpoints are kept.
+      tags: [write]
+      x-roles: [standalone, worker, controller]
+      security: [{token: []}]
+      responses:
+        '204': {description: The route was removed.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/routes/{name}/pause:
+    parameters: [{$ref: '#/components/parameters/routeName'}]
+    post:
+      operationId: pauseRoute
+      summary: Pause all partitions of a route.
+      tags: [write]
+      x-roles: [standalone, controller]
+      security: [{token: []}]
+      responses:
+        '200': {description: The route is paused., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/routes/{name}/resume:
+    parameters: [{$ref: '#/components/parameters/routeName'}]
+    post:
+      operationId: resumeRoute
+      summary: Resume a paused route.
+      tags: [write]
+      x-roles: [standalone, controller]
+      security: [{token: []}]
+      responses:
+        '200': {description: The route is no longer paused., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/status:
     get:
       operationId: getStatus
@@ -652,6 +726,7 @@ components:
     topic: {name: topic, in: path, required: true, description: The source topic., example: orders, schema: {type: string}}
     partition: {name: partition, in: path, required: true, description: The partition number., example: 0, schema: {type: integer, format: int32, minimum: 0, maximum: 2147483647}}
     group: {name: group, in: path, required: true, description: The consumer group., example: billing, schema: {type: string}}
+    routeName: {name: name, in: path, required: true, description: The name of the route., example: default, schema: {type: string}}
     worker: {name: id, in: path, required: true, description: The worker ID., example: mirror-1, schema: {type: string}}
     limit: {name: limit, in: query, description: The maximum number of items to return., allowEmptyValue: true, schema: {type: integer, minimum: 1, maximum: 100000, default: 100}}
     after: {name: after, in: query, description: The value of next from the previous page., schema: {type: string}}
@@ -762,6 +837,55 @@ components:
         reason: {type: string, description: Why the process is not ready.}
         halted: {type: array, description: Partitions that are halted., items: {type: string}}
         at_risk: {type: array, description: Partitions that are at risk but not halted. Absent if there are none., items: {type: string}}
+        not_ready_routes: {type: object, description: 'The reason of each route that is not ready, if there are several routes. One ready route makes the process ready.', additionalProperties: {type: string}}
+    RouteSpec:
+      type: object
+      required: [name, source, target]
+      additionalProperties: false
+      properties:
+        name: {type: string, example: sjc1-dca1}
+        source: {type: string, description: The name of a cluster in the configuration.}
+        target: {type: string, description: The name of a cluster in the configuration.}
+        topics: {type: array, description: 'Patterns (RE2) of the topics to mirror. Without them, only topics that are added by hand are mirrored.', items: {type: string}}
+        exclude_topics: {type: array, items: {type: string}}
+        groups: {type: array, description: Patterns (RE2) of the consumer groups to sync., items: {type: string}}
+        rename: {type: string, description: The template for target topic names.}
+        mapping: {type: object, description: The target topic of single source topics., additionalProperties: {type: string}}
+        start: {type: string, description: Like route.start.}
+        sync_acls: {type: boolean}
+        preserve_offsets: {type: boolean}
+        like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
+        offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
+    RouteInfo:
+      type: object
+      required: [name, source, target, origin, label, paused, state, reason]
+      properties:
+        name: {type: string, example: sjc1-dca1}
+        source: {type: string, description: The name of a cluster in the configuration.}
+        target: {type: string, description: The name of a cluster in the configuration.}
+        topics: {type: array, description: 'Patterns (RE2) of the topics to mirror. Without them, only topics that are added by hand are mirrored.', items: {type: string}}
+        exclude_topics: {type: array, items: {type: string}}
+        groups: {type: array, description: Patterns (RE2) of the consumer groups to sync., items: {type: string}}
+        rename: {type: string, description: The template for target topic names.}
+        mapping: {type: object, description: The target topic of single source topics., additionalProperties: {type: string}}
+        start: {type: string, description: Like route.start.}
+        sync_acls: {type: boolean}
+        preserve_offsets: {type: boolean}
+        like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
+        offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
+        origin: {type: string, enum: [file, api]}
+        label: {type: string, description: The value of the metric label route.}
+        paused: {type: boolean}
+        state: {type: string, description: 'The state in the status, or failed if the route cannot start in this process.'}
+        reason: {type: string}
+        status: {$ref: '#/components/schemas/Status'}
+    RouteList:
+      type: object
+      required: [clusters, routes]
+      properties:
+        clusters: {type: array, items: {type: object, required: [name], properties: {name: {type: string}}}}
+        routes: {type: array, items: {$ref: '#/components/schemas/RouteInfo'}}
+        problem: {type: string, description: Why the list may be incomplete. Absent if it is complete.}
     Status:
       type: object
       required: [id, role, version, leader, leader_address, route, workers, uptime_seconds]
@@ -781,6 +905,7 @@ components:
         name: {type: string, example: '@sjc1@dca1@1'}
         state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
+        paused: {type: boolean, description: True if the route is paused. The state may name a problem instead.}
         unreachable: {type: string, enum: [source, target], description: The cluster that a worker cannot reach. Absent otherwise.}
         delivery: {type: string, enum: [exactly-once, at-least-once], description: 'at-least-once if any partition has that mode. Absent if no partition has a worker.'}
         throttled: {type: string, description: A broker whose quota slows down a lagging partition. Absent otherwise.}
@@ -801,7 +926,7 @@ components:
             offsets: {type: integer, format: int64}
             remaining_offsets: {type: integer, format: int64}
             seconds_remaining: {type: number, description: 'The longest estimate of a partition, or -1 if there is none yet.'}
-    RouteState: {type: string, enum: [starting, mirroring, standby, suspended, degraded, draining, stopped, halted, unassigned]}
+    RouteState: {type: string, enum: [starting, mirroring, paused, standby, suspended, degraded, draining, stopped, halted, unassigned]}
     TopicList:
       type: object
       required: [items, next]

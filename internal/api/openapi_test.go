@@ -98,6 +98,7 @@ func (f fakeAdmin) DeadLetters(_ context.Context, topic string) ([]DeadLetter, e
 	return []DeadLetter{{DeadLetterTopic: topic + ".dead-letter", Topic: topic, Offset: 6, Reason: "oversized"}}, f.err
 }
 
+func (f fakeAdmin) PauseRoute(context.Context, bool) error                      { return f.err }
 func (f fakeAdmin) PauseTopic(context.Context, string, bool) error              { return f.err }
 func (f fakeAdmin) PausePartition(context.Context, route.Partition, bool) error { return f.err }
 func (f fakeAdmin) Rebalance(context.Context) (int, error)                      { return 0, f.err }
@@ -154,9 +155,30 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	deps.Translator, deps.Groups = fakeTranslator{}, fakeGroups{}
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
+	s.deps.Routes = fakeRoutes{onlyRoute{s}, lead}
 	s.history.add(time.Now(), totalsOfTopics(h.mirror.snapshot.Partitions))
 	return s
 }
+
+// fakeRoutes fails in the same way as the leadership of a request.
+type fakeRoutes struct {
+	onlyRoute
+
+	lead Leadership
+}
+
+func (f fakeRoutes) err() error {
+	if _, isStandby := f.lead.(standby); isStandby {
+		return context.DeadlineExceeded
+	}
+	l, _ := f.lead.(leader)
+	admin, _ := l.admin.(fakeAdmin)
+	return admin.err
+}
+
+func (f fakeRoutes) Refresh(context.Context) error                { return f.err() }
+func (f fakeRoutes) Add(context.Context, control.RouteSpec) error { return f.err() }
+func (f fakeRoutes) Remove(context.Context, string) error         { return f.err() }
 
 func unchanged(*Config, *fakeMirror) {}
 
@@ -234,6 +256,7 @@ func bodies() map[string]string {
 		"PUT /api/v1/topics/{topic}/limits":                        `{"records_per_second":5}`,
 		"PUT /api/v1/topics/{topic}/partitions/{partition}/limits": `{"bytes_per_second":5}`,
 		"POST /api/v1/topics/{topic}/partitions/{partition}/reset": `{"to":"earliest"}`,
+		"POST /api/v1/routes":                                      `{"name":"default","source":"a","target":"b"}`,
 		"POST /api/v1/restore":                                     `{"v":1}`,
 	}
 }
@@ -266,9 +289,10 @@ func requestFor(t *testing.T, o operation, status int) request {
 	if status == http.StatusNotFound && o.method == http.MethodGet {
 		topic = "nosuch"
 	}
+	name := map[bool]string{true: "nosuch", false: route.DefaultName}[status == http.StatusNotFound || status == http.StatusServiceUnavailable]
 	r := request{
 		lead: leader{fakeAdmin{}}, change: unchanged, body: bodies()[o.method+" "+o.path],
-		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1", "{group}", groupFor(status)).Replace(o.path) + queries(o.path, status),
+		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1", "{name}", name, "{group}", groupFor(status)).Replace(o.path) + queries(o.path, status),
 	}
 	switch status {
 	case http.StatusOK:

@@ -70,6 +70,11 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 		ErrorLog:  s.deps.Log.StandardLogger(nil),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(leader)
+			if name := s.deps.Identity.Route.Name; name != "" { // the leader's only route may be another route
+				query := p.Out.URL.Query()
+				query.Set(RouteParameter, name)
+				p.Out.URL.RawQuery = query.Encode()
+			}
 			p.Out.Header = forwardedRequestHeaders(p.Out.Header)
 			p.Out.Header.Set(forwardedHeader, s.deps.Identity.Worker)
 			p.SetXForwarded() // for the leader's audit log

@@ -76,7 +76,11 @@ func (c Config) Validate() error {
 type Deps struct {
 	Log      hclog.Logger
 	Identity Identity
-	Mirror   Mirror
+	Mirror   Mirror // nil for the server of a process, which passes requests to the servers of its Routes
+	// Routes are the routes of the process. If it is nil, the server's own route is the only one.
+	Routes Routes
+	// Ready, if set, delays all requests for the route until it is closed.
+	Ready    <-chan struct{}
 	Events   Events
 	Registry *prometheus.Registry // served at /metrics; the server's own metrics are registered here too
 	Fallback http.Handler         // handles all non-native paths; if nil, they return 404
@@ -127,7 +131,7 @@ type Server struct {
 	history   *history
 	worker    *Server // nil unless Deps.Worker is set
 
-	verifier PeerVerifier
+	verifier *PeerVerifier
 }
 
 // New validates cfg, loads the TLS certificate if there is one, and returns a server. It opens no sockets.
@@ -141,8 +145,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 			readOnly: cfg.ReadOnly, tokenFile: cfg.TokenFile, protectReads: cfg.ProtectReads,
 			origins: http.NewCrossOriginProtection(), log: deps.Log,
 		},
-		audit:   &audit{log: deps.Log.Named("audit")},
-		history: newHistory(),
+		audit: &audit{log: deps.Log.Named("audit")}, verifier: &PeerVerifier{},
 	}
 	if cfg.CertFile != "" {
 		var err error
@@ -151,12 +154,35 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		}
 		watchCertificate(deps.Registry, deps.Identity, s.cert)
 	}
-	deps.Registry.MustRegister(newHealthCollector(s))
-	s.mux = s.routes()
-	if deps.Worker != nil {
-		s.worker = s.workerServer(deps.Worker)
+	if deps.Mirror == nil {
+		s.mux = s.processRoutes()
+		deps.Registry.MustRegister(routeCollector{deps.Routes})
+	} else {
+		s.serveRoute()
 	}
 	return s, nil
+}
+
+// ForRoute returns the server of one route of a process. It shares the authentication and the limits of s. The caller
+// must run its method Sample.
+func (s *Server) ForRoute(deps Deps) *Server {
+	deps.Routes, deps.Address = s.deps.Routes, s.deps.Address
+	route := &Server{cfg: s.cfg, deps: deps, metrics: s.metrics, admission: s.admission, guard: s.guard, audit: s.audit, verifier: s.verifier}
+	route.serveRoute()
+	return route
+}
+
+func (s *Server) serveRoute() {
+	if s.deps.Routes == nil {
+		s.deps.Routes = onlyRoute{s}
+	}
+	s.history = newHistory()
+	exportBuildInfo(s.deps.Registry, s.deps.Identity)
+	s.deps.Registry.MustRegister(newHealthCollector(s))
+	s.mux = s.routes()
+	if s.deps.Worker != nil {
+		s.worker = s.workerServer(s.deps.Worker)
+	}
 }
 
 // Run serves HTTP on l and samples the metric history until ctx is canceled. Long polls then return immediately, and
@@ -166,7 +192,9 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	sampled := make(chan struct{})
 	go func() {
 		defer close(sampled)
-		s.sample(sampling)
+		if s.deps.Mirror != nil {
+			s.Sample(sampling)
+		}
 	}()
 	defer func() {
 		stopSampling()
@@ -215,9 +243,22 @@ func (s *Server) serve(srv *http.Server, l net.Listener) error {
 
 // ServeHTTP implements http.Handler. It does not check the Host header; Run adds that check.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if s.forWorker(r) {
+	switch next := s.serverFor(r); {
+	case next != nil:
+		next.ServeHTTP(w, r)
+	case s.forWorker(r):
 		s.worker.ServeHTTP(w, r)
-		return
+	default:
+		s.handle(w, r)
+	}
+}
+
+func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
+	if s.deps.Ready != nil {
+		select {
+		case <-s.deps.Ready:
+		case <-r.Context().Done():
+		}
 	}
 	if s.deps.Session != nil {
 		w.Header().Set(SessionHeader, cmp.Or(s.deps.Session(), "none"))
@@ -226,7 +267,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w = counted
 	h, pattern := s.mux.Handler(r)
 	useFallback := s.deps.Fallback != nil && !isNative(r)
-	if pattern == "" && !useFallback { // 404 and 405 do not require authentication
+	unselected := pattern == "" && s.deps.Mirror == nil && strings.HasPrefix(r.URL.Path, "/api/v1/")
+	if pattern == "" && !useFallback && !unselected { // 404 and 405 do not require authentication
 		s.rejectUnrouted(w, r, h)
 		s.metrics.count("none", counted.status())
 		return
@@ -245,6 +287,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		defer pool.Release()
+	}
+	if unselected {
+		s.rejectUnselected(w, r)
+		s.metrics.count("none", counted.status())
+		return
 	}
 	if useFallback {
 		if s.leads() {

@@ -12,7 +12,7 @@ import (
 
 // totalsOfRoute aggregates the partitions of a snapshot.
 func totalsOfRoute(name string, s Snapshot) Route {
-	r := Route{Name: name, State: s.State, Reason: s.Reason, Unreachable: s.Unreachable, Partitions: map[string]int{}}
+	r := Route{Name: name, State: s.State, Reason: s.Reason, Unreachable: s.Unreachable, Paused: s.Paused, Partitions: map[string]int{}}
 	var lag lagSum
 	for i := range s.Partitions {
 		p := &s.Partitions[i]

@@ -37,6 +37,7 @@ type Snapshot struct {
 	State      string // one of the State constants
 	Reason     string // the cause, if State is not StateMirroring
 	Partitions []Partition
+	Paused     bool // an operator has paused the route; State may name a problem instead
 	// Unreachable is "source" or "target" if the route is degraded because a worker cannot reach that cluster.
 	Unreachable string
 	// Selection lists the configured topic names and patterns that are ignored or match no source topic.
@@ -47,7 +48,7 @@ type Snapshot struct {
 const (
 	StateStarting  = "starting"
 	StateMirroring = "mirroring"
-	StatePaused    = "paused"  // only a partition can have this state
+	StatePaused    = "paused"
 	StatePadding   = "padding" // only a partition can have this state
 	StateSuspended = "suspended"
 	StateHalted    = "halted"
@@ -55,6 +56,8 @@ const (
 	StateDraining  = "draining"
 	StateStopped   = "stopped"
 	StateStandby   = "standby" // the route's state on a standby controller
+
+	StateFailed = "failed" // only in a RouteInfo: the route cannot start in this process
 
 	StateUnassigned = "unassigned" // cluster mode only: not assigned to any worker
 )
@@ -144,6 +147,7 @@ type Route struct {
 	Name             string         `json:"name"`
 	State            string         `json:"state"`
 	Reason           string         `json:"reason"`
+	Paused           bool           `json:"paused,omitempty"`      // see Snapshot
 	Unreachable      string         `json:"unreachable,omitempty"` // see Snapshot
 	Throttled        string         `json:"throttled,omitempty"`   // Partition.Throttled of one partition
 	Delivery         string         `json:"delivery,omitempty"`    // at-least-once if any partition has that mode
@@ -197,6 +201,8 @@ type Readiness struct {
 	Reason string   `json:"reason"`
 	Halted []string `json:"halted"`            // halted partitions, listed even if Ready is true
 	AtRisk []string `json:"at_risk,omitempty"` // partitions that may be missing data; listed even if Ready is true
+	// NotReady holds the reason of each route that is not ready, if the process has several routes.
+	NotReady map[string]string `json:"not_ready_routes,omitempty"`
 }
 
 // Identity describes the process that serves the API.

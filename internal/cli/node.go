@@ -55,13 +55,13 @@ func runNode(ctx context.Context, cfg node.Config, reload process.Loader, stdout
 	if err != nil {
 		return err
 	}
-	n.ReloadOnSIGHUP(f, reload)
-	screen.printf("starting mirror %s -> %s, API and UI at %s", clusterName(f.Route.Source), clusterName(f.Route.Target), n.ListenURL())
+	n.Host.ReloadOnSIGHUP(reload)
+	screen.printf("starting %s, API and UI at %s", describeRoutes(f), n.ListenURL())
 	n.Log.Info("joining the deployment", "api", n.Address(), "name", f.Coordination.Name, "id", n.ID(), "version", program.Version())
 	var progress sync.WaitGroup
 	defer progress.Wait()
 	showing, stop := context.WithCancel(ctx) // stop the progress line before the last log lines are flushed
 	defer stop()
-	progress.Go(func() { showProgress(showing, screen, n.Worker.Snapshot) })
+	progress.Go(func() { showProgress(showing, screen, n.Host.Progress) })
 	return n.Run(ctx)
 }

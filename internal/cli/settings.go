@@ -57,8 +57,10 @@ func validate(s *config.File, modeErr error, stores ...string) error {
 }
 
 func requireTopics(s *config.File) error {
-	if len(s.Route.Topics.Include) > 0 {
-		return nil
-	}
-	return config.InvalidValue(config.IncludeKey, "", "must list at least one topic or pattern")
+	return s.EachRoute(func(s *config.File) error {
+		if len(s.Route.Topics.Include) > 0 {
+			return nil
+		}
+		return config.InvalidValue(config.IncludeKey, "", "must list at least one topic or pattern")
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/app/standalone"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
@@ -50,14 +51,22 @@ func runStandalone(ctx context.Context, f *config.File, reload process.Loader, s
 	if err != nil {
 		return err
 	}
-	m.ReloadOnSIGHUP(f, reload)
-	screen.printf("starting mirror %s -> %s, API and UI at %s", clusterName(f.Route.Source), clusterName(f.Route.Target), m.ListenURL())
+	m.Host.ReloadOnSIGHUP(reload)
+	screen.printf("starting %s, API and UI at %s", describeRoutes(f), m.ListenURL())
 	var progress sync.WaitGroup
 	defer progress.Wait()
 	showing, stop := context.WithCancel(ctx) // stop the progress line before the last log lines are flushed
 	defer stop()
-	progress.Go(func() { showProgress(showing, screen, m.Route.Snapshot) })
+	progress.Go(func() { showProgress(showing, screen, m.Host.Progress) })
 	return m.Run(ctx)
+}
+
+// describeRoutes summarizes the routes of a configuration for the first line of output.
+func describeRoutes(f *config.File) string {
+	if f.HasRouteSection() && len(f.Routes) == 0 {
+		return "mirror " + clusterName(f.Route.Source) + " -> " + clusterName(f.Route.Target)
+	}
+	return human.Plural(len(f.RouteSpecs()), "route") + " between " + human.Plural(len(f.NamedClusters()), "cluster")
 }
 
 func clusterName(c cluster.Config) string {

@@ -24,13 +24,19 @@ import (
 // File is the configuration of all Causeway programs. docs/configuration.md is generated from the comments on its
 // fields and on the fields of its sections.
 type File struct {
-	Route        Route        `yaml:"route"`
+	Route Route `yaml:"route"`
+	// The named clusters of a deployment with [several routes](routes.md). Each has the same keys as route.source.
+	Clusters map[string]cluster.Config `yaml:"clusters,omitempty"`
+	// The routes between the named clusters. Each also has all other keys of the section route.
+	Routes       []NamedRoute `yaml:"routes,omitempty"`
 	Worker       Worker       `yaml:"worker"`
 	Coordination Coordination `yaml:"coordination"`
 	Offsets      Offsets      `yaml:"offsets"`
 	Controller   Controller   `yaml:"controller"`
 	Server       Server       `yaml:"server"`
 	Log          Log          `yaml:"log"`
+
+	routeName string // set by ForRoute, except for the default route
 }
 
 // Route defines the source cluster, the target cluster and the topics to mirror.
@@ -38,8 +44,14 @@ type Route struct {
 	ID     string         `yaml:"id"`     // distinguishes several routes between the same two clusters
 	Source cluster.Config `yaml:"source"` // the cluster to read from
 	Target cluster.Config `yaml:"target"` // the cluster to write to
-	Topics Topics         `yaml:"topics"`
-	Sync   Sync           `yaml:"sync"`
+
+	RouteSettings `yaml:",inline"`
+}
+
+// RouteSettings are the settings of a route other than its identity.
+type RouteSettings struct {
+	Topics Topics `yaml:"topics"`
+	Sync   Sync   `yaml:"sync"`
 	// The start position of the topics that are found at the first start: earliest, latest, a time (RFC 3339) or a
 	// duration ago, such as 24h. With `target`, every partition without a checkpoint resumes after the last record of
 	// its target partition.
@@ -146,10 +158,10 @@ type Coordination struct {
 	// [kafka](run.md), zookeeper or local. If empty, it is kafka for `causeway run`, local for `causeway standalone`,
 	// and zookeeper for the other programs.
 	Backend        string        `yaml:"backend"`
-	Name           string        `yaml:"name"` // the name of the deployment with the kafka backend; each route needs its own
+	Name           string        `yaml:"name"` // the name of the deployment with the kafka backend; each deployment needs its own
 	Kafka          KafkaBackend  `yaml:"kafka"`
 	ZooKeeper      string        `yaml:"zookeeper"`       // the connection string, HOST:PORT,... with an optional /chroot; required with the zookeeper backend
-	Cluster        string        `yaml:"cluster"`         // the name of the Helix cluster; each route needs its own
+	Cluster        string        `yaml:"cluster"`         // the name of the Helix cluster; each deployment needs its own; a named route uses CLUSTER-NAME
 	SessionTimeout conf.Duration `yaml:"session_timeout"` // the time after which a silent worker or leader is considered lost; defaults to 10s with the kafka backend
 
 	ZooKeeperSecurity `yaml:",inline"`
@@ -157,7 +169,7 @@ type Coordination struct {
 
 // KafkaBackend configures the state topic of the kafka backend.
 type KafkaBackend struct {
-	Cluster           string `yaml:"cluster"`            // the cluster that holds the state topic and the group: source, target, or the name of either
+	Cluster           string `yaml:"cluster"`            // the cluster that holds the state topic and the group: the name of a cluster, or source or target for a cluster of the section route
 	ReplicationFactor int    `yaml:"replication_factor"` // replication factor of a new state topic; 0 uses 3, or the number of brokers if that is lower
 }
 
@@ -225,11 +237,8 @@ func Default() File {
 			ID:     "1",
 			Source: cluster.Config{Name: "source"},
 			Target: cluster.Config{Name: "target"},
-			Topics: Topics{Create: true, DiscoverInterval: seconds(30), Config: handler.DefaultConfig()},
-			Start:  "earliest", Isolation: "read_committed", Delivery: route.ExactlyOnce, On: defaultPolicies(), DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
 
-			TransactionStallTimeout: seconds(30),
-			Sync:                    Sync{Configs: topicconfig.Policy{Enabled: true}, Groups: GroupSync{Interval: seconds(5)}},
+			RouteSettings: defaultRouteSettings(),
 		},
 		Worker: Worker{
 			Streams: 4, Fetchers: 4, Memory: 256 << 20, InFlight: "auto", AckWindow: 1,
@@ -244,6 +253,17 @@ func Default() File {
 		},
 		Server: defaultServer(),
 		Log:    Log{Level: "info", Format: "text"},
+	}
+}
+
+func defaultRouteSettings() RouteSettings {
+	return RouteSettings{
+		Topics: Topics{Create: true, DiscoverInterval: seconds(30), Config: handler.DefaultConfig()},
+		Start:  "earliest", Isolation: "read_committed", Delivery: route.ExactlyOnce, On: defaultPolicies(),
+		DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
+
+		TransactionStallTimeout: seconds(30),
+		Sync:                    Sync{Configs: topicconfig.Policy{Enabled: true}, Groups: GroupSync{Interval: seconds(5)}},
 	}
 }
 
@@ -320,7 +340,7 @@ func (f *File) Clustered() bool {
 
 // RouteName returns the route's identity, as used in metrics and logs.
 func (f *File) RouteName() route.Route {
-	return route.Route{Source: f.Route.Source.Name, Target: f.Route.Target.Name, ID: f.Route.ID}
+	return route.Route{Source: f.Route.Source.Name, Target: f.Route.Target.Name, ID: f.Route.ID, Name: f.routeName}
 }
 
 // UniformRenamePattern returns the template for target topic names, with {topic} as the only placeholder. It returns ""

@@ -43,16 +43,33 @@ func (f *File) StateName() string { return selection.StatePrefix + f.Coordinatio
 
 // StateCluster returns the cluster that holds the state topic.
 func (f *File) StateCluster() cluster.Config {
-	if f.StateOnSource() {
+	name := f.stateClusterName()
+	switch c := f.NamedClusters()[name]; {
+	case f.StateOnSource():
 		return f.Route.Source.WithRole(cluster.RoleSource)
+	case f.HasRouteSection() && name == f.Route.Target.Name:
+		return c.WithRole(cluster.RoleTarget)
+	default:
+		return c.WithRole("state")
 	}
-	return f.Route.Target.WithRole(cluster.RoleTarget)
 }
 
-// StateOnSource reports whether the source cluster holds the state topic.
+// stateClusterName resolves coordination.kafka.cluster. Without the section route, the key has no default: if the state
+// followed the order of the routes, a change of the list would lose all checkpoints.
+func (f *File) stateClusterName() string {
+	switch name := f.Coordination.Kafka.Cluster; {
+	case f.HasRouteSection() && name == cluster.RoleSource:
+		return f.Route.Source.Name
+	case f.HasRouteSection() && name == cluster.RoleTarget:
+		return f.Route.Target.Name
+	default:
+		return name
+	}
+}
+
+// StateOnSource reports whether the source cluster of the section route holds the state topic.
 func (f *File) StateOnSource() bool {
-	name := f.Coordination.Kafka.Cluster
-	return name == cluster.RoleSource || name != cluster.RoleTarget && name == f.Route.Source.Name
+	return f.HasRouteSection() && f.Coordination.Kafka.Cluster != cluster.RoleTarget && f.stateClusterName() == f.Route.Source.Name
 }
 
 // processID returns the configured ID, or the default for the backend. With Kafka, each call returns a new default.
@@ -69,7 +86,7 @@ var stateName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
 
 // validateKafkaBackend validates the settings of the Kafka backend, and rejects the settings that it does not support.
 func (f *File) validateKafkaBackend() error {
-	const nameRule = "must be 1 to 200 letters, digits, dots, underscores or hyphens"
+	const stateNameRule = "must be 1 to 200 letters, digits, dots, underscores or hyphens"
 	c := &f.Coordination
 	var errs []error
 	rejectIf := func(invalid bool, key, value, reason string) {
@@ -77,10 +94,12 @@ func (f *File) validateKafkaBackend() error {
 			errs = append(errs, InvalidValue(key, value, reason))
 		}
 	}
-	rejectIf(!stateName.MatchString(c.Name), "coordination.name (--name)", c.Name, nameRule)
-	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id (--id)", f.Worker.ID, nameRule)
-	rejectIf(!slices.Contains([]string{cluster.RoleSource, cluster.RoleTarget, f.Route.Source.Name, f.Route.Target.Name}, c.Kafka.Cluster),
-		"coordination.kafka.cluster", c.Kafka.Cluster, "must be source, target, or the name of one of these two clusters")
+	rejectIf(!stateName.MatchString(c.Name), "coordination.name (--name)", c.Name, stateNameRule)
+	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id (--id)", f.Worker.ID, stateNameRule)
+	clusters := f.NamedClusters()
+	if _, known := clusters[f.stateClusterName()]; !known {
+		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, clusters))
+	}
 	rejectIf(c.Kafka.ReplicationFactor < 0 || c.Kafka.ReplicationFactor > math.MaxInt16,
 		"coordination.kafka.replication_factor", strconv.Itoa(c.Kafka.ReplicationFactor), "must be between 0 and 32767")
 
@@ -93,8 +112,12 @@ func (f *File) validateKafkaBackend() error {
 	rejectIf(f.Offsets.Group != "", "offsets.group", f.Offsets.Group, unsupported+"; use coordination.name")
 	rejectIf(f.Offsets.Dir != defaults.Offsets.Dir, "offsets.dir (--state)", f.Offsets.Dir, unsupported+", which stores checkpoints in the state topic")
 	rejectIf(f.Controller.Rebalance.Handover == HandoverOverlap, "controller.rebalance.handover", HandoverOverlap, unsupported+"; use sequential")
-	for _, topic := range slices.Sorted(maps.Keys(f.Route.Topics.Overrides)) {
-		rejectIf(f.Replicas(topic) > 1, "route.topics.overrides."+topic+".replicas", strconv.Itoa(f.Replicas(topic)), unsupported+"; hot standbys need ZooKeeper")
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, f.EachRoute(func(f *File) error {
+		for _, topic := range slices.Sorted(maps.Keys(f.Route.Topics.Overrides)) {
+			if n := f.Replicas(topic); n > 1 {
+				return InvalidValue("route.topics.overrides."+topic+".replicas", strconv.Itoa(n), unsupported+"; hot standbys need ZooKeeper")
+			}
+		}
+		return nil
+	}))...)
 }

@@ -65,7 +65,9 @@ func (r *reference) walk(prefix string, v reflect.Value) {
 			continue
 		}
 		if field.Anonymous {
-			r.walk(prefix, value)
+			if prefix != "routes[]." { // the section route documents the same settings
+				r.walk(prefix, value)
+			}
 			continue
 		}
 		if value.Kind() == reflect.Pointer {
@@ -87,6 +89,10 @@ func (r *reference) walk(prefix string, v reflect.Value) {
 // writeNested writes the keys that are nested in a key, if there are any.
 func (r *reference) writeNested(key string, v reflect.Value) {
 	switch {
+	case key == "clusters":
+		r.row(key+".NAME", reflect.Zero(v.Type().Elem()), "a cluster, with the keys of `route.source` except `name`")
+	case key == "routes":
+		r.walk(key+"[].", reflect.Zero(v.Type().Elem()))
 	case v.Kind() == reflect.Struct:
 		r.walk(key+".", v)
 	case v.Kind() == reflect.Map && v.Type().Elem().Kind() == reflect.Struct:

@@ -8,7 +8,7 @@ import (
 )
 
 // RestartKeys returns the changed configuration keys that need a restart to take effect. It does not return the values,
-// because some are secrets.
+// because some are secrets. It ignores the list routes; call it for each named route too (see ForRoute).
 func (f *File) RestartKeys(next *File) []string {
 	return changedKeys("", reflect.ValueOf(f.withoutReloadable()), reflect.ValueOf(next.withoutReloadable()))
 }
@@ -17,7 +17,7 @@ func (f *File) RestartKeys(next *File) []string {
 // requires a restart. When you add a reloadable key, clear it in this function too.
 func (f *File) withoutReloadable() File {
 	rest := *f
-	rest.Log.Level, rest.Route.Limits = "", Limits{}
+	rest.Log.Level, rest.Route.Limits, rest.Routes = "", Limits{}, nil
 	t := &rest.Route.Topics
 	t.Include, t.Exclude, t.Mapping, t.MappingFile = nil, nil, nil, ""
 	t.Overrides = map[string]handler.TopicConfig{}
@@ -32,7 +32,8 @@ func (f *File) withoutReloadable() File {
 // changedKeys compares two values of one type and returns the YAML keys of the fields that differ.
 func changedKeys(key string, a, b reflect.Value) []string {
 	if a.Kind() != reflect.Struct {
-		if reflect.DeepEqual(a.Interface(), b.Interface()) {
+		bothEmpty := (a.Kind() == reflect.Slice || a.Kind() == reflect.Map) && a.Len()+b.Len() == 0
+		if bothEmpty || reflect.DeepEqual(a.Interface(), b.Interface()) {
 			return nil
 		}
 		if key == "route.topics.overrides" {

@@ -38,13 +38,19 @@ func defaultPolicies() map[string]string {
 	return words
 }
 
-// ValidateRoute validates the clusters, topics and policies. If a flag sets the same value as a key, errors show the
-// flag next to the key.
+// ValidateRoute validates the clusters, and the topics and policies of every route. If a flag sets the same value as a
+// key, errors show the flag next to the key.
 func (f *File) ValidateRoute() error {
+	var errs []error
+	if f.HasRouteSection() {
+		errs = append(errs, PrefixEach(f.Route.Source.Validate(), "route.source (--source): "), PrefixEach(f.Route.Target.Validate(), "route.target (--target): "))
+	}
+	return errors.Join(append(errs, f.validateRouteList(), f.EachRoute((*File).validateOneRoute))...)
+}
+
+func (f *File) validateOneRoute() error {
 	r := &f.Route
 	errs := []error{
-		PrefixEach(r.Source.Validate(), "route.source (--source): "),
-		PrefixEach(r.Target.Validate(), "route.target (--target): "),
 		TopicErrors(r.Topics.Validate()),
 		validateReplicationFactor(r.Topics.ReplicationFactor),
 		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
@@ -92,7 +98,9 @@ func validateProgressGroup(name string) error {
 
 // ValidateMapping validates the mapping file, and the rename template with the cluster names filled in.
 func (f *File) ValidateMapping() error {
-	return TopicErrors(f.Route.Topics.ValidateNames(f.Route.Source.Name, f.Route.Target.Name))
+	return f.EachRoute(func(f *File) error {
+		return TopicErrors(f.Route.Topics.ValidateNames(f.Route.Source.Name, f.Route.Target.Name))
+	})
 }
 
 // TopicErrors rewrites the errors of a handler configuration to use the full configuration keys and flag names.

@@ -137,8 +137,10 @@ func (s *State) Partitions() []route.Partition {
 	return all
 }
 
-// Paused reports whether the whole topic is paused.
-func (s *State) Paused(topic string) bool { return s.Settings[topic].Paused }
+// Paused reports whether the whole topic is paused, by its own setting or because its route is paused.
+func (s *State) Paused(topic string) bool {
+	return s.Settings[topic].Paused || s.Settings[control.AllTopics].Paused
+}
 
 // CheckTopic returns nil if the topic is mirrored. Errors: *control.NotFoundError, and *control.InvalidError for a
 // topic in Unreadable.

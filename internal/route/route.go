@@ -12,10 +12,18 @@ type Route struct {
 	Source string
 	Target string
 	ID     string
+	Name   string // empty for the default route
 }
 
-// String returns @source@target@id, the form used in Helix cluster names, logs and metrics.
-func (r Route) String() string { return "@" + r.Source + "@" + r.Target + "@" + r.ID }
+// DefaultName is the name of the route that the flags or the route section of the configuration define.
+const DefaultName = "default"
+
+// String identifies the route in logs, metrics and loop markers. It returns the name, or @source@target@id for the
+// default route.
+func (r Route) String() string { return cmp.Or(r.Name, "@"+r.Source+"@"+r.Target+"@"+r.ID) }
+
+// Key returns the name that selects the route in the API and in the state of its deployment.
+func (r Route) Key() string { return cmp.Or(r.Name, DefaultName) }
 
 // Partition is a topic-partition: the unit of assignment, order, progress and failure.
 type Partition struct {

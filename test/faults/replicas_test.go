@@ -26,12 +26,16 @@ func TestTargetOfThreeBrokers(t *testing.T) { //nolint:tparallel // the subtests
 		t.Run("UncleanElection", func(t *testing.T) { uncleanElection(t, dst) })
 }
 
-// leaderAndFollower returns the leader and one follower of a topic's first partition.
+// leaderAndFollower returns the leader and one follower of a topic's first partition, once all its replicas are in sync.
 func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader, follower *kafkatest.Broker) {
 	t.Helper()
-	topics, err := kadm.NewClient(k.Client(t)).ListTopics(t.Context(), topic)
-	require.NoError(t, err)
-	p := topics[topic].Partitions[0]
+	admin := kadm.NewClient(k.Client(t))
+	var p kadm.PartitionDetail
+	require.Eventually(t, func() bool { // a broker that has just restarted or resumed can still report no leader
+		topics, err := admin.ListTopics(t.Context(), topic)
+		p = topics[topic].Partitions[0]
+		return err == nil && p.Err == nil && p.Leader >= 0 && len(p.Replicas) > 0 && len(p.ISR) == len(p.Replicas)
+	}, catchUpTimeout, 100*time.Millisecond)
 	for _, id := range p.Replicas {
 		if id != p.Leader {
 			follower = k.Broker(int(id))

@@ -1,3 +1,2 @@
-// Package backend connects a process to the Kafka coordination backend and its checkpoint store. The programs
-// `causeway run`, causeway-worker and causeway-controller all use it.
+// Package backend connects a process of any program to the coordination backend of its deployment, and runs its routes.
 package backend

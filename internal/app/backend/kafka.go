@@ -3,6 +3,9 @@ package backend
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -10,17 +13,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/kafka"
 	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/route"
 	kafkastore "github.com/causeway-mirror/causeway/offsets/kafka"
 )
 
 const (
-	// routeName is the key of a deployment's only route in the state topic. It does not depend on the configuration. A
-	// renamed cluster therefore keeps its checkpoints, and a process of another route finds the stored route record and
-	// is refused.
-	routeName = "default"
 	// minStateTimeout is the lowest timeout of a round trip to the state topic.
 	minStateTimeout = 10 * time.Second
 	// reportInterval is how often the backend's health is checked for the log.
@@ -28,22 +29,24 @@ const (
 )
 
 // Roles are the roles of a process in its deployment.
-type Roles struct{ Worker, Controller bool }
+type Roles struct {
+	Worker, Controller bool
+	Standalone         bool // the only process, on the local backend
+}
 
 // Kafka is a process's connection to the Kafka backend.
 type Kafka struct {
-	Store *kafkastore.Store
-
-	state *statelog.Log
-	node  *kafka.Node
-	route *kafka.Route
+	catalog coordination.Catalog
+	state   *statelog.Log
+	node    *kafka.Node
+	roles   Roles
 }
 
-// OpenKafka connects a process to the backend, which closes together with the process. It does not wait for the
+// openKafka connects a process to the backend, which closes together with the process. It does not wait for the
 // cluster. The caller must have validated f, and called p.Listen if the process serves HTTP.
-func OpenKafka(ctx context.Context, p *process.Process, f *config.File, roles Roles) (*Kafka, error) {
+func openKafka(ctx context.Context, p *process.Process, f *config.File, roles Roles) (*Kafka, error) {
 	log := p.Log.Named("coordination")
-	if roles.Worker && f.Worker.Spill.MaxBytes > 0 && !f.StateOnSource() {
+	if roles.Worker && f.Worker.Spill.MaxBytes > 0 && stateOnTarget(f) {
 		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; see docs/guarantees.md")
 	}
 	topic := statelog.DefaultConfig()
@@ -63,39 +66,79 @@ func OpenKafka(ctx context.Context, p *process.Process, f *config.File, roles Ro
 	if err != nil {
 		return nil, err
 	}
-	if roles.Controller { // only the patterns of the leader select topics
-		node.SetTopics(f.Route.Topics.Include)
-		p.OnReload(func(next *config.File) { node.SetTopics(next.Route.Topics.Include) })
-	}
-	k := &Kafka{Store: kafkastore.New(state, routeName), state: state, node: node, route: node.Route(routeName)}
-	p.OnClose(func() error { k.route.Close(); node.Close(); return nil })
+	k := &Kafka{catalog: kafka.NewCatalog(state), state: state, node: node, roles: roles}
+	k.setPatterns(f)
+	p.OnClose(func() error { node.Close(); return nil })
 	p.Go(func(ctx context.Context) { k.report(ctx, log) })
 	return k, nil
 }
 
-// Member returns the connection of the process's worker. Call it once.
-func (k *Kafka) Member() coordination.Member { return k.route.Member() }
-
-// Coordinator returns the connection of the process's controller.
-func (k *Kafka) Coordinator() coordination.Coordinator { return coordinator{k.route, k.node} }
-
-type coordinator struct {
-	*kafka.Route
-
-	node *kafka.Node
+func stateOnTarget(f *config.File) bool {
+	name := f.StateCluster().Name
+	return slices.ContainsFunc(f.RouteSpecs(), func(r control.RouteSpec) bool { return r.Target == name })
 }
 
-// Campaign leaves the group when the controller stops, so that the next leader need not wait for the process to exit.
-func (c coordinator) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
-	defer c.node.Close()
-	return c.Route.Campaign(ctx, lead)
+// setPatterns passes the topic patterns of the file's routes to the other processes, which compare them with their own.
+func (k *Kafka) setPatterns(f *config.File) {
+	if !k.roles.Controller { // only the patterns of the leader select topics
+		return
+	}
+	var all []string
+	for _, r := range f.RouteSpecs() {
+		for _, pattern := range r.Topics {
+			if r.Name != route.DefaultName {
+				pattern = r.Name + routeSeparator + pattern
+			}
+			all = append(all, pattern)
+		}
+	}
+	k.node.SetTopics(all)
 }
+
+// routeSeparator is between the name of a route and one of its patterns. Neither a route name nor a topic name can
+// contain it.
+const routeSeparator = ": "
+
+// foreignPatterns returns, by route, the include patterns that only other processes of the deployment have.
+func (k *Kafka) foreignPatterns() map[string][]string {
+	byRoute := map[string][]string{}
+	for _, text := range k.node.IgnoredPatterns() {
+		name, pattern, named := strings.Cut(text, routeSeparator)
+		if !named {
+			name, pattern = route.DefaultName, text
+		}
+		byRoute[name] = append(byRoute[name], pattern)
+	}
+	return byRoute
+}
+
+// differingRoutes returns the names of the routes for which another process has a pattern that this process lacks.
+func (k *Kafka) differingRoutes() []string { return slices.Sorted(maps.Keys(k.foreignPatterns())) }
+
+// KafkaRoute is one route's connection to the Kafka backend.
+type KafkaRoute struct {
+	*Kafka
+
+	Store       *kafkastore.Store
+	Coordinator *kafka.Route
+
+	name string
+}
+
+// Route connects a route to the backend, until the route is closed. The route's name is its key in the state topic, so
+// a renamed cluster keeps its checkpoints.
+func (k *Kafka) Route(p *process.Route) *KafkaRoute {
+	name := p.Name().Key()
+	r := &KafkaRoute{Kafka: k, Store: kafkastore.New(k.state, name), Coordinator: k.node.Route(name), name: name}
+	p.OnClose(func() error { r.Coordinator.Close(); return nil })
+	return r
+}
+
+// IgnoredPatterns returns the route's include patterns that only other processes have. It does no I/O.
+func (r *KafkaRoute) IgnoredPatterns() []string { return r.foreignPatterns()[r.name] }
 
 // Problem returns the reason why the state topic or the group is unusable at the moment, or nil. It does no I/O.
 func (k *Kafka) Problem() error { return cmp.Or(k.state.Problem(), k.node.Problem()) }
-
-// IgnoredPatterns returns the include patterns that only other processes of the deployment have. It does no I/O.
-func (k *Kafka) IgnoredPatterns() []string { return k.node.IgnoredPatterns() }
 
 // String names the backend for an operator.
 func (*Kafka) String() string { return "the Kafka group coordinator" }

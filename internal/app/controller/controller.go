@@ -31,6 +31,8 @@ type Deps struct {
 	Backend Backend
 	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
 	IgnoredPatterns func() []string
+	// Routes are all routes of the deployment, including this one.
+	Routes Routes
 }
 
 // Backend reports the health of a coordination backend. Its String method names the backend in messages.
@@ -56,12 +58,12 @@ type Controller struct {
 
 // New adds a controller to a process. The caller must have called p.LoadHandler and validated f. New does no network
 // I/O.
-func New(p *process.Process, f *config.File, deps Deps) (*Controller, error) {
+func New(p *process.Route, f *config.File, deps Deps) (*Controller, error) {
 	s := routeSettings(f, p.Handler)
 	return newController(p, &s, deps)
 }
 
-func newController(p *process.Process, s *settings, deps Deps) (*Controller, error) {
+func newController(p *process.Route, s *settings, deps Deps) (*Controller, error) {
 	c := &Controller{coordinator: deps.Coordinator, peers: api.NewNamedPeerTransport(s.server.TLS.CAFile, s.server.TLS.PeerName)}
 	p.OnClose(func() error { c.peers.CloseIdleConnections(); return nil })
 	cfg := s.controller
@@ -72,7 +74,7 @@ func newController(p *process.Process, s *settings, deps Deps) (*Controller, err
 		// down. If a topic does not exist on the target, the worker halts its partitions.
 		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
 	} else {
-		client := &http.Client{Transport: api.WithToken(c.peers, process.APIConfig(s.server))}
+		client := &http.Client{Transport: forRoute{s.route.Key(), api.WithToken(c.peers, process.APIConfig(s.server))}}
 		c.workers = newWorkerPool(httpWorkers{deps.Coordinator, client}, p.Log.Named("workers"))
 	}
 	inputs := controller.Deps{
@@ -127,14 +129,9 @@ func (c *Controller) API() api.Deps {
 	}
 }
 
-// Run takes part in leader election until ctx ends. Unreachable services are retried, so any error other than
-// coordination.ErrRefused is an internal error.
-func (c *Controller) Run(ctx context.Context) error {
-	return c.RunWith(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
-}
-
-// RunWith is like Run, for a process that also has a worker. The controller gives up leadership only after the worker
-// has stopped, so that the API shows the partitions while they drain.
+// RunWith takes part in leader election while the given worker runs. The controller gives up leadership only after the
+// worker has stopped, so that the API shows the partitions while they drain. Unreachable services are retried, so any
+// error of the controller other than coordination.ErrRefused is an internal error.
 func (c *Controller) RunWith(ctx context.Context, worker func(context.Context) error) error {
 	leading, resign := context.WithCancel(context.WithoutCancel(ctx))
 	defer resign()

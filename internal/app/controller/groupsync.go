@@ -16,7 +16,7 @@ import (
 )
 
 // addGroupSync adds consumer group sync to the leader's jobs, if the configuration selects groups.
-func (c *Controller) addGroupSync(p *process.Process, s *settings, store controller.Checkpoints, deps *controller.Deps) error {
+func (c *Controller) addGroupSync(p *process.Route, s *settings, store controller.Checkpoints, deps *controller.Deps) error {
 	if s.file == nil || len(s.file.Route.Sync.Groups.Include) == 0 {
 		return nil
 	}

@@ -27,7 +27,7 @@ import (
 const syncTimeout = 5 * time.Minute
 
 // addMetaSync adds config sync and ACL sync to the leader's jobs. uReplicator's options cannot configure them.
-func (c *Controller) addMetaSync(p *process.Process, s *settings, checkpoints controller.Checkpoints, inputs *controller.Deps) error {
+func (c *Controller) addMetaSync(p *process.Route, s *settings, checkpoints controller.Checkpoints, inputs *controller.Deps) error {
 	store, ok := checkpoints.(metasync.Store)
 	if s.file == nil || !ok {
 		return nil

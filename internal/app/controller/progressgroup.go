@@ -12,7 +12,7 @@ import (
 
 // publishProgress commits the route's progress to route.progress_group while this controller is the leader, until ctx
 // ends. It has its own admin client, so that a slow group coordinator delays nothing else.
-func publishProgress(ctx context.Context, p *process.Process, s *settings, r routeProgress) {
+func publishProgress(ctx context.Context, p *process.Route, s *settings, r routeProgress) {
 	admin := cluster.NewAdmin(s.source.cluster.WithRole(cluster.RoleSource), r.log)
 	defer func() { _ = admin.Close() }() // Close never fails
 	publisher := progress.NewPublisher(s.progressGroup, admin, p.Events)

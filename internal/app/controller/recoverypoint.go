@@ -24,7 +24,7 @@ func (s *settings) measureInterval() time.Duration {
 }
 
 // measureProgress adds the jobs that measure the recovery point and commit to the progress group.
-func (c *Controller) measureProgress(p *process.Process, s *settings, checkpoints controller.Checkpoints) {
+func (c *Controller) measureProgress(p *process.Route, s *settings, checkpoints controller.Checkpoints) {
 	if !s.source.known() {
 		return
 	}

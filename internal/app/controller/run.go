@@ -10,16 +10,20 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/backend"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
+	"github.com/causeway-mirror/causeway/internal/app/routes"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/zkconn"
 	"github.com/causeway-mirror/causeway/offsets/zk"
 )
@@ -44,16 +48,65 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	for _, warning := range s.warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
-	p := process.New(process.Config{Role: "controller", ID: s.coordination.Name, Route: s.route, Server: s.server, Hostname: s.hostname}, log)
-	p.Handler = s.handler
-	p.ReloadOnSIGHUP(s.file, s.reload)
-	c, err := assemble(ctx, p, &s)
+	d, err := open(ctx, &s, api.Deps{}, log)
 	if err != nil {
-		return errors.Join(config.StripFlagNames(err), p.Close())
+		return err
 	}
-	log.Info("serving", "api", p.Address(), "cluster", s.coordination.Cluster, "id", p.ID(), "version", program.Version())
-	check := routeChecker(c.coordinator, &s, log)
-	return p.Run(ctx, func(ctx context.Context) error { return check.Run(ctx, c.Run) })
+	log.Info("serving", "api", d.Address(), "cluster", s.coordination.Cluster, "id", d.ID(), "version", program.Version())
+	return d.Run(ctx)
+}
+
+// deployment is a process that runs the controllers of its routes, and no worker.
+type deployment struct {
+	*backend.Deployment
+
+	settings *settings
+	election *zookeeper.Election // nil on the Kafka backend
+}
+
+// open builds the process. served holds the process-wide dependencies of the API server. The caller must call Run or Close.
+func open(ctx context.Context, s *settings, served api.Deps, log hclog.Logger) (*deployment, error) {
+	f := s.file
+	if f == nil { // uReplicator's options describe one route, whose settings are already complete
+		f = new(config.Default())
+		f.Route.Source.Name, f.Route.Target.Name, f.Server = s.route.Source, s.route.Target, s.server
+	}
+	d := &deployment{settings: s}
+	d.Deployment = backend.NewDeployment(process.Config{Role: "controller", ID: s.coordination.Name, Hostname: s.hostname}, f, log)
+	err := d.Listen(ctx)
+	if err == nil {
+		if !f.OnKafka() {
+			d.elect(f)
+		}
+		err = d.Open(ctx, backend.Config{
+			Config: routes.Config{File: f, Build: d.build}, Roles: backend.Roles{Controller: true}, Fixed: s.file == nil, API: served,
+		})
+	}
+	if err != nil {
+		return nil, errors.Join(config.StripFlagNames(err), d.Close())
+	}
+	d.Host.ReloadOnSIGHUP(s.reload)
+	return d, nil
+}
+
+// elect sets up the leader election of a deployment on ZooKeeper. If there is a default route, its controller takes part
+// in that election.
+func (d *deployment) elect(f *config.File) {
+	d.election = zookeeper.NewElection()
+	if f.HasRoute(route.DefaultName) {
+		return
+	}
+	main := zookeeper.NewCoordinator(d.settings.coordination, d.Address(), d.Log.Named("helix"), prometheus.NewRegistry())
+	d.OnClose(func() error { main.Close(); return nil })
+	elected := d.election.Main(main)
+	d.Go(func(ctx context.Context) {
+		idle := func(term context.Context, _ coordination.Cluster) error { <-term.Done(); return nil }
+		for again := true; again; again = backoff.Sleep(ctx, pollInterval) {
+			if err := elected.Campaign(ctx, idle); err != nil && ctx.Err() == nil {
+				d.Log.Error("leader election failed; retrying", "error", err, "backoff", pollInterval)
+			}
+		}
+	})
 }
 
 // routeChecker returns a checker that compares this controller's configuration with the route that is recorded in
@@ -78,26 +131,29 @@ func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) 
 	return routecheck.Checker{Store: store, Source: probe(s.source), Target: probe(s.target), Log: log}
 }
 
-// assemble adds the controller, its API and its Graphite reporter to the process.
-func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller, error) {
-	if err := p.Listen(ctx); err != nil {
-		return nil, err
+// build adds the controller, its API and its Graphite reporter to a route.
+func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
+	s := d.settings
+	if s.file != nil {
+		own, err := fileSettings(f, p.ID())
+		if err != nil {
+			return routes.Instance{}, err
+		}
+		s = &own
 	}
+	p.Handler = s.handler
 	var started *handovers
 	if s.coordination.Overlap {
 		s.coordination.Started = func(topic, partition, worker string) bool { return started.Started(topic, partition, worker) }
 	}
-	connect := onZooKeeper
-	if s.file != nil && s.file.OnKafka() {
-		connect = onKafka
-	}
-	deps, err := connect(ctx, p, s)
+	deps, err := d.connect(ctx, p, s)
 	if err != nil {
-		return nil, err
+		return routes.Instance{}, err
 	}
+	deps.Routes = RoutesOf(d.Host)
 	c, err := newController(p, s, deps)
 	if err != nil {
-		return nil, err
+		return routes.Instance{}, err
 	}
 	if s.coordination.Overlap {
 		started = newHandovers(c.workers, p.Log.Named("handovers"))
@@ -110,16 +166,24 @@ func assemble(ctx context.Context, p *process.Process, s *settings) (*Controller
 		s.compat.MaxLagAge = max(2*interval, requestTimeout)
 	}
 	served := c.API()
-	served.Address, served.Fallback = p.Address(), ureplicator.NewController(s.compat, c.Term, p.Log.Named("api"))
-	return c, p.Serve(served)
+	served.Fallback = ureplicator.NewController(s.compat, c.Term, p.Log.Named("api"))
+	p.Serve(served)
+	return c.Instance(routeChecker(c.coordinator, s, p.Log), nil), nil
 }
 
-func onZooKeeper(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
+// connect returns the parts of a route's controller that depend on the backend.
+func (d *deployment) connect(ctx context.Context, p *process.Route, s *settings) (Deps, error) {
+	if d.Kafka != nil {
+		return OnKafka(p, d.Kafka.Route(p)), nil
+	}
 	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.route.String()}, p.Registry)
 	coordinator := zookeeper.NewCoordinator(s.coordination, p.Address(), p.Log.Named("helix"), labelled)
 	p.OnClose(func() error { coordinator.Close(); return nil })
 	p.Go(func(ctx context.Context) { zkconn.Audit(ctx, p.Log.Named("zookeeper"), s.trees.InUse()...) })
-	deps := Deps{Coordinator: coordinator}
+	deps := Deps{Coordinator: d.election.Follow(coordinator)}
+	if p.Name().Key() == route.DefaultName {
+		deps.Coordinator = d.election.Main(coordinator)
+	}
 	if s.checkpoints.Address != "" {
 		store, err := zk.Open(ctx, s.checkpoints, p.Log.Named("offsets"))
 		if err != nil {
@@ -132,16 +196,8 @@ func onZooKeeper(ctx context.Context, p *process.Process, s *settings) (Deps, er
 	return deps, nil
 }
 
-func onKafka(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
-	kafka, err := backend.OpenKafka(ctx, p, s.file, backend.Roles{Controller: true})
-	if err != nil {
-		return Deps{}, err
-	}
-	return OnKafka(p, kafka), nil
-}
-
 // OnKafka returns the dependencies of a controller on the Kafka backend, and makes the process follow the stored events.
-func OnKafka(p *process.Process, kafka *backend.Kafka) Deps {
+func OnKafka(p *process.Route, kafka *backend.KafkaRoute) Deps {
 	p.Go(func(ctx context.Context) { p.History.Follow(ctx, kafka.Store, pollInterval) })
-	return Deps{Coordinator: kafka.Coordinator(), Checkpoints: kafka.Store, Backend: kafka, IgnoredPatterns: kafka.IgnoredPatterns}
+	return Deps{Coordinator: kafka.Coordinator, Checkpoints: kafka.Store, Backend: kafka, IgnoredPatterns: kafka.IgnoredPatterns}
 }

@@ -80,26 +80,35 @@ func fromFile(path string) (settings, error) {
 	if err := config.JoinFileErrors(path, fileErr, validationErr); err != nil {
 		return settings{log: f.Log}, err
 	}
-	h, handlerErr := f.Handler()
-	s := routeSettings(&f, h)
-	if errors.Is(handlerErr, fs.ErrNotExist) {
-		s.warnings = append(s.warnings, fmt.Sprintf("%v: the names of target topics are shown only after a worker has reported them", handlerErr))
-		handlerErr = nil
-	}
+	s, _ := fileSettings(&f, f.ControllerID("controller")) // each route is checked below
 	s.reload = func() (*config.File, error) {
 		next, err := fromFile(path)
 		return next.file, err
 	}
+	return s, config.PrefixEach(f.EachRoute(func(one *config.File) error {
+		_, err := fileSettings(one, s.coordination.Name)
+		return err
+	}), path+": ")
+}
+
+// fileSettings returns the settings for the section route of a validated file. id is the ID of the process.
+func fileSettings(f *config.File, id string) (settings, error) {
+	h, handlerErr := f.Handler()
+	s := routeSettings(f, h)
+	if errors.Is(handlerErr, fs.ErrNotExist) {
+		s.warnings = append(s.warnings, fmt.Sprintf("%v: the names of target topics are shown only after a worker has reported them", handlerErr))
+		handlerErr = nil
+	}
 	s.coordination, s.checkpoints = helix.DefaultControllerConfig(), zk.DefaultConfig()
-	s.coordination.Name, s.coordination.ZooKeeper = f.ControllerID("controller"), f.Coordination.ZooKeeper
+	s.coordination.Name, s.coordination.ZooKeeper = id, f.Coordination.ZooKeeper
 	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.ClusterName()), f.Coordination.SessionTimeout.Duration()
 	s.coordination.Overlap = f.Controller.Rebalance.Handover == config.HandoverOverlap
 	s.checkpoints.Address, s.checkpoints.Group = f.OffsetsZooKeeper(), f.Group()
 	s.compat = ureplicator.Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
 	if f.OnKafka() {
-		return s, config.PrefixEach(config.StripFlagNames(handlerErr), path+": ")
+		return s, config.StripFlagNames(handlerErr)
 	}
-	return s, config.PrefixEach(errors.Join(config.StripFlagNames(handlerErr), s.secureZooKeeper(&f), s.validate()), path+": ")
+	return s, errors.Join(config.StripFlagNames(handlerErr), s.secureZooKeeper(f), s.validate())
 }
 
 // routeSettings returns the settings that do not depend on the coordination backend. h may be nil.

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/recoverypoint"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -110,6 +111,9 @@ func (v *view) snapshot() api.Snapshot {
 	case problem != "":
 		out.State, out.Reason = api.StateDegraded, problem
 	}
+	if out.Paused = s.Paused(control.AllTopics); out.Paused && out.State == api.StateMirroring {
+		out.State, out.Reason = api.StatePaused, "`causeway routes resume` continues it"
+	}
 	return out
 }
 
@@ -185,6 +189,8 @@ func assignedState(s *coordination.State, topic coordination.Topic, p route.Part
 		return api.StateUnassigned, "its worker " + owner + " is down"
 	case topic.Blacklisted(p.Partition):
 		return api.StatePaused, "it is blacklisted"
+	case s.Paused(control.AllTopics):
+		return api.StatePaused, "its route is paused"
 	case s.Paused(p.Topic):
 		return api.StatePaused, "its topic is paused"
 	}

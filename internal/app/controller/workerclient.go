@@ -94,6 +94,21 @@ func (h httpWorkers) clients(ctx context.Context) (map[string]workerClient, erro
 	return clients, nil
 }
 
+// forRoute adds the name of the route to each request, because a worker may run several routes.
+type forRoute struct {
+	name string
+	next http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t forRoute) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	query := r.URL.Query()
+	query.Set(api.RouteParameter, t.name)
+	r.URL.RawQuery = query.Encode()
+	return t.next.RoundTrip(r)
+}
+
 // httpClient queries a worker's REST API.
 type httpClient struct {
 	endpoint coordination.Endpoint

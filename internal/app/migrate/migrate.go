@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
+	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
@@ -26,40 +30,120 @@ var ErrSpilled = errors.New("spilled records are not migrated; run the old mirro
 type Result struct {
 	From        string `json:"from"`
 	To          string `json:"to"`
+	Routes      int    `json:"routes"`
 	Checkpoints int    `json:"checkpoints"`
 	Settings    int    `json:"topic_settings"`
 	Commands    int    `json:"pending_commands"`
 }
 
-// Run copies the state between the backends of two validated configurations. Its errors include ErrRunning, ErrNoState,
+// Run copies the state of all routes between the backends of two validated configurations. Its errors include ErrRunning, ErrNoState,
 // ErrSpilled, ErrDifferentState and *coordination.RouteMismatchError.
 func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result Result, err error) {
 	result = Result{From: location(from), To: location(to)}
 	if result.From == result.To {
 		return result, errors.New("--from and --to both store their checkpoints in " + result.From)
 	}
-	if from.Offsets.Store == config.StoreFile { // opening the store would create it
-		if _, err := os.Stat(filepath.Join(from.Offsets.Dir, bolt.FileName)); errors.Is(err, os.ErrNotExist) {
-			return result, fmt.Errorf("%s: %w", result.From, ErrNoState)
-		}
-	}
-	if err = requireNoSpill(from.Spill().Dir); err != nil {
+	old, err := connect(ctx, from, log)
+	defer func() { err = errors.Join(err, old.Close()) }()
+	if err != nil {
 		return result, err
 	}
-	err = asLeader(ctx, from, log, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
+	stored, err := routes.Stored(ctx, old.catalog)
+	if err != nil {
+		return result, fmt.Errorf("%s: %w", result.From, err)
+	}
+	specs := append(from.RouteSpecs(), slices.DeleteFunc(stored, func(r control.RouteSpec) bool { return from.HasRoute(r.Name) })...)
+	pairs, err := pairRoutes(from, to, specs)
+	if err != nil {
+		return result, err
+	}
+	m := &migration{old: old, result: &result, connect: sync.OnceValues(func() (*deployment, error) { return connect(ctx, to, log) })}
+	defer func() { err = errors.Join(err, m.close()) }()
+	err = m.run(ctx, pairs)
+	return result, err
+}
+
+// pair holds the configuration of one route on both backends.
+type pair struct{ from, to *config.File }
+
+// pairRoutes checks every route before anything is written.
+func pairRoutes(from, to *config.File, specs []control.RouteSpec) ([]pair, error) {
+	pairs := make([]pair, len(specs))
+	for i := range specs {
+		spec := &specs[i]
+		if from.HasRoute(spec.Name) && !to.HasRoute(spec.Name) {
+			return nil, fmt.Errorf("route %s is missing from --to; a route keeps its state only under the same name", spec.Name)
+		}
+		var fromErr, toErr error
+		pairs[i].from, fromErr = from.ForRoute(spec)
+		pairs[i].to, toErr = to.ForRoute(spec)
+		err := errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "))
+		if err == nil {
+			err = requireNoSpill(pairs[i].from.Spill().Dir)
+		}
+		if err != nil {
+			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
+		}
+	}
+	return pairs, nil
+}
+
+// migration copies routes. It connects to the new backend only when there is state to copy, because that creates the
+// state topic.
+type migration struct {
+	old     *deployment
+	next    *deployment // nil until connect was called
+	connect func() (*deployment, error)
+	result  *Result
+}
+
+func (m *migration) close() error {
+	if m.next == nil {
+		return nil
+	}
+	return m.next.Close()
+}
+
+// run copies every route that has state, and then the routes that were added at run time.
+func (m *migration) run(ctx context.Context, pairs []pair) error {
+	for _, p := range pairs {
+		switch err := m.copyRoute(ctx, p); {
+		case err == nil:
+			m.result.Routes++
+		case !errors.Is(err, ErrNoState):
+			return config.PrefixEach(err, "route "+p.from.RouteName().Key()+": ")
+		}
+	}
+	if m.result.Routes == 0 {
+		return fmt.Errorf("%s: %w", m.result.From, ErrNoState)
+	}
+	return routes.Copy(ctx, m.old.catalog, m.next.catalog)
+}
+
+func (m *migration) copyRoute(ctx context.Context, p pair) error {
+	if p.from.Offsets.Store == config.StoreFile { // opening the store would create it
+		if _, err := os.Stat(filepath.Join(p.from.Offsets.Dir, bolt.FileName)); errors.Is(err, os.ErrNotExist) {
+			return ErrNoState
+		}
+	}
+	return m.old.asLeader(ctx, p.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
 		all, err := old.export(ctx, oldCluster)
 		if err != nil {
-			return fmt.Errorf("%s: %w", result.From, err)
+			return fmt.Errorf("%s: %w", m.result.From, err)
 		}
-		result.Checkpoints, result.Settings, result.Commands = len(all.checkpoints), len(all.settings), len(all.commands)
-		return asLeader(ctx, to, log, func(ctx context.Context, next *side, c coordination.Cluster) error {
+		m.result.Checkpoints += len(all.checkpoints)
+		m.result.Settings += len(all.settings)
+		m.result.Commands += len(all.commands)
+		if m.next, err = m.connect(); err != nil {
+			return err
+		}
+		return m.next.asLeader(ctx, p.to, func(ctx context.Context, next *side, c coordination.Cluster) error {
 			if err := next.add(ctx, c, all); err != nil {
-				return fmt.Errorf("%s: %w", result.To, err)
+				return fmt.Errorf("%s: %w", m.result.To, err)
 			}
 			return errors.Join(old.requireNoWorkers(oldCluster), next.requireNoWorkers(c)) // a worker may have started meanwhile
 		})
 	})
-	return result, err
 }
 
 // requireNoSpill checks the spill directory on this host. The directories of other hosts cannot be checked.
@@ -74,8 +158,8 @@ func requireNoSpill(dir string) error {
 	return nil
 }
 
-func asLeader(ctx context.Context, f *config.File, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {
-	s, err := open(ctx, f, log)
+func (d *deployment) asLeader(ctx context.Context, f *config.File, do func(context.Context, *side, coordination.Cluster) error) error {
+	s, err := d.open(ctx, f)
 	if err == nil {
 		err = s.lead(ctx, func(ctx context.Context, c coordination.Cluster) error { return do(ctx, s, c) })
 	}

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -43,6 +44,14 @@ func example(t *testing.T) *state {
 		excluded:    map[string]bool{"removed": true},
 		commands:    map[route.Partition]control.Command{p: {To: &to, From: &control.Epoch{ProducerID: 7}}},
 	}
+}
+
+func asLeader(ctx context.Context, f *config.File, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {
+	d, err := connect(ctx, f, log)
+	if err == nil {
+		err = d.asLeader(ctx, f, do)
+	}
+	return errors.Join(err, d.Close())
 }
 
 func fill(t *testing.T, f *config.File, all *state) {

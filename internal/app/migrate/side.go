@@ -35,11 +35,12 @@ type store interface {
 	Inventory(ctx context.Context) (offsets.Inventory, error)
 }
 
-// side is the backend and the checkpoint store of one configuration file.
+// side is the coordination state and the checkpoint store of one route in one backend.
 type side struct {
-	*process.Process
+	*process.Route
 
 	file        *config.File
+	location    string // for messages
 	store       store
 	coordinator coordination.Coordinator
 	problem     func() error // why the backend is unusable at the moment
@@ -57,16 +58,31 @@ func location(f *config.File) string {
 	return fmt.Sprintf("group %s in ZooKeeper %s", f.Group(), f.OffsetsZooKeeper())
 }
 
-// open connects to a side. The caller must call Close, even after an error.
-func open(ctx context.Context, f *config.File, log hclog.Logger) (*side, error) {
+// deployment is the backend of one configuration file.
+type deployment struct {
+	*backend.Deployment
+
+	file    *config.File
+	catalog coordination.Catalog
+}
+
+// connect connects to a backend. The caller must call Close, even after an error.
+func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment, error) {
 	id := "state-migrate-" + time.Now().Format("150405.000000")
-	s := &side{Process: process.New(process.Config{ID: id, Route: f.RouteName()}, log), file: f, problem: func() error { return nil }}
-	if f.OnKafka() {
-		kafka, err := backend.OpenKafka(ctx, s.Process, f, backend.Roles{Controller: true})
-		if err == nil {
-			s.store, s.coordinator, s.problem = kafka.Store, kafka.Coordinator(), kafka.Problem
-		}
-		return s, err
+	d := &deployment{Deployment: backend.NewDeployment(process.Config{ID: id}, f, log), file: f}
+	var err error
+	d.catalog, err = d.Connect(ctx, f, backend.Roles{Controller: true, Standalone: !f.Clustered()})
+	return d, err
+}
+
+// open connects to the side of the route that f describes. The caller must call Close, even after an error.
+func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
+	id, log := d.ID(), d.Log
+	s := &side{Route: d.NewRoute(f), file: f, location: location(d.file), problem: func() error { return nil }}
+	if d.Kafka != nil {
+		kafka := d.Kafka.Route(s.Route)
+		s.store, s.coordinator, s.problem = kafka.Store, kafka.Coordinator, kafka.Problem
+		return s, nil
 	}
 	trees, err := f.ZooKeeperTrees()
 	if err == nil {
@@ -116,7 +132,7 @@ func (s *side) lead(ctx context.Context, do func(context.Context, coordination.C
 		for backoff.Sleep(ctx, leaderPollInterval) {
 			leader, err := s.coordinator.Leader(ctx)
 			if leader.ID != "" && leader.ID != s.ID() {
-				running = fmt.Errorf("%s: %s is the leader: %w", location(s.file), leader.ID, ErrRunning)
+				running = fmt.Errorf("%s: %s is the leader: %w", s.location, leader.ID, ErrRunning)
 				cancel()
 			} else if ctx.Err() == nil {
 				unreachable = cmp.Or(s.problem(), err)
@@ -140,13 +156,13 @@ func (s *side) lead(ctx context.Context, do func(context.Context, coordination.C
 	case led:
 		return result
 	}
-	return fmt.Errorf("%s: cannot become the leader: %w", location(s.file), cmp.Or(unreachable, err, context.Cause(ctx)))
+	return fmt.Errorf("%s: cannot become the leader: %w", s.location, cmp.Or(unreachable, err, context.Cause(ctx)))
 }
 
 func (s *side) requireNoWorkers(c coordination.Cluster) error {
 	for _, w := range c.State().Workers {
 		if w.Live {
-			return fmt.Errorf("%s: worker %s is live: %w", location(s.file), w.ID, ErrRunning)
+			return fmt.Errorf("%s: worker %s is live: %w", s.location, w.ID, ErrRunning)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 // probeTimeout limits the request to the process that uses the port. That process may still be starting.
@@ -21,8 +22,8 @@ const probeTimeout = 10 * time.Second
 // deploymentID is equal for processes with the same name and the same bootstrap addresses. It is a hash, because
 // GET /healthz needs no token.
 func deploymentID(f *config.File) string {
-	source, target := slices.Sorted(slices.Values(f.Route.Source.Bootstrap)), slices.Sorted(slices.Values(f.Route.Target.Bootstrap))
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %t", f.Coordination.Name, source, target, f.StateOnSource()))
+	sorted := func(c cluster.Config) []string { return slices.Sorted(slices.Values(c.Bootstrap)) }
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", f.Coordination.Name, sorted(f.Route.Source), sorted(f.Route.Target), sorted(f.StateCluster())))
 	return hex.EncodeToString(sum[:])
 }
 

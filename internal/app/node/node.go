@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
+	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/app/worker"
 	"github.com/causeway-mirror/causeway/internal/config"
 )
@@ -23,60 +24,52 @@ type Config struct {
 }
 
 // Node is a process of a deployment.
-type Node struct {
-	*process.Process
-
-	// Worker provides the status of the partitions that this process mirrors.
-	Worker *worker.Worker
-
-	controller *controller.Controller
-	check      routecheck.Checker
-}
+type Node struct{ *backend.Deployment }
 
 // Open opens the port and starts to read the state topic. It succeeds even if Kafka is down. The caller must call Run
 // or Close.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Node, error) {
 	f := cfg.File
 	// The role is controller, because the API of every process is that of a controller.
-	p := process.New(process.Config{Role: "controller", ID: f.WorkerID("causeway"), Route: f.RouteName(), Server: f.Server}, log)
-	n := &Node{Process: p}
-	err := p.Listen(ctx)
+	n := &Node{backend.NewDeployment(process.Config{Role: "controller", ID: f.WorkerID("causeway")}, f, log)}
+	err := n.Listen(ctx)
 	if err != nil && cfg.AnyPort {
-		err = listenNextToPeer(ctx, p, f, err)
+		err = listenNextToPeer(ctx, n.Process, f, err)
 	}
-	if err = errors.Join(err, p.LoadHandler(f)); err == nil {
-		err = n.compose(ctx, f)
+	if err == nil {
+		err = n.Deployment.Open(ctx, backend.Config{
+			Config: routes.Config{File: f, Build: n.build}, Roles: backend.Roles{Worker: true, Controller: true},
+			API: api.Deps{Deployment: deploymentID(f)},
+		})
 	}
 	if err != nil {
-		return nil, errors.Join(err, p.Close())
+		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil
 }
 
-func (n *Node) compose(ctx context.Context, f *config.File) error {
-	kafka, err := backend.OpenKafka(ctx, n.Process, f, backend.Roles{Worker: true, Controller: true})
+func (n *Node) build(_ context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
+	if err := p.LoadHandler(f); err != nil {
+		return routes.Instance{}, err
+	}
+	kafka := n.Kafka.Route(p)
+	member := kafka.Coordinator.Member()
+	w, err := worker.New(p, f, worker.Deps{Store: kafka.Store, Member: member, WithController: true})
 	if err != nil {
-		return err
+		return routes.Instance{}, err
 	}
-	member := kafka.Member()
-	n.check = routecheck.ForController(member, f, n.Handler, n.Log)
-	if n.Worker, err = worker.New(n.Process, f, worker.Deps{Store: kafka.Store, Member: member, WithController: true}); err != nil {
-		return err
+	inputs := controller.OnKafka(p, kafka)
+	inputs.Routes = controller.RoutesOf(n.Host)
+	c, err := controller.New(p, f, inputs)
+	if err != nil {
+		return routes.Instance{}, err
 	}
-	if n.controller, err = controller.New(n.Process, f, controller.OnKafka(n.Process, kafka)); err != nil {
-		return err
-	}
-	deps := n.controller.API()
-	deps.Address, deps.Deployment = n.Address(), deploymentID(f)
+	deps := c.API()
 	deps.Worker = &api.LocalWorker{
-		Mirror: n.Worker, Translator: n.Worker, CommitCheckpoints: n.Worker.CommitCheckpoints,
-		Session: func() string { return member.Status().Session },
+		Mirror: w, Translator: w, CommitCheckpoints: w.CommitCheckpoints, Session: func() string { return member.Status().Session },
 	}
-	return n.Serve(deps)
-}
-
-// Run takes part in the deployment until ctx ends, then hands over the partitions and closes everything.
-func (n *Node) Run(ctx context.Context) error {
-	join := func(ctx context.Context) error { return n.controller.RunWith(ctx, n.Worker.Run) }
-	return n.Process.Run(ctx, func(ctx context.Context) error { return n.check.Run(ctx, join) })
+	p.Serve(deps)
+	instance := c.Instance(routecheck.ForController(member, f, p.Handler, p.Log), w.Run)
+	instance.Progress = w.Snapshot
+	return instance, nil
 }

@@ -5,61 +5,46 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// maxEventsInMemory is the number of events that stay in memory.
-const maxEventsInMemory = 10_000
-
 // Config describes a process.
 type Config struct {
-	Role     string // standalone, worker or controller
-	ID       string
+	Role string // standalone, worker or controller
+	ID   string
+	// Route is the metric label of the process's own metrics, such as those of its listener.
 	Route    route.Route
 	Server   config.Server
 	Hostname string // the host name that is advertised to other processes; if empty, advertisedAddress chooses the name
 }
 
-// Process holds the resources that the components of one process share. Set up a Process from one goroutine, then call
-// Run or Close.
+// Process holds the resources that all routes of one process share. Set up a Process from one goroutine, then call Run
+// or Close.
 type Process struct {
+	scope
+
 	Log      hclog.Logger
 	Registry *prometheus.Registry
-	Events   *events.Log
-	History  *History
-	// Handler is the route's topic mapping, which a reload updates. It is nil if this process does not know the mapping.
-	Handler *handler.Handler
 
 	cfg      Config
+	started  time.Time
 	listener net.Listener // nil if the process serves no HTTP
 	server   *api.Server
-	ready    <-chan struct{} // if nil, the API serves requests immediately
-	mirror   api.Mirror
-	jobs     []func(context.Context)
-	closers  []func() error
-	reloads  []func(*config.File)
 }
 
-// New returns a process without components. It does no I/O.
+// New returns a process without routes. It does no I/O.
 func New(cfg Config, log hclog.Logger) *Process {
-	p := &Process{Log: log, Registry: prometheus.NewRegistry(), cfg: cfg}
+	p := &Process{Log: log, Registry: prometheus.NewRegistry(), cfg: cfg, started: time.Now()}
 	p.Registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	p.Events = events.NewLog(cfg.Route, cfg.ID, maxEventsInMemory, log.Named("events"), p.Registry)
-	p.History = NewHistory(p.Events, log.Named("events"))
-	p.History.id = cfg.ID
 	return p
 }
 
@@ -93,63 +78,36 @@ func (p *Process) ListenURL() string {
 	return "http://" + p.listener.Addr().String()
 }
 
-// LoadHandler reads the topic mapping file and sets p.Handler.
-func (p *Process) LoadHandler(f *config.File) (err error) {
-	p.Handler, err = f.Handler()
-	return err
-}
-
-// ServeAfter delays serving HTTP until the given channel is closed. Until then, requests wait in the listener's
-// backlog.
-func (p *Process) ServeAfter(ready <-chan struct{}) { p.ready = ready }
-
-// Serve builds the API server. It adds the logger, the identity, the events and the registry to deps.
+// Serve builds the API server. It adds the logger, the identity, the address and the registry to deps. Call it after
+// Listen, and before Route.Serve.
 func (p *Process) Serve(deps api.Deps) (err error) {
-	deps.Log, deps.Events, deps.Registry = p.Log.Named("api"), p.History, p.Registry
-	deps.Identity = api.Identity{
-		Role: p.cfg.Role, Version: program.Version(), Revision: program.Revision(), Worker: p.cfg.ID, Route: p.cfg.Route,
-		Started: time.Now(),
+	deps.Log, deps.Registry, deps.Identity = p.Log.Named("api"), p.Registry, p.identity(p.cfg.Route)
+	if p.cfg.Role != "standalone" {
+		deps.Address = p.Address()
 	}
-	p.mirror = deps.Mirror
 	p.server, err = api.New(APIConfig(p.cfg.Server), deps)
 	return err
 }
 
-// Go adds a background job. Run starts it, and cancels its context after the components have stopped.
-func (p *Process) Go(job func(context.Context)) { p.jobs = append(p.jobs, job) }
-
-// OnClose adds a function that Close calls. Close calls these functions in reverse order of addition.
-func (p *Process) OnClose(release func() error) { p.closers = append(p.closers, release) }
+func (p *Process) identity(r route.Route) api.Identity {
+	return api.Identity{Role: p.cfg.Role, Version: program.Version(), Revision: program.Revision(), Worker: p.cfg.ID, Route: r, Started: p.started}
+}
 
 // Run calls the given function and then closes the process. The function's context is canceled when ctx ends or the API
 // server fails. The API server stops last, so that operators and health checks can watch partitions drain.
 func (p *Process) Run(ctx context.Context, run func(context.Context) error) error {
-	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopServing()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var background sync.WaitGroup
 	var serveErr error
 	if p.listener != nil {
-		background.Go(func() {
-			if p.ready != nil {
-				select {
-				case <-p.ready:
-				case <-serving.Done():
-				}
-			}
-			if err := p.server.Run(serving, p.listener); err != nil {
+		p.Go(func(ctx context.Context) {
+			if err := p.server.Run(ctx, p.listener); err != nil {
 				serveErr = fmt.Errorf("%w: %w", program.ErrInternal, err)
 				cancel() // stop the process if the API server fails, because the mirror could no longer be monitored
 			}
 		})
 	}
-	for _, job := range p.jobs {
-		background.Go(func() { job(serving) })
-	}
-	err := run(ctx)
-	stopServing()
-	background.Wait()
+	err := p.runWithJobs(ctx, run)
 	if err = errors.Join(err, serveErr, p.Close()); err == nil {
 		p.Log.Info("stopped")
 	}
@@ -158,13 +116,8 @@ func (p *Process) Run(ctx context.Context, run func(context.Context) error) erro
 
 // Close releases everything that was opened. Call it only if the setup failed; otherwise Run calls it.
 func (p *Process) Close() error {
-	p.Events.Close()
-	var errs []error
-	for _, release := range slices.Backward(p.closers) {
-		errs = append(errs, release())
-	}
 	if p.listener != nil {
 		_ = p.listener.Close() // the listener is already closed if the API server has run
 	}
-	return errors.Join(errs...)
+	return p.release()
 }

@@ -3,7 +3,6 @@ package process
 import (
 	"bytes"
 	"context"
-	"errors"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -22,19 +21,22 @@ func (runningOrders) Snapshot() api.Snapshot {
 	return api.Snapshot{Partitions: []api.Partition{{Topic: "orders"}}}
 }
 
-func newProcess(t *testing.T, log hclog.Logger) (*Process, *config.File) {
+func newProcess(t *testing.T, log hclog.Logger) (*Route, *config.File) {
 	t.Helper()
 	f := config.Default()
 	f.Server.Listen = "127.0.0.1:0"
 	p := New(Config{Role: "worker", ID: "w1", Route: f.RouteName(), Server: f.Server}, log)
-	require.NoError(t, p.LoadHandler(&f))
 	require.NoError(t, p.Serve(api.Deps{Mirror: runningOrders{}}))
-	return p, &f
+	r := p.NewRoute(&f)
+	require.NoError(t, r.LoadHandler(&f))
+	r.Serve(api.Deps{Mirror: runningOrders{}})
+	return r, &f
 }
 
 func TestFailedAPIServerStopsTheProcessWithAnInternalError(t *testing.T) {
 	t.Parallel()
-	p, _ := newProcess(t, hclog.NewNullLogger())
+	r, _ := newProcess(t, hclog.NewNullLogger())
+	p := r.process
 	require.NoError(t, p.Listen(t.Context()))
 	require.NoError(t, p.listener.Close())
 	closed := false
@@ -79,9 +81,10 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 			p.OnReload(func(*config.File) { applied = true })
 			next.Server, next.Log.Level, next.Route.Topics.Mapping = initial.Server, "debug", map[string]string{"new": "renamed"}
 			row.change(&next)
-			err := p.reload(initial, func() (*config.File, error) { return &next, nil })
+			apply, err := p.PrepareReload(initial, &next)
 			if row.rejected == nil {
 				require.NoError(t, err)
+				apply()
 			} else {
 				var restart *RestartError
 				require.ErrorAs(t, err, &restart)
@@ -92,12 +95,4 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 			require.Equal(t, applied, p.Handler.TargetName("new") == "renamed")
 		})
 	}
-}
-
-func TestInvalidFileIsNotApplied(t *testing.T) {
-	t.Parallel()
-	p, initial := newProcess(t, hclog.NewNullLogger())
-	p.OnReload(func(*config.File) { t.Error("applied") })
-	invalid := errors.New("invalid")
-	require.ErrorIs(t, p.reload(initial, func() (*config.File, error) { return initial, invalid }), invalid)
 }

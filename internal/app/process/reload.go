@@ -39,11 +39,11 @@ func (e *RestartError) Error() string {
 
 // OnReload adds a function that applies a new configuration. A reload first updates Handler, and then calls the added
 // functions in order. These functions cannot fail, because the configuration has passed all checks.
-func (p *Process) OnReload(apply func(next *config.File)) { p.reloads = append(p.reloads, apply) }
+func (r *Route) OnReload(apply func(next *config.File)) { r.reloads = append(r.reloads, apply) }
 
-// ReloadOnSIGHUP makes the process reload its configuration on SIGHUP, instead of terminating. It takes the
-// configuration that the process started with, and a Loader. The Loader is nil if there is no configuration file.
-func (p *Process) ReloadOnSIGHUP(initial *config.File, load Loader) {
+// ReloadOnSIGHUP makes the process call reload on SIGHUP, instead of terminating, and pass the result to emit. The
+// function reload is nil if there is no configuration file.
+func (p *Process) ReloadOnSIGHUP(reload func() error, emit func(events.Event)) {
 	successful := promauto.With(p.Registry).NewGauge(prometheus.GaugeOpts{
 		Name: "causeway_config_last_reload_successful", ConstLabels: prometheus.Labels{"route": p.cfg.Route.String()},
 		Help: "0 if the last configuration reload was rejected, otherwise 1.",
@@ -58,57 +58,58 @@ func (p *Process) ReloadOnSIGHUP(initial *config.File, load Loader) {
 				return
 			case <-signals:
 			}
-			if load == nil {
+			if reload == nil {
 				p.Log.Warn("SIGHUP ignored: the process was started without a YAML configuration file")
-			} else if err := p.reload(initial, load); err != nil {
+			} else if err := reload(); err != nil {
 				successful.Set(0)
-				p.Events.Emit(events.Event{
+				emit(events.Event{
 					Type: events.ConfigReloadFailed, Severity: events.Error,
 					Message: "configuration reload rejected; the previous configuration stays in effect",
 					Reason:  redact.Text(strings.ReplaceAll(err.Error(), "\n", "; ")),
 				})
 			} else {
 				successful.Set(1)
-				p.Events.Emit(events.Event{Type: events.ConfigReloaded, Severity: events.Info, Message: "configuration reloaded"})
+				emit(events.Event{Type: events.ConfigReloaded, Severity: events.Info, Message: "configuration reloaded"})
 			}
 		}
 	})
 }
 
-// reload applies all of the new configuration, or none of it.
-func (p *Process) reload(initial *config.File, load Loader) error {
-	next, err := load()
-	if err != nil {
-		return err
-	}
+// PrepareReload checks a new configuration of the route against the configuration that the route started with. It changes
+// nothing, and returns a function that applies the new configuration.
+func (r *Route) PrepareReload(initial, next *config.File) (apply func(), err error) {
 	if keys := initial.RestartKeys(next); len(keys) > 0 {
-		return &RestartError{Keys: keys}
+		return nil, &RestartError{Keys: keys}
 	}
 	rules, err := next.Handler()
 	switch {
-	case p.Handler == nil && errors.Is(err, fs.ErrNotExist): // a controller may run without the workers' topic mapping file
+	case r.Handler == nil && errors.Is(err, fs.ErrNotExist): // a controller may run without the workers' topic mapping file
 	case err != nil:
-		return err
-	case p.Handler != nil:
-		if err = p.checkRunningTopics(rules); err != nil {
-			return err
+		return nil, err
+	case r.Handler != nil:
+		if err = r.checkRunningTopics(rules); err != nil {
+			return nil, err
 		}
-		p.Handler.Replace(rules)
 	}
-	p.Log.SetLevel(hclog.LevelFromString(next.Log.Level))
-	for _, apply := range p.reloads {
-		apply(next)
-	}
-	return nil
+	return func() {
+		if r.Handler != nil {
+			r.Handler.Replace(rules)
+		}
+		r.file.Store(next)
+		r.Log.SetLevel(hclog.LevelFromString(next.Log.Level))
+		for _, apply := range r.reloads {
+			apply(next)
+		}
+	}, nil
 }
 
 // checkRunningTopics fails if the new configuration changes how the records of a running topic are mapped to the
 // target. Producer sequence numbers depend on that mapping, so such a change is safe only when a partition starts from
 // its checkpoint.
-func (p *Process) checkRunningTopics(next *handler.Handler) error {
-	partitions := p.mirror.Snapshot().Partitions
+func (r *Route) checkRunningTopics(next *handler.Handler) error {
+	partitions := r.mirror.Snapshot().Partitions
 	for i := range partitions {
-		if key := p.Handler.ChangedKey(next, partitions[i].Topic); key != "" {
+		if key := r.Handler.ChangedKey(next, partitions[i].Topic); key != "" {
 			return &RestartError{Keys: []string{"route.topics." + key}, Topic: partitions[i].Topic}
 		}
 	}

@@ -7,12 +7,15 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/backend"
 	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
+	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/app/worker"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination/local"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
@@ -26,64 +29,65 @@ type Config struct {
 
 // Mirror is a standalone mirror.
 type Mirror struct {
-	*process.Process
+	*backend.Deployment
 
-	// Route provides the route's status to the API.
+	// Route provides the status of the default route. It is nil if there is no such route.
 	Route api.Mirror
 
-	controller *controller.Controller
-	worker     *worker.Worker
-	check      routecheck.Checker
+	cfg Config
 }
 
 // Open opens the port and the state directory, and reports all errors at once. The caller must call Run or Close.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Mirror, error) {
 	f := cfg.File
-	p := process.New(process.Config{Role: "standalone", ID: f.WorkerID("standalone"), Route: f.RouteName(), Server: f.Server}, log)
-	m := &Mirror{Process: p}
-	store, err := bolt.Open(f.Offsets.Dir)
+	m := &Mirror{Deployment: backend.NewDeployment(process.Config{Role: "standalone", ID: f.WorkerID("standalone")}, f, log), cfg: cfg}
+	err := errors.Join(m.Listen(ctx), m.Deployment.Open(ctx, backend.Config{
+		Config: routes.Config{File: f, Build: m.build}, Roles: backend.Roles{Standalone: true},
+	}))
 	if err == nil {
-		p.OnClose(store.Close)
-	} else {
-		err = config.InvalidValue(cfg.StateKey, f.Offsets.Dir, err.Error())
-	}
-	if err = errors.Join(p.Listen(ctx), err, p.LoadHandler(f)); err == nil {
-		err = m.compose(ctx, cfg, store)
+		err = m.Host.Refresh(ctx) // an unreadable list of routes must not look like an empty one
 	}
 	if err != nil {
-		return nil, errors.Join(err, p.Close())
+		return nil, errors.Join(err, m.Close())
 	}
 	return m, nil
 }
 
-func (m *Mirror) compose(ctx context.Context, cfg Config, store *bolt.Store) error {
-	backend, err := local.Open(cfg.File.Offsets.Dir)
+func (m *Mirror) build(ctx context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
+	store, err := bolt.Open(f.Offsets.Dir)
+	if err == nil {
+		p.OnClose(store.Close)
+	} else {
+		err = config.InvalidValue(m.cfg.StateKey, f.Offsets.Dir, err.Error())
+	}
+	if err = errors.Join(err, p.LoadHandler(f)); err != nil {
+		return routes.Instance{}, err
+	}
+	files, err := local.Open(f.Offsets.Dir)
 	if err != nil {
-		return err
+		return routes.Instance{}, err
 	}
-	if err = m.History.Load(ctx, store); err != nil { // load before any new event is emitted, so that event IDs keep increasing
-		return err
+	if err = p.History.Load(ctx, store); err != nil { // load before any new event is emitted, so that event IDs keep increasing
+		return routes.Instance{}, err
 	}
-	m.check = routecheck.New(backend, cfg.File, m.Handler, m.Log)
-	m.worker, err = worker.New(m.Process, cfg.File, worker.Deps{Store: store, Member: backend.Member(m.ID(), ""), Standalone: true})
+	w, err := worker.New(p, f, worker.Deps{Store: store, Member: files.Member(p.ID(), ""), Standalone: true})
 	if err != nil {
-		return err
+		return routes.Instance{}, err
 	}
-	m.controller, err = controller.New(m.Process, cfg.File, controller.Deps{
-		Coordinator: backend.Coordinator(m.ID(), ""), Checkpoints: store, Worker: m.worker, ResetError: cfg.ResetError,
+	c, err := controller.New(p, f, controller.Deps{
+		Coordinator: files.Coordinator(p.ID(), ""), Checkpoints: store, Worker: w, ResetError: m.cfg.ResetError,
+		Routes: controller.RoutesOf(m.Host),
 	})
 	if err != nil {
-		return err
+		return routes.Instance{}, err
 	}
-	deps := m.controller.API()
-	m.Route = deps.Mirror
-	m.ServeAfter(m.controller.Elected())
-	return m.Serve(deps)
-}
-
-// Run mirrors until ctx ends, then drains the partitions and closes everything. An error wraps program.ErrInternal if
-// it is an internal error of the process.
-func (m *Mirror) Run(ctx context.Context) error {
-	mirror := func(ctx context.Context) error { return m.controller.RunWith(ctx, m.worker.Run) }
-	return m.Process.Run(ctx, func(ctx context.Context) error { return m.check.Run(ctx, mirror) })
+	deps := c.API()
+	deps.Ready = c.Elected()
+	p.Serve(deps)
+	if p.Name().Key() == route.DefaultName {
+		m.Route = deps.Mirror
+	}
+	instance := c.Instance(routecheck.New(files, f, p.Handler, p.Log), w.Run)
+	instance.Progress = deps.Mirror.Snapshot
+	return instance, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/config"
 )
 
@@ -42,7 +43,7 @@ func TestRouteIsStartingAndNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- m.Run(ctx) }() // the test waits for this goroutine
-	<-m.controller.Elected()
+	<-m.Host.Component("default").(*controller.Controller).Elected()
 	_, ok, err := m.Route.WaitCaughtUp(ctx, "", 0)
 	require.False(t, ok, "unknown topics are not the same as no lag")
 	require.Error(t, err)

@@ -15,7 +15,7 @@ import (
 
 // watchMappingFile adds a background job that reports nonexistent source topics in the topic mapping file. The worker
 // does this check because the controller may not have the file.
-func (w *Worker) watchMappingFile(p *process.Process, f *config.File) {
+func (w *Worker) watchMappingFile(p *process.Route, f *config.File) {
 	var lists atomic.Pointer[selection.Lists]
 	read := func(f *config.File) {
 		topics := &f.Route.Topics

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
+	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
@@ -49,47 +50,51 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		for _, warning := range s.warnings {
 			log.Warn("legacy option ignored or overridden", "warning", warning)
 		}
-		p, w, err := setUp(ctx, &s, log)
+		p, err := setUp(ctx, &s, log)
 		if err != nil {
 			return err
 		}
 		log.Info("starting worker", "api", p.Address(), "cluster", s.ClusterName(), "id", s.id, "version", program.Version())
-		return p.Run(ctx, w.Run)
+		return p.Run(ctx)
 	})
 }
 
 // setUp builds the process and reports all errors at once. It succeeds even if ZooKeeper or Kafka is down.
-func setUp(ctx context.Context, s *settings, log hclog.Logger) (*process.Process, *Worker, error) {
-	p := process.New(process.Config{Role: "worker", ID: s.id, Route: s.RouteName(), Server: s.Server, Hostname: s.hostname}, log)
-	p.ReloadOnSIGHUP(&s.File, s.reload)
+func setUp(ctx context.Context, s *settings, log hclog.Logger) (*backend.Deployment, error) {
+	d := backend.NewDeployment(process.Config{Role: "worker", ID: s.id, Hostname: s.hostname}, &s.File, log)
 	var err error
 	if !s.noHTTP {
-		err = p.Listen(ctx)
+		err = d.Listen(ctx)
 	}
-	connect := onZooKeeper
-	if s.OnKafka() {
-		connect = onKafka
+	build := func(ctx context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
+		own := *s
+		own.File = *f
+		deps, err := connect(ctx, p, &own, d.Kafka)
+		if err = errors.Join(err, p.LoadHandler(f)); err != nil {
+			return routes.Instance{}, err
+		}
+		return assemble(p, &own, deps)
 	}
-	var w *Worker
-	deps, backendErr := connect(ctx, p, s)
-	if err = errors.Join(err, backendErr, p.LoadHandler(&s.File)); err == nil {
-		w, err = assemble(p, s, deps)
-	}
+	err = errors.Join(err, d.Open(ctx, backend.Config{
+		Config: routes.Config{File: &s.File, Build: build}, Roles: backend.Roles{Worker: true}, Fixed: s.reload == nil,
+	}))
 	if err != nil {
-		return nil, nil, errors.Join(config.StripFlagNames(err), p.Close())
+		return nil, errors.Join(config.StripFlagNames(err), d.Close())
 	}
-	return p, w, nil
+	d.Host.ReloadOnSIGHUP(s.reload)
+	return d, nil
 }
 
-func onKafka(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
-	kafka, err := backend.OpenKafka(ctx, p, &s.File, backend.Roles{Worker: true})
-	if err != nil {
-		return Deps{}, err
+// connect returns the parts of a route's worker that depend on the backend. kafka is nil on ZooKeeper.
+func connect(ctx context.Context, p *process.Route, s *settings, kafka *backend.Kafka) (Deps, error) {
+	if kafka == nil {
+		return onZooKeeper(ctx, p, s)
 	}
-	return Deps{Store: kafka.Store, Member: kafka.Member()}, nil
+	route := kafka.Route(p)
+	return Deps{Store: route.Store, Member: route.Coordinator.Member()}, nil
 }
 
-func onZooKeeper(ctx context.Context, p *process.Process, s *settings) (Deps, error) {
+func onZooKeeper(ctx context.Context, p *process.Route, s *settings) (Deps, error) {
 	trees, err := s.ZooKeeperTrees()
 	if err != nil {
 		return Deps{}, err
@@ -109,7 +114,7 @@ func onZooKeeper(ctx context.Context, p *process.Process, s *settings) (Deps, er
 	return Deps{Store: store, Member: zookeeper.NewMember(cfg, p.Address(), p.Log, labelled)}, nil
 }
 
-func openStore(ctx context.Context, p *process.Process, s *settings, security zkconn.Security) (Store, error) {
+func openStore(ctx context.Context, p *process.Route, s *settings, security zkconn.Security) (Store, error) {
 	if s.Offsets.Store == config.StoreFile {
 		store, err := bolt.Open(s.Offsets.Dir)
 		if err != nil {
@@ -129,11 +134,11 @@ func openStore(ctx context.Context, p *process.Process, s *settings, security zk
 	return store, nil
 }
 
-// assemble adds the worker, its API and its Graphite reporter to the process.
-func assemble(p *process.Process, s *settings, deps Deps) (*Worker, error) {
+// assemble adds the worker, its API and its Graphite reporter to a route.
+func assemble(p *process.Route, s *settings, deps Deps) (routes.Instance, error) {
 	w, err := New(p, &s.File, deps)
 	if err != nil {
-		return nil, err
+		return routes.Instance{}, err
 	}
 	if s.graphite.Address != "" {
 		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newGraphiteMetrics(w, time.Now()).read).Run)
@@ -146,8 +151,9 @@ func assemble(p *process.Process, s *settings, deps Deps) (*Worker, error) {
 		p.Log.Info("rate set", "records_per_second", recordsPerSecond)
 		return nil
 	})
-	return w, p.Serve(api.Deps{
-		Mirror: w, Translator: w, Fallback: rateLimiter, Address: p.Address(), Session: func() string { return deps.Member.Status().Session },
+	p.Serve(api.Deps{
+		Mirror: w, Translator: w, Fallback: rateLimiter, Session: func() string { return deps.Member.Status().Session },
 		CommitCheckpoints: w.CommitCheckpoints,
 	})
+	return routes.Instance{Component: w, Run: func(ctx context.Context, _ func()) error { return w.Run(ctx) }}, nil
 }

@@ -26,12 +26,12 @@ func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {
 	s.Server.Auth.TokenFile = filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(s.Server.Auth.TokenFile, []byte("s3cret"), 0o600))
 	require.NoError(t, s.ValidateServer())
-	p, w, err := setUp(t.Context(), &s, hclog.NewNullLogger())
+	p, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(p.Address(), "https://127.0.0.1:"), p.Address())
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- p.Run(ctx, w.Run) }() // the test waits for this goroutine
+	go func() { ended <- p.Run(ctx) }() // the test waits for this goroutine
 	peers := api.NewPeerTransport(ca.File)
 	defer peers.CloseIdleConnections()
 	code := func(method, path, token string) int {

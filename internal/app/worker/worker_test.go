@@ -34,11 +34,12 @@ func unreachableSettings(t *testing.T) settings {
 func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	t.Parallel()
 	s := unreachableSettings(t)
-	p, v, err := setUp(t.Context(), &s, hclog.NewNullLogger())
+	p, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
+	v := p.Host.Component("default").(*Worker)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- p.Run(ctx, v.Run) }() // the test waits for this goroutine
+	go func() { ended <- p.Run(ctx) }() // the test waits for this goroutine
 	ask := func(method, path string) (code int, body string) {
 		req, err := http.NewRequestWithContext(t.Context(), method, p.Address()+path, http.NoBody)
 		require.NoError(t, err)
@@ -46,7 +47,9 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 		resp, err := http.DefaultClient.Do(req)
 		require.NoError(t, err)
 		defer resp.Body.Close()
-		require.Equal(t, "none", resp.Header.Get(api.SessionHeader))
+		if path != "/metrics" { // a session belongs to one route
+			require.Equal(t, "none", resp.Header.Get(api.SessionHeader))
+		}
 		text, err := io.ReadAll(resp.Body)
 		require.NoError(t, err)
 		return resp.StatusCode, string(text)
@@ -99,7 +102,7 @@ func TestSetupErrorsAreReportedTogether(t *testing.T) {
 	s := unreachableSettings(t)
 	s.Server.Listen, s.Offsets.Dir = l.Addr().String(), "/dev/null/x"
 	s.Route.Topics.MappingFile = "/dev/null/y"
-	_, _, err = setUp(t.Context(), &s, hclog.NewNullLogger())
+	_, err = setUp(t.Context(), &s, hclog.NewNullLogger())
 	for _, key := range []string{"server.listen", "offsets.dir", "route.topics."} {
 		require.ErrorContains(t, err, key)
 	}
@@ -109,8 +112,9 @@ func TestGraphiteMetricsKeepUReplicatorNames(t *testing.T) {
 	t.Parallel()
 	s := unreachableSettings(t)
 	s.noHTTP = true
-	p, v, err := setUp(t.Context(), &s, hclog.NewNullLogger())
+	p, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
+	v := p.Host.Component("default").(*Worker)
 	defer func() { require.NoError(t, p.Close()) }()
 	require.Empty(t, p.Address())
 	var names []string
@@ -140,7 +144,7 @@ func TestIgnoredPropertiesAreLoggedOnce(t *testing.T) {
 	s := unreachableSettings(t)
 	s.Route.Source.Ignored = []string{"acks", "group.id"}
 	var text bytes.Buffer
-	p, _, err := setUp(t.Context(), &s, s.Logger("causeway", &text))
+	p, err := setUp(t.Context(), &s, s.Logger("causeway", &text))
 	require.NoError(t, err)
 	require.NoError(t, p.Close())
 	require.Equal(t, 1, strings.Count(text.String(), `cluster=source keys="acks,group.id"`))

@@ -43,6 +43,8 @@ func (c *checker) check(n *yaml.Node, t reflect.Type, key string) bool {
 		return false
 	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" && c.expanded[n] == "":
 		return true // a key without a value
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[Defaulter]()):
+		return c.fields(n, t, key)
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[yaml.Unmarshaler]()):
 		return c.leaf(n, t, key)
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):

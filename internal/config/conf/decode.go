@@ -29,6 +29,10 @@ func (f *DecodeError) Error() string {
 	return fmt.Sprintf("line %d: %s: %s", f.Line, f.Key, f.Reason)
 }
 
+// Defaulter is a struct in a list whose UnmarshalYAML method only adds defaults. Decode checks its keys like those of
+// any other struct.
+type Defaulter interface{ SetDefaults() }
+
 // Decode parses one YAML document into a pointer to a struct that holds the defaults. Maps are merged, lists are
 // replaced, and a key without a value keeps its default.
 //

@@ -1,0 +1,90 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// maxEventsInMemory is the number of events of a route that stay in memory.
+const maxEventsInMemory = 10_000
+
+// Route holds the resources that the components of one route in one process share. Set up a Route from one goroutine,
+// then call Run or Close.
+type Route struct {
+	scope
+
+	Log      hclog.Logger
+	Registry *prometheus.Registry // every metric in it needs the label route
+	Events   *events.Log
+	History  *History
+	// Handler is the route's topic mapping, which a reload updates. It is nil if this process does not know the mapping.
+	Handler *handler.Handler
+
+	process *Process
+	name    route.Route
+	file    atomic.Pointer[config.File] // the latest accepted configuration
+	server  *api.Server
+	mirror  api.Mirror
+	reloads []func(*config.File)
+}
+
+// NewRoute returns the route of the section route of f, without components. It does no I/O.
+func (p *Process) NewRoute(f *config.File) *Route {
+	name := f.RouteName()
+	r := &Route{Log: p.Log, Registry: prometheus.NewRegistry(), process: p, name: name}
+	r.file.Store(f)
+	r.Events = events.NewLog(name, p.ID(), maxEventsInMemory, p.Log.Named("events"), r.Registry)
+	if name.Name != "" {
+		r.Log = p.Log.With("route", name.Name)
+	}
+	r.History = NewHistory(r.Events, r.Log.Named("events"))
+	r.History.id = p.ID()
+	return r
+}
+
+// Name returns the identity of the route.
+func (r *Route) Name() route.Route { return r.name }
+
+// ID returns the name of the process in its cluster.
+func (r *Route) ID() string { return r.process.ID() }
+
+// Address is Process.Address.
+func (r *Route) Address() string { return r.process.Address() }
+
+// LoadHandler reads the topic mapping file and sets r.Handler.
+func (r *Route) LoadHandler(f *config.File) (err error) {
+	r.Handler, err = f.Handler()
+	return err
+}
+
+// Serve builds the route's API server. It adds the logger, the identity, the events and the registry to deps.
+func (r *Route) Serve(deps api.Deps) {
+	deps.Log, deps.Events, deps.Registry, deps.Identity = r.Log.Named("api"), r.History, r.Registry, r.process.identity(r.name)
+	deps.Config = func() any { return r.file.Load() }
+	r.mirror, r.server = deps.Mirror, r.process.server.ForRoute(deps)
+	r.Go(r.server.Sample)
+}
+
+// Server returns the server that Serve has built.
+func (r *Route) Server() *api.Server { return r.server }
+
+// Run calls the given function while the background jobs run, and then closes the route.
+func (r *Route) Run(ctx context.Context, run func(context.Context) error) error {
+	return errors.Join(r.runWithJobs(ctx, run), r.Close())
+}
+
+// Close releases everything that was opened. Call it only if the route does not run; otherwise Run calls it.
+func (r *Route) Close() error {
+	r.Events.Close()
+	return r.release()
+}

@@ -1,0 +1,79 @@
+package config
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/control"
+)
+
+const threeClusters = `clusters:
+  a: {bootstrap: ["a:1"]}
+  b: {bootstrap: ["b:1"]}
+  c: {bootstrap: ["c:1"]}
+`
+
+func loadRoutes(t *testing.T, text string) (*File, error) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "causeway.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	f := Default()
+	err := f.Load(path)
+	if f.OnKafka() {
+		err = errors.Join(err, f.ValidateCoordination())
+	}
+	return &f, errors.Join(err, f.ValidateRoute())
+}
+
+func TestNamedRoutesHaveDefaultsAndTheirOwnState(t *testing.T) {
+	t.Parallel()
+	f, err := loadRoutes(t, threeClusters+`routes:
+  - {name: default, source: a, target: b, topics: {include: [orders]}}
+  - {name: a-c, source: a, target: c, topics: {include: [orders]}, isolation: read_uncommitted}
+`)
+	require.NoError(t, err)
+	specs := f.RouteSpecs()
+	first, err := f.ForRoute(&specs[0])
+	require.NoError(t, err)
+	require.Equal(t, []string{"@a@b@1", "causeway", "causeway-a-b", f.Offsets.Dir},
+		[]string{first.RouteName().String(), first.Coordination.Cluster, first.Group(), first.Offsets.Dir})
+	second, err := f.ForRoute(&specs[1])
+	require.NoError(t, err)
+	require.Equal(t, []string{"a-c", "causeway-a-c", "causeway-a-c-a-c", "causeway-state/routes/a-c"},
+		[]string{second.RouteName().String(), second.Coordination.Cluster, second.Group(), second.Offsets.Dir})
+	require.True(t, second.Route.Topics.Create)
+	require.Equal(t, []string{"c:1"}, second.Route.Target.Bootstrap)
+
+	back, err := f.ForRoute(&control.RouteSpec{Name: "back", Source: "c", Target: "a", Like: "a-c"})
+	require.NoError(t, err)
+	require.Equal(t, "read_uncommitted", back.Route.Isolation)
+	require.Empty(t, back.Route.Topics.Include)
+}
+
+func TestInvalidRoutesNameTheKey(t *testing.T) {
+	t.Parallel()
+	const ab = "  - {name: r, source: a, target: b, topics: {include: ['ord.*']}}\n"
+	for text, key := range map[string]string{
+		"routes:\n  - {name: r, source: a, target: d}":                                         "routes[r].target",
+		"routes:\n  - {name: ../r, source: a, target: b}":                                      "routes[../r].name",
+		"routes:\n  - {name: r, source: a, target: a}":                                         "routes[r].target",
+		"routes:\n  - {name: r, source: a, target: b, isolation: x}":                           "routes[r].isolation",
+		"routes:\n" + ab + "  - {name: R, source: a, target: c}":                               "routes[R].name",
+		"routes:\n" + ab + "  - {name: s, source: a, target: b, topics: {include: [orders]}}":  "routes[s].topics",
+		"routes:\n" + ab + "  - {name: s, source: a, target: b, topics: {include: ['ord.*']}}": "routes[s].topics",
+		"routes:\n" + ab + "route: {isolation: read_uncommitted}":                              "route.isolation",
+		"routes:\n" + ab + "coordination: {backend: kafka}":                                    "coordination.kafka.cluster",
+		"  d: {}": "clusters.d",
+	} {
+		_, err := loadRoutes(t, threeClusters+text)
+		require.ErrorContains(t, err, key, text)
+	}
+	_, err := loadRoutes(t, threeClusters+"routes:\n  - {name: r, source: a, target: b, topic: {}}")
+	decodeErr, _ := errors.AsType[*conf.DecodeError](err)
+	require.Equal(t, "routes[0].topic", decodeErr.Key)
+}

@@ -1,0 +1,40 @@
+package control
+
+// Values of RouteEntry.Origin.
+const (
+	OriginFile = "file" // the configuration file or the flags
+	OriginAPI  = "api"  // added at run time
+)
+
+// AllTopics is the key of the settings that apply to a whole route. It is not a valid topic name. Only the field Paused
+// is used.
+const AllTopics = "*"
+
+// RouteSpec defines a route that is added at run time. It is stored in the coordination backend, so it must never hold
+// an address, a file path or a credential: each process looks up the cluster names in its own configuration.
+type RouteSpec struct {
+	Name   string `json:"name"`
+	Source string `json:"source"` // the name of a cluster
+	Target string `json:"target"` // the name of a cluster
+	// Topics, ExcludeTopics and Groups are RE2 patterns. Without Topics, only topics that are added by hand are mirrored.
+	Topics          []string          `json:"topics,omitempty"`
+	ExcludeTopics   []string          `json:"exclude_topics,omitempty"`
+	Groups          []string          `json:"groups,omitempty"`
+	Rename          string            `json:"rename,omitempty"`
+	Mapping         map[string]string `json:"mapping,omitempty"` // source topic → target topic
+	Start           string            `json:"start,omitempty"`
+	SyncACLs        bool              `json:"sync_acls,omitempty"`
+	PreserveOffsets bool              `json:"preserve_offsets,omitempty"`
+	// Like names a route of the configuration file. This route copies its isolation, delivery, policies, limits and sync
+	// settings.
+	Like string `json:"like,omitempty"`
+	// OffsetsGroup is the consumer group name under which ZooKeeper stores the checkpoints.
+	OffsetsGroup string `json:"offsets_group,omitempty"`
+}
+
+// RouteEntry describes one route of a deployment.
+type RouteEntry struct {
+	RouteSpec
+
+	Origin string `json:"origin"`
+}
