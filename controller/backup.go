@@ -119,8 +119,25 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 			return fmt.Errorf("restore the draining state of worker %s: %w", id, err)
 		}
 	}
-	for _, topic := range saved.Topics {
-		if reason := t.discovery.config.Load().stopReason(topic.Topic, topic.Origin); reason != "" {
+	return t.restoreTopics(ctx, saved.Topics)
+}
+
+// restoreTopics restores the topics that are neither deselected nor promoted.
+func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic) error {
+	names := make([]string, len(topics))
+	for i := range topics {
+		names[i] = topics[i].Topic
+	}
+	promoted, err := t.promoted(ctx, names)
+	if err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		reason := t.discovery.config.Load().stopReason(topic.Topic, topic.Origin)
+		if promoted[topic.Topic] {
+			reason = ReasonPromoted
+		}
+		if reason != "" {
 			t.deps.Events.Emit(events.Event{
 				Type: events.TopicDeselected, Severity: events.Warning, Topic: topic.Topic, Reason: reason,
 				Message: "topic " + topic.Topic + " of the backup was not restored",

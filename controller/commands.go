@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ func (t *Term) LimitPartition(ctx context.Context, p route.Partition, l control.
 func (t *Term) configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckTopic(topic); err != nil {
-			return err
+			return cmp.Or(t.rejectPromoted(ctx, topic), err)
 		}
 		return t.cluster.Configure(ctx, topic, change)
 	})

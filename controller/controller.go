@@ -33,6 +33,8 @@ type Deps struct {
 	Jobs           []Job
 	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
 	IgnoredPatterns func() []string
+	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
+	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
 }
 
 // Job is a periodic job of the leader that another package implements.

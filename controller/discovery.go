@@ -51,6 +51,7 @@ type discoveryReport struct {
 	missing  map[string]bool     // mirrored topics that the source does not list
 	differs  map[string]int32    // topic → by how much its partition count still differs from the source's
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
+	promoted map[string]bool
 }
 
 // SetDiscovery replaces the topic selection and starts a topic discovery. d.Interval and d.First must keep their
@@ -176,7 +177,10 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
 		}
 	}
-	if err = t.saveFirstDiscovery(ctx, s, source, found); err == nil && len(found) > 0 {
+	if found, err = t.withoutPromoted(ctx, found, report); err == nil {
+		err = t.saveFirstDiscovery(ctx, s, source, found)
+	}
+	if err == nil && len(found) > 0 {
 		err = t.adopt(ctx, found)
 	}
 	if err != nil {

@@ -43,7 +43,9 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 	}
 	lists := discovery.Lists
 	lists.Added = selection.Entries(mirroredKey, s.TopicNames()...)
-	problems := lists.Check(selection.Source{Topics: names, SkipReason: func(topic string) string { return excluded[topic] }})
+	// A promoted topic counts as mirrored, even after it has been deleted on the source.
+	known := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted)))))
+	problems := lists.Check(selection.Source{Topics: known, SkipReason: func(topic string) string { return excluded[topic] }})
 	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
 	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s), t.ignoredPatterns(s, names)))
 }

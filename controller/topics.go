@@ -58,6 +58,9 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if reason := t.discovery.config.Load().stopReason(name, coordination.OriginManual); reason != "" {
 		return &control.InvalidError{Key: "topic", Value: name, Reason: reason + "; change route.topics.exclude first"}
 	}
+	if err := t.rejectPromoted(ctx, name); err != nil {
+		return err
+	}
 	if t.cluster.State().Excluded[name] {
 		if err := t.cluster.Exclude(ctx, name, false); err != nil {
 			return err
@@ -189,6 +192,11 @@ func (t *Term) Delete(ctx context.Context, name string) error {
 func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 	if err := checkTopic(name, 0); err != nil {
 		return err
+	}
+	if !on {
+		if err := t.rejectPromoted(ctx, name); err != nil {
+			return err
+		}
 	}
 	return t.cluster.Exclude(ctx, name, on)
 }

@@ -233,6 +233,23 @@ func (c Checkpoint) impliedMap() Map {
 // MapBuilder returns a builder that continues the checkpoint's map at the checkpoint's position.
 func (c Checkpoint) MapBuilder() MapBuilder { return builderOf(c.CurrentMap()) }
 
+// ReversedMap returns a builder for the map of the opposite direction. The argument is the pair of offsets at which
+// mirroring has ended, in this checkpoint's direction. Any target offsets between the checkpoint and that pair must hold
+// mirrored records.
+func (c Checkpoint) ReversedMap(source, target route.Offset) MapBuilder {
+	var forward, reversed MapBuilder
+	var records int64
+	if c.positioned() {
+		forward, records = c.MapBuilder(), int64(max(0, target-c.TargetOffset))
+	}
+	forward.Cover(source, target, records)
+	for _, r := range forward.allSeries() {
+		reversed.addSeries(series{r.reversed(), r.count})
+	}
+	reversed.Thin(MaxMapBytes)
+	return reversed
+}
+
 // WithMap returns the checkpoint with the builder's map. Call it after setting the other fields. If those fields imply
 // the same map, Map is left zero, and releases without offset maps can still read the stored checkpoint.
 func (c Checkpoint) WithMap(b *MapBuilder) Checkpoint {

@@ -30,7 +30,7 @@ const MaxDocumentBytes = 900_000
 // ErrTableFull means that a Table has reached its size limit. Its existing rows are intact.
 var ErrTableFull = errors.New("the table is full")
 
-// The shard count and the hash function in Update are part of the stored format.
+// The shard count and the hash function in byShard are part of the stored format.
 const (
 	tableVersion = 1
 	tableShards  = 32
@@ -69,17 +69,45 @@ func (t Table[V]) Load(ctx context.Context) (map[string]V, error) {
 	return all, nil
 }
 
+// Get returns the rows that have one of the keys. It reads only the documents that can hold these keys.
+func (t Table[V]) Get(ctx context.Context, keys []string) (map[string]V, error) {
+	found := map[string]V{}
+	var mu sync.Mutex
+	var group errgroup.Group
+	for n, keys := range byShard(keys) {
+		group.Go(func() error {
+			_, rows, err := t.read(ctx, n)
+			mu.Lock()
+			defer mu.Unlock()
+			for _, key := range keys {
+				if value, ok := rows[key]; ok {
+					found[key] = value
+				}
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+func byShard(keys []string) map[uint32][]string {
+	shards := map[uint32][]string{}
+	for _, key := range keys {
+		n := crc32.ChecksumIEEE([]byte(key)) % tableShards
+		shards[n] = append(shards[n], key)
+	}
+	return shards
+}
+
 // Update calls change for each key and stores the results. If change returns false, the row is deleted. change is
 // called concurrently, and is called again after a conflict with another writer. Each row changes atomically, but after
 // an error only some of the rows may have changed.
 func (t Table[V]) Update(ctx context.Context, keys []string, change func(key string, old V, found bool) (next V, keep bool)) error {
-	byShard := map[uint32][]string{}
-	for _, key := range keys {
-		n := crc32.ChecksumIEEE([]byte(key)) % tableShards
-		byShard[n] = append(byShard[n], key)
-	}
 	var group errgroup.Group
-	for n, keys := range byShard {
+	for n, keys := range byShard(keys) {
 		group.Go(func() error {
 			for {
 				if err := t.updateShard(ctx, n, keys, change); !errors.Is(err, ErrConflict) {

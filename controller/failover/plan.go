@@ -81,7 +81,8 @@ type Plan struct {
 	Warnings []Finding `json:"warnings"`
 	Totals   Totals    `json:"totals"`
 
-	// Partitions and Groups are sorted. Until the plan is Done, they are a forecast. Lists of plans omit them.
+	// Partitions and Groups are sorted. A dry run has a forecast, and a plan that is Done has the result. Lists of
+	// plans omit them.
 	Partitions []Partition `json:"partitions,omitempty"`
 	Groups     []Group     `json:"groups,omitempty"`
 }
@@ -129,7 +130,7 @@ type Finding struct {
 	Code Code `json:"code"`
 	// Message is complete: it names the first partitions or groups, and says what to do.
 	Message string `json:"message"`
-	// Subjects lists the affected partitions (as TOPIC/NUMBER), topics or groups. It has at most MaxSubjects entries.
+	// Subjects lists the affected partitions (as TOPIC-NUMBER), topics or groups. It has at most MaxSubjects entries.
 	Subjects []string `json:"subjects,omitempty"`
 	// Forceable is true if Request.Force ignores this blocker.
 	Forceable bool `json:"forceable"`
@@ -199,6 +200,8 @@ type Promotion struct {
 	Stranded int64 `json:"stranded"`
 	// Partitions is sorted. SourceEnd and Missing describe the stranded tail, as last measured.
 	Partitions []Partition `json:"partitions"`
+
+	written int64 // see watched
 }
 
 // Readiness describes what a failover would leave behind if the source were lost now.

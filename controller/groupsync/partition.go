@@ -22,6 +22,9 @@ type sourcePartition struct {
 	checkpoint offsets.Checkpoint
 	unmapped   []offsets.Span // of the checkpoint
 	topicID    string         // digest of the checkpoint's source topic ID
+	// failedBack is true if the opposite route has stopped syncing the topic, so an offset cannot travel in a circle.
+	failedBack bool
+	stranded   Tail
 	// obstacle is why no offset of the partition can be translated. Its state is empty if there is no such reason.
 	obstacle Result
 	// translations caches the results of the offset map, because many groups have the same offset in an idle partition.
@@ -43,6 +46,8 @@ func (r *round) partition(p route.Partition) *sourcePartition {
 		checkpoint: checkpoint, topicID: topicDigest(checkpoint.SourceTopicID), translations: map[route.Offset]offsets.Translation{},
 		unmapped: slices.Collect(checkpoint.Unmapped()),
 	}
+	tails, failedBack := r.cutovers.FailedBack[p.Topic]
+	s.failedBack, s.stranded = failedBack, tails[p.Partition]
 	if s.obstacle = r.findTarget(p, s); s.obstacle.State == "" {
 		s.obstacle = r.checkLogs(p, s)
 	}
@@ -85,6 +90,8 @@ func (r *round) checkLogs(p route.Partition, s *sourcePartition) Result {
 	switch suspended := r.topics[p.Topic].Suspended[p.Partition]; {
 	case suspended != "":
 		return resultOf(NotMirroring, suspended)
+	case r.cutoversErr != nil:
+		return resultOf(CheckpointsUnavailable, r.cutoversErr.Error())
 	case !stored && r.loadErr != nil:
 		return resultOf(CheckpointsUnavailable, "read the checkpoint: "+r.loadErr.Error())
 	case !stored:
@@ -108,7 +115,7 @@ func (s *sourcePartition) translate(c commit) (offsets.Translation, Result) {
 	switch {
 	case s.obstacle.State != "":
 		return offsets.Translation{}, s.obstacle
-	case c.synced && c.origin == s.targetOrigin:
+	case c.synced && c.origin == s.targetOrigin && !s.failedBack:
 		return offsets.Translation{}, resultOf(CameFromTarget, "another route synced this offset from the target to the source")
 	case c.topicID != s.topicID && c.topicID != "" && s.topicID != "":
 		return offsets.Translation{}, resultOf(LogChanged, "the source topic was recreated: the offset and the checkpoint have different topic IDs")

@@ -109,6 +109,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) (ro
 		return s.current, problem
 	}
 	t = stopAtOppositeRecords(p.holdForFormerSources(t, &s), p.partition(sources[0]), &s)
+	t = stopAtStrandedRecords(t, p.partition(sources[0]), &s)
 	log := p.partition(sources[0]).targetLog
 	s.want.offset, s.want.exact = min(max(t.Offset, log.Start), log.End), t.Precision == offsets.Exact
 	s.logEnd, s.lastWritten = log.End, p.memory.written[target]

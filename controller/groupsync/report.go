@@ -56,9 +56,10 @@ func (r *round) publish() *Status {
 func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	rows := r.term.groups[name].rows
 	g := Group{Group: name, Topics: []string{}, PartitionCount: len(rows), Partitions: rows}
+	g.ActiveOnSource = r.source.listing.Groups[name].Active()
 	problems := map[Problem]Result{}
 	if _, err := r.source.group(name); err != nil {
-		g.Result = failure(SourceUnavailable, err)
+		g.Result, g.Stale = failure(SourceUnavailable, err), true
 		problems[g.Problem] = g.Result
 	}
 	for i := range rows {

@@ -81,6 +81,8 @@ type round struct {
 	topics         map[string]Topic // the mirrored topics on which the groups have offsets
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	loadErr        error
+	cutovers       Cutovers
+	cutoversErr    error
 	partitions     map[route.Partition]*sourcePartition // filled on demand
 	inexact        map[refinement]bool
 }
@@ -92,6 +94,7 @@ type round struct {
 func (r *round) run(ctx context.Context) {
 	source, target := r.deps.Source, r.deps.Target
 	both(func() { r.source.listing, r.source.err = source.List(ctx) }, func() { r.target.listing, r.target.err = target.List(ctx) })
+	r.readCutovers(ctx)
 	r.names = r.candidates()
 	both(func() { r.source.fetch(ctx, source, r.names) }, func() { r.target.fetch(ctx, target, r.names); r.readRetention(ctx) })
 	r.names = slices.DeleteFunc(r.names, func(name string) bool { return !r.track(name) })
@@ -161,12 +164,14 @@ func (r *round) track(name string) bool {
 	}
 	read, err := r.source.group(name)
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return progress.IsTag(c.Metadata) })
+	dropPromoted(r.cutovers, read)
 	listed, exists := r.source.listing.Groups[name]
 	tracked := len(read) > 0
 	if err != nil {
 		if m.commits == nil {
 			r.restore(name, m)
 		}
+		dropPromoted(r.cutovers, m.commits)
 		denied := r.source.err == nil && cluster.Classify(err) == cluster.Authorization
 		tracked = len(m.commits) > 0 || exists || denied
 	}

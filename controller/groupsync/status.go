@@ -109,6 +109,9 @@ type Group struct {
 	LastSync       time.Time `json:"last_sync,omitzero"` // the latest LastSync of the partitions
 	// Partitions is sorted. The API omits it from lists.
 	Partitions []Partition `json:"partitions,omitempty"`
+
+	ActiveOnSource bool `json:"-"` // the group has members on the source
+	Stale          bool `json:"-"` // the source offsets are those of an earlier round
 }
 
 // Status is the result of the latest round. It must not be changed.

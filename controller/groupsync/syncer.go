@@ -79,6 +79,8 @@ type Deps struct {
 	Events         *events.Log
 	Source, Target Cluster
 	Mirror         Mirror
+	// Cutovers is called at the start of each round. It may be nil.
+	Cutovers func(ctx context.Context) (Cutovers, error)
 }
 
 // Syncer syncs the consumer groups of one route. Its methods are safe for concurrent use.

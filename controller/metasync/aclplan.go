@@ -209,7 +209,7 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 			case readOnly(op) || m.promoted():
 				p.wantUnlessUnsafe(literal, denies, m.waiting)
 			default: // listed with the prefix, so that the plan has one line for it
-				p.want(renamed, Withheld, "only the mirror may change the target topic while it is mirrored; create this ACL when producers move to the target")
+				p.want(renamed, Withheld, "only the mirror may change the target topic while it is mirrored; a promote or a failover creates this ACL")
 			}
 		}
 	}

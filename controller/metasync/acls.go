@@ -22,6 +22,13 @@ func ownedKey(b cluster.Binding) string {
 	return fmt.Sprintf(ownedFormat, b.Resource, b.Prefixed, b.Name, b.Principal, b.Host, b.Operation, b.Deny)
 }
 
+func parseKey(key string) (b cluster.Binding, err error) {
+	if _, err = fmt.Sscanf(key, ownedFormat, &b.Resource, &b.Prefixed, &b.Name, &b.Principal, &b.Host, &b.Operation, &b.Deny); err != nil {
+		return b, fmt.Errorf("row %s: %w: %w", key, offsets.ErrCorrupt, err)
+	}
+	return b, nil
+}
+
 func (s *Syncer) ownedTable() offsets.Table[struct{}] {
 	return offsets.Table[struct{}]{Store: s.deps.Store, Name: "created-acls"}
 }
@@ -37,9 +44,9 @@ func (s *Syncer) readOwned(ctx context.Context) (map[cluster.Binding]bool, error
 		return nil, fmt.Errorf("read which ACLs the route created: %w", err)
 	}
 	for key := range rows {
-		var b cluster.Binding
-		if _, err := fmt.Sscanf(key, ownedFormat, &b.Resource, &b.Prefixed, &b.Name, &b.Principal, &b.Host, &b.Operation, &b.Deny); err != nil {
-			return nil, fmt.Errorf("read which ACLs the route created: row %s: %w: %w", key, offsets.ErrCorrupt, err)
+		b, err := parseKey(key)
+		if err != nil {
+			return nil, fmt.Errorf("read which ACLs the route created: %w", err)
 		}
 		owned[b] = true
 	}
@@ -62,9 +69,10 @@ func (s *Syncer) setOwned(ctx context.Context, bindings []cluster.Binding, owned
 type aclRound struct {
 	*Syncer
 
-	now     *snapshot
-	changes []Change
-	failed  map[string]bool // the principals for which a change has failed
+	now      *snapshot
+	changes  []Change
+	failed   map[string]bool     // the principals for which a change has failed
+	withheld map[string][]string // see planRelease
 }
 
 // planAllACLs reads the ACLs of both clusters and plans the changes.
@@ -90,7 +98,7 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 			return nil, err
 		}
 	}
-	return &aclRound{Syncer: s, now: now, changes: planACLs(in), failed: map[string]bool{}}, nil
+	return &aclRound{Syncer: s, now: now, changes: planACLs(in), failed: map[string]bool{}, withheld: planRelease(*in)}, nil
 }
 
 // origins returns aclInput.origins.
@@ -152,12 +160,16 @@ func (s *Syncer) targetPrefixes(ctx context.Context, source []cluster.Binding) (
 
 func (r *aclRound) plan() []Change { return r.changes }
 
-// apply changes the ACLs in an order in which no principal has more access than it has before or afterwards, and in
-// which an ACL is replaced without a gap. After a failure, the later steps for that principal wait for the next round.
 func (r *aclRound) apply(ctx context.Context) (err error) {
 	if !r.cfg.Configs.Enabled {
 		err = r.storeRecords(ctx, r.now, r.now.recordsWithSources())
 	}
+	return cmp.Or(err, r.storeWithheld(ctx), r.applyChanges(ctx))
+}
+
+// applyChanges changes the ACLs in an order in which no principal has more access than it has before or afterwards, and in
+// which an ACL is replaced without a gap. After a failure, the later steps for that principal wait for the next round.
+func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 	for _, step := range []struct {
 		action Action
 		deny   bool

@@ -35,8 +35,8 @@ type snapshot struct {
 	source, target *wire.Metadata // with all topics that the principal may describe
 }
 
-// read returns the state of the route and the metadata of both clusters.
-func (s *Syncer) read(ctx context.Context) (*snapshot, error) {
+// read returns the state of the route and the metadata of both clusters. promoted is added to the mirrored topics.
+func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) {
 	var err error
 	now := &snapshot{}
 	// The records are read before the topics are listed. A record that a worker has just stored then always belongs to
@@ -46,7 +46,7 @@ func (s *Syncer) read(ctx context.Context) (*snapshot, error) {
 			return nil, fmt.Errorf("read which topics the route created: %w", err)
 		}
 	}
-	now.topics = groupByTarget(s.deps.Topics())
+	now.topics = groupByTarget(slices.Concat(s.deps.Topics(), promoted))
 	if now.source, err = s.deps.Source.Client.Metadata(ctx); err != nil {
 		return nil, err
 	}

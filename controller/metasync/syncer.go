@@ -113,8 +113,8 @@ func (s *Syncer) enabled(kind Kind) bool {
 }
 
 // planKind plans one kind. The two kinds read the clusters separately, so that they fail separately.
-func (s *Syncer) planKind(ctx context.Context, kind Kind) (round, error) {
-	now, err := s.read(ctx)
+func (s *Syncer) planKind(ctx context.Context, kind Kind, promoted ...Topic) (round, error) {
+	now, err := s.read(ctx, promoted)
 	switch {
 	case err != nil:
 		return nil, err
@@ -175,11 +175,11 @@ func (s *Syncer) Sync(ctx context.Context) (ready bool, err error) {
 	return ready, err
 }
 
-func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err error) {
+func (s *Syncer) syncKind(ctx context.Context, kind Kind, promoted ...Topic) (changes []Change, err error) {
 	limited, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	next := s.result(kind)
-	r, err := s.planKind(limited, kind)
+	r, err := s.planKind(limited, kind, promoted...)
 	if err == nil {
 		err = r.apply(limited)
 		changes = r.plan()

@@ -146,6 +146,7 @@ type adminHandler func(http.ResponseWriter, *http.Request, Admin)
 // adminRoutes registers the endpoints that only a controller serves.
 func (s *Server) adminRoutes(mux *router) {
 	const topic, partition = "/api/v1/topics/{topic}", "/api/v1/topics/{topic}/partitions/{partition}"
+	const promoted = "/api/v1/promotions/{topic}/partitions/{partition}"
 	for pattern, handle := range map[string]adminHandler{
 		"GET /api/v1/workers":                     listWorkers,
 		"POST /api/v1/workers/{id}/drain":         command(drainWorker(true)),
@@ -171,6 +172,13 @@ func (s *Server) adminRoutes(mux *router) {
 		"GET /api/v1/dead-letters/{topic}":        s.listDeadLetters,
 		"POST /api/v1/dead-letters/{topic}/retry": s.retryDeadLetters,
 		"GET /api/v1/sync/plan":                   s.syncPlan,
+		"POST /api/v1/cutovers":                   s.cutover(s.startCutover),
+		"GET /api/v1/cutovers":                    s.cutover(s.listCutovers),
+		"GET /api/v1/cutovers/{id}":               s.cutover(s.getCutover),
+		"POST /api/v1/cutovers/{id}/cancel":       s.cutover(s.cancelCutover),
+		"GET /api/v1/readiness":                   s.cutover(s.failoverReadiness),
+		"GET /api/v1/promotions":                  s.cutover(s.listPromotions),
+		"POST " + promoted + "/stranded":          s.cutover(s.strandedRecords),
 		"GET /api/v1/backup":                      backup,
 		"POST /api/v1/restore":                    command(restore),
 	} {

@@ -635,6 +635,111 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/cutovers:
+    get:
+      operationId: listCutovers
+      summary: List the last 20 promotes, failovers and failbacks, oldest first, without their partitions and groups.
+      tags: [read]
+      x-roles: [standalone, controller]
+      parameters:
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/after'}
+        - {$ref: '#/components/parameters/filter'}
+      responses:
+        '200': {description: A page of plans., content: {application/json: {schema: {$ref: '#/components/schemas/CutoverList'}}}}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    post:
+      operationId: startCutover
+      summary: Start a promote, a failover or a failback, or return its plan with dry_run. If the cutover is running or done already, return that plan.
+      tags: [write]
+      x-roles: [standalone, controller]
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CutoverRequest'}}}}
+      responses:
+        '200': {description: 'The plan. Poll it until its state is no longer running.', content: {application/json: {schema: {$ref: '#/components/schemas/Cutover'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/cutovers/{id}:
+    parameters: [{name: id, in: path, required: true, description: The ID of the plan., schema: {type: string}}]
+    get:
+      operationId: getCutover
+      summary: Show the progress of a cutover, or its report when it is done.
+      tags: [read]
+      x-roles: [standalone, controller]
+      responses:
+        '200': {description: The plan., content: {application/json: {schema: {$ref: '#/components/schemas/Cutover'}}}}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/cutovers/{id}/cancel:
+    parameters: [{name: id, in: path, required: true, description: The ID of the plan., schema: {type: string}}]
+    post:
+      operationId: cancelCutover
+      summary: Cancel a cutover that has changed nothing yet.
+      tags: [write]
+      x-roles: [standalone, controller]
+      security: [{token: []}]
+      responses:
+        '200': {description: The plan., content: {application/json: {schema: {$ref: '#/components/schemas/Cutover'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/readiness:
+    get:
+      operationId: getFailoverReadiness
+      summary: Show what a failover would leave behind if the source were lost now. Both clusters are read.
+      tags: [read]
+      x-roles: [standalone, controller]
+      parameters:
+        - name: topics
+          in: query
+          description: Regular expressions that match whole source topic names. The default is the whole route.
+          schema: {type: array, items: {type: string}}
+      responses:
+        '200': {description: The readiness of the route., content: {application/json: {schema: {$ref: '#/components/schemas/FailoverReadiness'}}}}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/promotions:
+    get:
+      operationId: listPromotions
+      summary: List the promoted topics with their cutover offsets.
+      tags: [read]
+      x-roles: [standalone, controller]
+      parameters:
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/after'}
+        - {$ref: '#/components/parameters/filter'}
+      responses:
+        '200': {description: A page of promoted topics., content: {application/json: {schema: {$ref: '#/components/schemas/PromotionList'}}}}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/promotions/{topic}/partitions/{partition}/stranded:
+    parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
+    post:
+      operationId: readStranded
+      summary: Read the committed records that the old source has after the cutover. The request changes nothing, but needs the token because it returns the contents of records.
+      tags: [write]
+      x-roles: [standalone, controller]
+      security: [{token: []}]
+      parameters:
+        - name: offset
+          in: query
+          description: The source offset at which the page starts. The default is the start of the stranded tail.
+          schema: {type: integer, format: int64, minimum: 0}
+      responses:
+        '200': {description: A page of the stranded tail., content: {application/json: {schema: {$ref: '#/components/schemas/StrandedPage'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/workers:
     get:
       operationId: listWorkers
@@ -739,6 +844,7 @@ components:
       content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}
     NotFound: {description: 'The topic, partition or other resource does not exist.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Conflict: {description: 'The request conflicts with the current state. For example, the topic is already mirrored, or an earlier reset is still in progress.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
+    CutoverRefused: {description: 'The cutover is refused, and the error code is a CutoverCode. The code conflict means that this controller cannot run cutovers.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Invalid: {description: 'The query or body is invalid. The message names the key, the value and the reason.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     NoLeader: {description: The leading controller is unknown or unreachable., content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Unavailable:
@@ -926,7 +1032,7 @@ components:
             offsets: {type: integer, format: int64}
             remaining_offsets: {type: integer, format: int64}
             seconds_remaining: {type: number, description: 'The longest estimate of a partition, or -1 if there is none yet.'}
-    RouteState: {type: string, enum: [starting, mirroring, paused, standby, suspended, degraded, draining, stopped, halted, unassigned]}
+    RouteState: {type: string, enum: [starting, mirroring, paused, standby, suspended, degraded, draining, stopped, halted, unassigned, promoted]}
     TopicList:
       type: object
       required: [items, next]
@@ -974,7 +1080,7 @@ components:
         target_topic: {type: string}
         target_partition: {type: integer, format: int32}
         worker: {type: string}
-        state: {type: string, enum: [starting, padding, mirroring, paused, suspended, draining, halted, degraded, stopped, unassigned]}
+        state: {type: string, enum: [starting, padding, mirroring, paused, suspended, draining, halted, degraded, stopped, unassigned, promoted]}
         reason: {type: string}
         delivery: {type: string, enum: [exactly-once, at-least-once], description: The delivery mode of the worker. Absent without a worker.}
         throttled: {type: string, description: A broker whose quota slows down the route. Absent unless the partition lags.}
@@ -1046,6 +1152,7 @@ components:
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, offsets_diverged, lease_lost, worker_joined, worker_lost,
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, acl_sync_failed, group_sync_failed,
+         topic_promoted, source_written_after_cutover,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
          pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed]
@@ -1145,6 +1252,174 @@ components:
         ['', active_on_target, target_offset_wins, beyond_source_end, topic_not_mirrored, partition_not_mirroring, came_from_target,
          source_unavailable, target_unavailable, checkpoints_unavailable, unauthorized, log_changed, records_deleted,
          records_not_mirrored, other_route]
+    CutoverRequest:
+      type: object
+      required: [kind]
+      properties:
+        kind: {type: string, enum: [promote, failover, failback]}
+        topics: {type: array, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
+        timeout_seconds: {type: number, minimum: 0, maximum: 86400, description: 'How long to wait for the mirror to drain. 0 means 300.'}
+        force: {type: boolean, description: 'Ignore the blockers that are forceable.'}
+        dry_run: {type: boolean, description: 'Return the plan and change nothing.'}
+        reverse_route: {type: string, description: 'The route that a failback creates or uses. The default is an existing route in the opposite direction, or TARGET-SOURCE.'}
+    CutoverList:
+      type: object
+      required: [items, next]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Cutover'}}
+        next: {$ref: '#/components/schemas/Next'}
+    Cutover:
+      type: object
+      required: [id, kind, state, reason, source, target, force, topics, steps, blockers, warnings, totals]
+      properties:
+        id: {type: string, description: 'Empty for a dry run.'}
+        kind: {type: string, enum: [promote, failover, failback]}
+        state: {type: string, enum: [planned, running, done, timed_out, failed, canceled], description: The last three states mean that nothing was changed.}
+        reason: {type: string, description: 'Why the plan has ended early.'}
+        source: {type: string}
+        target: {type: string}
+        reverse_route: {type: string}
+        force: {type: boolean}
+        started: {type: string, format: date-time}
+        deadline: {type: string, format: date-time, description: 'The end of the wait for the mirror to drain.'}
+        finished: {type: string, format: date-time}
+        topics: {type: array, items: {type: string}}
+        steps: {type: array, items: {$ref: '#/components/schemas/CutoverStep'}}
+        blockers: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}, description: 'Why the plan cannot start, what it is waiting for, or why it has ended early.'}
+        warnings: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}}
+        totals: {$ref: '#/components/schemas/CutoverTotals'}
+        partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}, description: 'A forecast in a dry run, and the result when the plan is done.'}
+        groups: {type: array, items: {$ref: '#/components/schemas/CutoverGroup'}}
+    CutoverStep:
+      type: object
+      required: [name, description, state, detail]
+      properties:
+        name: {type: string}
+        description: {type: string}
+        state: {type: string, enum: [planned, running, done, failed]}
+        detail: {type: string, description: 'What the step is waiting for.'}
+        finished: {type: string, format: date-time}
+    CutoverCode:
+      type: string
+      enum:
+        [source_still_written, lagging, partition_halted, partition_paused, partition_not_started, open_transaction, source_reachable,
+         source_unreachable, target_unreachable, topic_recreated, log_truncated, not_promoted, already_done, cutover_in_progress,
+         route_conflict, group_active_on_source, group_not_synced, group_sync_off, config_differs, records_missing, stranded_records]
+    CutoverFinding:
+      type: object
+      required: [code, message, forceable]
+      properties:
+        code: {$ref: '#/components/schemas/CutoverCode'}
+        message: {type: string}
+        subjects: {type: array, items: {type: string}, description: 'The affected partitions, topics or groups; at most 1000.'}
+        forceable: {type: boolean}
+    CutoverTotals:
+      type: object
+      required: [topics, partitions, groups, exact_groups, missing, unknown_partitions]
+      properties:
+        topics: {type: integer}
+        partitions: {type: integer}
+        groups: {type: integer}
+        exact_groups: {type: integer}
+        missing: {type: integer, format: int64, description: 'The sum of the known values of missing.'}
+        unknown_partitions: {type: integer, description: 'The partitions whose value of missing is unknown.'}
+    CutoverPartition:
+      type: object
+      description: source_offset and target_offset follow the last mirrored record. source_end is the last known log end offset of the source.
+      required: [topic, partition, target_topic, target_partition, source_offset, target_offset, source_end, missing]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        target_topic: {type: string}
+        target_partition: {type: integer}
+        source_offset: {$ref: '#/components/schemas/Offset'}
+        target_offset: {$ref: '#/components/schemas/Offset'}
+        source_end: {$ref: '#/components/schemas/Offset'}
+        missing: {type: integer, format: int64, description: 'source_end minus source_offset, or -1. It includes transaction markers and aborted records.'}
+    CutoverGroup:
+      type: object
+      required: [group, state, reason]
+      properties:
+        group: {type: string}
+        state: {$ref: '#/components/schemas/GroupState'}
+        reason: {type: string}
+        partitions: {type: array, items: {$ref: '#/components/schemas/CutoverGroupPartition'}}
+    CutoverGroupPartition:
+      type: object
+      required: [topic, partition, source_offset, target_offset, state]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        source_offset: {$ref: '#/components/schemas/Offset'}
+        target_offset: {$ref: '#/components/schemas/Offset'}
+        state: {$ref: '#/components/schemas/GroupState'}
+        reason: {type: string}
+    PromotionList:
+      type: object
+      required: [items, next]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Promotion'}}
+        next: {$ref: '#/components/schemas/Next'}
+    Promotion:
+      type: object
+      required: [topic, target_topic, kind, plan, at, reverse_route, stranded, partitions]
+      properties:
+        topic: {type: string}
+        target_topic: {type: string}
+        kind: {type: string, enum: [promote, failover, failback]}
+        plan: {type: string}
+        at: {type: string, format: date-time}
+        reverse_route: {type: string, description: 'Empty before a failback.'}
+        stranded: {type: integer, format: int64, description: 'The source offsets after the cutover offsets, as last measured.'}
+        partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}}
+    FailoverReadiness:
+      type: object
+      required: [ready, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]
+      properties:
+        ready: {type: boolean, description: 'True if there are no problems. Lag alone is not a problem.'}
+        at: {type: string, format: date-time}
+        source_reachable: {type: boolean}
+        recovery_point_seconds: {type: number, description: '-1 if it is unknown.'}
+        recovery_point_records: {type: integer, format: int64, description: '-1 if it is unknown.'}
+        totals: {$ref: '#/components/schemas/CutoverTotals'}
+        promoted_topics: {type: integer}
+        group_sync: {type: boolean}
+        problems: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}}
+        groups: {type: array, items: {$ref: '#/components/schemas/CutoverGroup'}, description: 'The groups that would not resume exactly.'}
+        differences: {type: array, items: {$ref: '#/components/schemas/Difference'}}
+    Difference:
+      type: object
+      required: [kind, status, description, reason]
+      properties:
+        kind: {type: string, enum: [configs, acls]}
+        status: {type: string, description: 'As in the sync plan.'}
+        description: {type: string}
+        reason: {type: string}
+    StrandedPage:
+      type: object
+      description: next is the offset of the next page, or -1 after the last page.
+      required: [records, next, deleted]
+      properties:
+        records: {type: array, items: {$ref: '#/components/schemas/StrandedRecord'}}
+        next: {$ref: '#/components/schemas/Offset'}
+        deleted: {type: integer, format: int64, description: 'The offsets at the start of the page that retention has deleted.'}
+    StrandedRecord:
+      type: object
+      required: [topic, partition, offset, timestamp, key, value, headers]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        offset: {$ref: '#/components/schemas/Offset'}
+        timestamp: {type: integer, format: int64, description: 'In milliseconds since 1970.'}
+        key: {type: string, format: byte, nullable: true}
+        value: {type: string, format: byte, nullable: true}
+        headers: {type: array, items: {$ref: '#/components/schemas/RecordHeader'}}
+    RecordHeader:
+      type: object
+      required: [key, value]
+      properties:
+        key: {type: string}
+        value: {type: string, format: byte, nullable: true}
     WorkerList:
       type: object
       required: [items, next]

@@ -148,7 +148,8 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		deps.Leadership = cmp.Or[Leadership](lead, leader{fakeAdmin{}})
 		l, _ := deps.Leadership.(leader)
 		deps.DeadLetters, _ = l.admin.(DeadLetterStore)
-		if admin, _ := l.admin.(fakeAdmin); admin.err == nil {
+		admin, _ := l.admin.(fakeAdmin)
+		if deps.Cutovers = (fakeCutovers{admin.err}); admin.err == nil {
 			deps.SyncPlanner = fakeSyncPlanner{}
 		}
 	}

@@ -93,6 +93,8 @@ type Deps struct {
 	Groups GroupSyncer
 	// CommitCheckpoints makes the worker commit its checkpoints now. It is set only on a worker of a cluster.
 	CommitCheckpoints func(context.Context)
+	// Cutovers is nil if the controller lacks the address of a cluster or of the checkpoint store.
+	Cutovers Cutovers
 	// SyncPlanner is nil if the controller has no configuration file.
 	SyncPlanner SyncPlanner
 	// Config returns the effective configuration, as a value whose YAML encoding masks all secrets. It is nil if the

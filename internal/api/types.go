@@ -55,7 +55,8 @@ const (
 	StateDegraded  = "degraded"
 	StateDraining  = "draining"
 	StateStopped   = "stopped"
-	StateStandby   = "standby" // the route's state on a standby controller
+	StatePromoted  = "promoted" // no longer mirrored, because of a cutover; a route has this state if all its topics do
+	StateStandby   = "standby"  // the route's state on a standby controller
 
 	StateFailed = "failed" // only in a RouteInfo: the route cannot start in this process
 

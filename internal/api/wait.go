@@ -72,7 +72,7 @@ func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (wa
 // offsets. It returns "" if there is no such reason.
 func Obstacle(s Snapshot, topic string) string {
 	// When the caller asks about one topic, a degraded route is ignored, because the cause may be a different topic.
-	if s.State != StateMirroring && (topic == "" || s.State != StateDegraded) {
+	if s.State != StateMirroring && s.State != StatePromoted && (topic == "" || s.State != StateDegraded) {
 		return withReason("the route is "+s.State, s.Reason)
 	}
 	parts := s.Partitions
@@ -123,7 +123,7 @@ func unknownTopicHint(s Snapshot, topic string) string {
 // "" if there is no such reason.
 func (p *Partition) obstacle() string {
 	switch {
-	case p.State != StateMirroring && (p.State != StatePaused || p.LagRecords != 0):
+	case p.State != StateMirroring && (p.State != StatePaused && p.State != StatePromoted || p.LagRecords != 0):
 		return withReason("is "+p.State, p.Reason)
 	case p.Risk != "":
 		return "is at risk: " + p.Risk

@@ -73,6 +73,9 @@ const (
 	ACLSynced         Type = "acl_synced"
 	ACLSyncFailed     Type = "acl_sync_failed"
 	GroupSyncFailed   Type = "group_sync_failed"
+
+	TopicPromoted             Type = "topic_promoted"
+	SourceWrittenAfterCutover Type = "source_written_after_cutover"
 )
 
 // Types lists every event type, in the order of api/openapi.yaml.
@@ -83,7 +86,7 @@ func Types() []Type {
 		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
 		LoopRejected, LoopsUnseen, OffsetsDiverged,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
-		ACLSyncFailed, GroupSyncFailed,
+		ACLSyncFailed, GroupSyncFailed, TopicPromoted, SourceWrittenAfterCutover,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
 	}

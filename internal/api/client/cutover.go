@@ -51,14 +51,14 @@ func (c *Client) Readiness(ctx context.Context, topics []string) (r failover.Rea
 // Stranded calls each with every page of the stranded tail of a promoted partition, in order.
 func (c *Client) Stranded(ctx context.Context, p route.Partition, each func(failover.StrandedPage) error) error {
 	path := "/api/v1/promotions/" + url.PathEscape(p.Topic) + "/partitions/" + strconv.Itoa(int(p.Partition)) + "/stranded"
-	for query := (url.Values{}); ; {
+	for query := ""; ; {
 		var page failover.StrandedPage
-		if err := c.Get(ctx, path, query, &page); err != nil {
+		if err := c.Send(ctx, http.MethodPost, path+query, nil, &page); err != nil {
 			return err
 		}
 		if err := each(page); err != nil || page.Next < 0 {
 			return err
 		}
-		query.Set("offset", strconv.FormatInt(int64(page.Next), 10))
+		query = "?offset=" + strconv.FormatInt(int64(page.Next), 10)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
@@ -51,7 +52,8 @@ type Controller struct {
 	workers     *workerPool
 	view        *view
 	deadLetters *deadLetterStore
-	groups      api.GroupSyncer // nil if group sync is off
+	groups      api.GroupSyncer   // nil if group sync is off
+	cutovers    *failover.Manager // nil without the addresses of both clusters and of the checkpoint store
 	offsets     translator
 	syncPlanner api.SyncPlanner // nil without a configuration file
 }
@@ -98,11 +100,12 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 	if err != nil {
 		return nil, err
 	}
+	c.addCutovers(p, s, &deps, &inputs)
 	if c.Controller, err = controller.New(cfg, inputs); err != nil {
 		return nil, err
 	}
 	p.OnReload(func(next *config.File) { c.SetDiscovery(withSelection(cfg.Discovery, next)) })
-	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped, backend: deps.Backend}
+	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped, backend: deps.Backend, cutovers: c.cutovers}
 	p.Go(func(ctx context.Context) { c.view.pollWorkers(ctx, pollInterval) })
 	c.measureProgress(p, s, deps.Checkpoints)
 	c.deadLetters = newDeadLetterStore(s, c.Controller, p.Log.Named("letters"))
@@ -123,10 +126,14 @@ func (c *Controller) topics() map[string]int32 {
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	return api.Deps{
+	deps := api.Deps{
 		Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Groups: c.groups, Translator: c.offsets,
 		SyncPlanner: c.syncPlanner, Peers: c.peers,
 	}
+	if c.cutovers != nil {
+		deps.Cutovers = c.cutovers
+	}
+	return deps
 }
 
 // RunWith takes part in leader election while the given worker runs. The controller gives up leadership only after the

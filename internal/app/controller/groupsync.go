@@ -35,6 +35,12 @@ func (c *Controller) addGroupSync(p *process.Route, s *settings, store controlle
 	syncer := groupsync.New(cfg, groupsync.Deps{
 		Log: log, Registerer: p.Registry, Route: s.route, Events: p.Events,
 		Source: clients[0], Target: clients[1], Mirror: mirroredRoute{store, c},
+		Cutovers: func(ctx context.Context) (groupsync.Cutovers, error) {
+			if c.cutovers == nil {
+				return groupsync.Cutovers{}, nil
+			}
+			return c.cutovers.GroupRules(ctx)
+		},
 	})
 	c.groups = syncer
 	// The syncer keeps its own interval, because a slow round must not make the next one start even later.

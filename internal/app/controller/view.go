@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/controller/recoverypoint"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -29,7 +30,8 @@ type view struct {
 	mapped     func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	workers    *workerPool
 	recovery   recoverypoint.Monitor
-	backend    Backend // may be nil
+	backend    Backend           // may be nil
+	cutovers   *failover.Manager // may be nil
 	draining   atomic.Bool
 	joined     atomic.Bool // this controller has seen a leader at least once
 }
@@ -68,6 +70,11 @@ func (v *view) snapshot() api.Snapshot {
 		return v.standbySnapshot(v.controller.Leader(ctx))
 	}
 	v.joined.Store(true)
+	return v.withPromoted(t, v.mirrored(t))
+}
+
+// mirrored returns the status of the route without its promoted topics.
+func (v *view) mirrored(t *controller.Term) api.Snapshot {
 	discovered, problem := t.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
 	s := t.State()
 	known, now := v.workers.current(), time.Now()
@@ -228,6 +235,9 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 	t, err := v.controller.Term()
 	if err != nil {
 		return 0, false, err
+	}
+	if promoted, err := v.onlyPromoted(ctx, topic); promoted || err != nil {
+		return 0, err == nil, err // the API checks the stranded tails in the status
 	}
 	if present, ok, err = t.CaughtUp(ctx, topic, lag); ok {
 		err = v.refresh(ctx, t, topic)

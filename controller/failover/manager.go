@@ -1,0 +1,251 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Config configures a Manager. Start from DefaultConfig.
+type Config struct {
+	Timeout time.Duration // the default of Request.TimeoutSeconds
+	// Quiet is how long the source topics must not grow before their producers count as stopped.
+	Quiet time.Duration
+	// Poll is the minimum pause between two attempts at a step.
+	Poll time.Duration
+	// ReadTimeout limits one read of a cluster's log offsets. A cluster that takes longer counts as unreachable.
+	ReadTimeout time.Duration
+	// WatchInterval is the interval at which the old source of the promoted topics is checked for new records.
+	WatchInterval time.Duration
+	// AtLeastOnce is true if the route writes without a producer ID.
+	AtLeastOnce bool
+}
+
+// DefaultConfig returns the defaults.
+func DefaultConfig() Config {
+	return Config{
+		Timeout: 5 * time.Minute, Quiet: 2 * time.Second, Poll: 100 * time.Millisecond, ReadTimeout: 5 * time.Second,
+		WatchInterval: 5 * time.Second,
+	}
+}
+
+// Topic describes a mirrored source topic.
+type Topic struct {
+	Target     string `json:"target"` // the name on the target; empty if it is not known yet
+	Partitions int32  `json:"partitions"`
+}
+
+// Status is the state of a mirrored partition, as its worker reports it. Unknown numbers are -1.
+type Status struct {
+	// At most one of Running, Paused and Halted is true. Otherwise the partition has not started.
+	Running, Paused, Halted bool
+	Reason                  string       // why the partition is not running
+	Risk                    string       // why the target may lack records although the partition is running
+	Fetched, Acked          route.Offset // the source offsets up to which records were fetched and acknowledged
+	SourceEnd               route.Offset // the last known log end offset of the source
+	RecoveryPointSeconds    float64
+}
+
+// Mirror controls the route's workers. Its methods fail with control.ErrNotLeader after the term of leadership.
+type Mirror interface {
+	// Discover adds the topics and partitions that the source has gained. It returns the descriptions of the selected
+	// topics that are not mirrored.
+	Discover(ctx context.Context) ([]string, error)
+	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
+	Topics(ctx context.Context) (map[string]Topic, error)
+	// Status queries the workers. It omits the partitions that are not part of the assignment.
+	Status(ctx context.Context) (map[route.Partition]Status, error)
+	// CommitCheckpoints makes the workers store their checkpoints now.
+	CommitCheckpoints(ctx context.Context)
+	// Stop removes topics from the assignment and from discovery. It is idempotent.
+	Stop(ctx context.Context, topics []string) error
+	// Stopped returns an error while a worker may still write one of the topics.
+	Stopped(ctx context.Context, topics []string) error
+	// Resume undoes Stop. The argument holds the partition counts. It is idempotent.
+	Resume(ctx context.Context, topics map[string]int32) error
+	// DeleteLoopMarkers deletes the route's loop markers of the given target topics.
+	DeleteLoopMarkers(ctx context.Context, targets []string) error
+}
+
+// Store is the route's checkpoint store. offsets.Store implements it and documents the methods.
+type Store interface {
+	offsets.DocumentStore
+	Route(ctx context.Context) (offsets.Route, error)
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+	BeginAll(ctx context.Context, all []offsets.BeginRequest) error
+}
+
+// GroupSyncer is the route's group sync. *groupsync.Syncer implements it and documents the methods.
+type GroupSyncer interface {
+	Status() (*groupsync.Status, error)
+	SyncNow(ctx context.Context, req groupsync.Request) (*groupsync.Status, error)
+}
+
+// ConfigSyncer is the route's config sync and ACL sync. *metasync.Syncer implements it and documents the methods.
+type ConfigSyncer interface {
+	Plan(ctx context.Context) metasync.Plan
+	Release(ctx context.Context, topics []metasync.Topic, withSource bool) ([]metasync.Change, error)
+}
+
+// Routes finds and creates the route in the opposite direction. In both methods, mapping maps the source topics of
+// that route to its target topics.
+type Routes interface {
+	// Choose returns the name of the reverse route, which need not exist yet. requested may be empty. The error
+	// explains why no route can mirror the topics back. Choose changes nothing.
+	Choose(requested string, mapping map[string]string) (string, error)
+	// Prepare creates the route or extends its mapping. It does not make the route mirror the topics. It is idempotent.
+	Prepare(ctx context.Context, name string, mapping map[string]string) error
+	// Manager returns the manager of a route, or nil if the route does not run in this process.
+	Manager(name string) *Manager
+}
+
+// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs may be nil.
+type Deps struct {
+	Log            hclog.Logger
+	Registerer     prometheus.Registerer
+	Events         *events.Log
+	Route          route.Route
+	Store          Store
+	Source, Target *Cluster
+	Mirror         Mirror
+	Groups         GroupSyncer
+	Configs        ConfigSyncer
+	Routes         Routes
+}
+
+// Manager runs the cutovers of one route. It is safe for concurrent use. Its methods fail with control.ErrNotLeader
+// unless this controller is the leader.
+type Manager struct {
+	cfg  Config
+	deps Deps
+	term atomic.Pointer[term] // the latest term; nil before the first
+}
+
+// term is the state of one term of leadership.
+type term struct {
+	*Manager
+
+	done     <-chan struct{}
+	loaded   chan struct{} // closed when state is set
+	wake     chan struct{} // signals a new plan
+	starting chan struct{} // a lock that allows one call of Start at a time
+	writing  sync.Mutex    // serializes the changes of state
+	state    atomic.Pointer[state]
+	watch    watch
+}
+
+// New returns a Manager. It does no I/O.
+func New(cfg Config, deps Deps) *Manager {
+	m := &Manager{cfg: cfg, deps: deps}
+	deps.Registerer.MustRegister(newMetrics(m))
+	return m
+}
+
+// Lead starts a term of leadership, which ends with ctx. The returned function does the work of the term, and returns
+// when ctx has ended.
+func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
+	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1), starting: make(chan struct{}, 1)}
+	m.term.Store(t)
+	return t.run
+}
+
+// loadBackoff is the pause after the stored state could not be read.
+const loadBackoff = time.Second
+
+func (t *term) run(ctx context.Context) error {
+	for logged := false; ; logged = true {
+		err := t.load(ctx)
+		if err == nil {
+			break
+		}
+		if !logged && ctx.Err() == nil {
+			t.deps.Log.Warn("failed to read the promoted topics; retrying", "error", err, "backoff", loadBackoff)
+		}
+		if !backoff.Sleep(ctx, loadBackoff) {
+			return ctx.Err()
+		}
+	}
+	close(t.loaded)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() {
+		for t.checkOldSource(ctx); backoff.Sleep(ctx, t.cfg.WatchInterval); {
+			t.checkOldSource(ctx)
+		}
+	})
+	for {
+		if plan := t.state.Load().running(); plan != nil {
+			(&run{term: t, id: plan.ID}).execute(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-t.wake:
+		}
+	}
+}
+
+// active returns the current term, or nil.
+func (m *Manager) active() *term {
+	t := m.term.Load()
+	if t == nil {
+		return nil
+	}
+	select {
+	case <-t.done:
+		return nil
+	default:
+		return t
+	}
+}
+
+// leading returns the current term, once its state has been read.
+func (m *Manager) leading(ctx context.Context) (*term, error) {
+	t := m.active()
+	if t == nil {
+		return nil, control.ErrNotLeader
+	}
+	if t.state.Load() != nil {
+		return t, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.ReadTimeout)
+	defer cancel()
+	select {
+	case <-t.loaded:
+		return t, nil
+	case <-t.done:
+		return nil, control.ErrNotLeader
+	case <-ctx.Done():
+		return nil, fmt.Errorf("read the promoted topics from the checkpoint store: %w", ctx.Err())
+	}
+}
+
+// GroupRules returns the effects of the cutovers on group sync.
+func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return groupsync.Cutovers{}, err
+	}
+	s := t.state.Load()
+	rules := groupsync.Cutovers{Promoted: map[string]bool{}, FailedBack: map[string]map[int32]groupsync.Tail{}}
+	for name := range s.promoted {
+		rules.Promoted[name] = true
+	}
+	for name, r := range s.returned {
+		rules.FailedBack[name] = r.Tails
+	}
+	return rules, nil
+}

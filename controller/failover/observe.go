@@ -1,0 +1,117 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// observation is everything that is known about some topics at one time.
+type observation struct {
+	topics         map[string]Topic
+	parts          []route.Partition // sorted
+	status         map[route.Partition]Status
+	checkpoints    map[route.Partition]offsets.Checkpoint
+	route          offsets.Route
+	source, target *logs
+}
+
+var errNotRead = errors.New("the source cluster was unreachable when the failover started")
+
+// observe reads the workers, the checkpoints and the clusters, in that order. A checkpoint beyond a log end offset is
+// therefore never the result of a race.
+func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource bool) (*observation, error) {
+	o := &observation{topics: maps.Clone(topics), source: &logs{err: errNotRead}}
+	var err error
+	if o.status, err = t.deps.Mirror.Status(ctx); err != nil {
+		return nil, err
+	}
+	for p := range o.status { // a topic may have grown since the plan started
+		if topic, selected := o.topics[p.Topic]; selected && p.Partition >= topic.Partitions {
+			o.topics[p.Topic] = Topic{Target: topic.Target, Partitions: p.Partition + 1}
+		}
+	}
+	names, targets := slices.Sorted(maps.Keys(o.topics)), map[string]bool{}
+	for _, name := range names {
+		for n := range o.topics[name].Partitions {
+			o.parts = append(o.parts, route.Partition{Topic: name, Partition: n})
+		}
+		if target := o.topics[name].Target; target != "" {
+			targets[target] = true
+		}
+	}
+	if o.checkpoints, err = t.deps.Store.Load(ctx, o.parts); err != nil && !errors.Is(err, offsets.ErrCorrupt) {
+		return nil, fmt.Errorf("read the checkpoints: %w", err)
+	} else if err != nil { // a corrupt checkpoint must not prevent the failover of the other partitions
+		o.checkpoints = map[route.Partition]offsets.Checkpoint{}
+		for _, p := range o.parts {
+			one, err := t.deps.Store.Load(ctx, []route.Partition{p})
+			if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
+				return nil, fmt.Errorf("read the checkpoints: %w", err)
+			}
+			maps.Copy(o.checkpoints, one)
+		}
+	}
+	if o.route, err = t.deps.Store.Route(ctx); err != nil {
+		return nil, fmt.Errorf("read the route's state: %w", err)
+	}
+	var reading sync.WaitGroup
+	if withSource {
+		reading.Go(func() { o.source = t.deps.Source.describe(ctx, names, t.cfg.ReadTimeout) })
+	}
+	o.target = t.deps.Target.describe(ctx, slices.Collect(maps.Keys(targets)), t.cfg.ReadTimeout)
+	reading.Wait()
+	return o, ctx.Err()
+}
+
+// started returns the checkpoint of a partition, and whether it has a source offset.
+func (o *observation) started(p route.Partition) (offsets.Checkpoint, bool) {
+	c, stored := o.checkpoints[p]
+	return c, stored && c.SourceOffset >= 0
+}
+
+// targetOf returns the target partition of a source partition.
+func (o *observation) targetOf(p route.Partition) route.Partition {
+	target := route.Partition{Topic: o.topics[p.Topic].Target, Partition: p.Partition}
+	if c, ok := o.started(p); ok {
+		target.Partition = c.TargetPartition()
+	}
+	return target
+}
+
+// cutover returns the cutover offsets that follow from the checkpoint of a partition.
+func (o *observation) cutover(p route.Partition) cutover {
+	out := cutover{End: route.NoOffset, TargetPartition: o.targetOf(p).Partition}
+	if c, ok := o.started(p); ok {
+		out.Source, out.Target = c.SourceOffset, c.TargetOffset
+	} else if c.Padding.Active() { // the filler records must not be copied back
+		out.Target = o.target.of(o.targetOf(p)).End
+	}
+	if log := o.source.of(p); log.err == nil {
+		out.End = log.End
+	} else if status, known := o.status[p]; known {
+		out.End = status.SourceEnd
+	}
+	return out
+}
+
+// promotions returns the records that the observed topics would get if they were promoted now.
+func (o *observation) promotions(plan *Plan) map[string]*promotion {
+	all := make(map[string]*promotion, len(o.topics))
+	for name, topic := range o.topics {
+		all[name] = &promotion{Target: topic.Target, Kind: plan.Kind, Plan: plan.ID}
+	}
+	for _, p := range o.parts {
+		one, c := all[p.Topic], o.checkpoints[p]
+		one.Partitions = append(one.Partitions, o.cutover(p))
+		one.SourceID, one.TargetID = cmp.Or(one.SourceID, c.SourceTopicID), cmp.Or(one.TargetID, c.TargetTopicID)
+	}
+	return all
+}

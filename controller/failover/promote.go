@@ -1,0 +1,263 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// checkPromotion checks a promote or a failover before it starts, and sets the forecast.
+func (d *draft) checkPromotion(ctx context.Context) (*findings, error) {
+	p := &d.plan
+	d.deps.Mirror.CommitCheckpoints(ctx)
+	o, err := d.observe(ctx, p.Mapping, true)
+	if err != nil {
+		return nil, err
+	}
+	status, err := d.groupStatus()
+	if err != nil {
+		return nil, err
+	}
+	f := checkFailover(o)
+	if p.Kind == Promote {
+		f = checkPromote(o)
+		d.checkStalledTransactions(ctx, f, openTransactions(o))
+	}
+	f.checkGroups(status, o, p.Kind)
+	p.WithSource = o.source.err == nil
+	p.Partitions, p.Groups = partitionsOf(o.promotions(&p.Plan)), groupsOf(status, o.topics, p.Kind == Promote)
+	return f, nil
+}
+
+// groupStatus returns the latest result of group sync, or nil if group sync is off.
+func (t *term) groupStatus() (status *groupsync.Status, err error) {
+	if t.deps.Groups != nil {
+		status, err = t.deps.Groups.Status()
+	}
+	return status, err
+}
+
+// checkStalledTransactions refuses a promote if a transaction stays open for the quiet period. A producer that commits
+// regularly also has open transactions, and the promote waits for that producer to stop.
+func (d *draft) checkStalledTransactions(ctx context.Context, f *findings, open map[route.Partition]route.Offset) {
+	for deadline := time.Now().Add(d.cfg.Quiet); len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, d.cfg.Poll); {
+		now := d.deps.Source.describe(ctx, d.plan.Topics, d.cfg.ReadTimeout)
+		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.of(p).LastStable > stable })
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
+		f.add(openTransaction(refuses, false), p.String(), fmt.Sprintf("from offset %d", open[p]))
+	}
+}
+
+// drain waits until the source has stopped growing and the stored checkpoints are at its end.
+func (r *run) drain(ctx context.Context, p *storedPlan) (*findings, error) {
+	_, f, err := r.checkDrained(ctx, p)
+	return f, err
+}
+
+func (r *run) checkDrained(ctx context.Context, p *storedPlan) (*observation, *findings, error) {
+	r.deps.Mirror.CommitCheckpoints(ctx)
+	o, err := r.observe(ctx, p.Mapping, true)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The producers come first in the message, because they are the cause of the other findings.
+	f := &findings{}
+	if !r.activity.check(f, o, time.Now(), r.cfg.Quiet, false) {
+		err = errWatching
+	}
+	f.merge(checkPromote(o))
+	return o, f, err
+}
+
+// flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. At the
+// deadline it gives up on these records, because a failover must not fail.
+func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
+	status, err := r.deps.Mirror.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if r.fetched == nil {
+		r.fetched = map[route.Partition]route.Offset{}
+		for partition, s := range status {
+			if _, selected := p.Mapping[partition.Topic]; selected {
+				r.fetched[partition] = s.Fetched
+			}
+		}
+	}
+	unwritten := rule{Lagging, waits, false, "workers hold records that the target has not acknowledged", ""}
+	if time.Now().After(p.Deadline) {
+		unwritten.effect = warns
+	}
+	f := &findings{}
+	for _, partition := range slices.SortedFunc(maps.Keys(r.fetched), route.Partition.Compare) {
+		if s := status[partition]; s.Running && s.Acked < min(s.Fetched, r.fetched[partition]) {
+			f.add(unwritten, partition.String(), "")
+		}
+	}
+	return f, nil
+}
+
+// syncGroups runs the last round of group sync, and stores its result for the report.
+func (r *run) syncGroups(ctx context.Context, p *storedPlan) (f *findings, err error) {
+	var status *groupsync.Status
+	if r.deps.Groups != nil {
+		if status, err = r.deps.Groups.SyncNow(ctx, groupsync.Request{}); err != nil {
+			return nil, err
+		}
+	}
+	var o *observation
+	if p.Kind == Promote { // a producer may have started again
+		o, f, err = r.checkDrained(ctx, p)
+	} else if o, err = r.observe(ctx, p.Mapping, false); err == nil {
+		f = checkFailover(o)
+	}
+	if err != nil {
+		return f, err
+	}
+	if f.checkGroups(status, o, p.Kind); len(f.list(waits, fails, p.Force)) > 0 {
+		return f, nil
+	}
+	groups := groupsOf(status, p.Mapping, p.Kind == Promote)
+	p.Mapping = o.topics
+	p.Totals.setGroups(groups)
+	p.GroupChunks, err = r.saveReport(ctx, p.ID, partGroups, groups)
+	return f, err
+}
+
+// stop stores the records of the topics before it stops them, so that a stopped topic cannot be added again.
+func (r *run) stop(ctx context.Context, p *storedPlan) (*findings, error) {
+	promoted, topics := r.state.Load().promoted, maps.Clone(p.Mapping)
+	if maps.DeleteFunc(topics, func(name string, _ Topic) bool { return promoted[name] != nil }); len(topics) > 0 {
+		o, err := r.observe(ctx, topics, false) // the last chance to get the source's log end offsets from the workers
+		if err != nil {
+			return nil, err
+		}
+		rows, now := map[string]row{}, time.Now().UTC()
+		for name, one := range o.promotions(&p.Plan) {
+			one.At, rows[keyPromoted+name] = now, row{Promoted: one}
+		}
+		if err := r.put(ctx, rows); err != nil {
+			return nil, err
+		}
+	}
+	return &findings{}, r.deps.Mirror.Stop(ctx, p.Topics)
+}
+
+// concurrentScans limits the partitions whose logs are read at the same time.
+const concurrentScans = 8
+
+// record stores the final cutover offsets, after the workers have stopped.
+func (r *run) record(ctx context.Context, p *storedPlan) (*findings, error) {
+	if err := r.deps.Mirror.Stopped(ctx, p.Topics); err != nil {
+		return nil, err
+	}
+	o, err := r.observe(ctx, p.Mapping, p.WithSource)
+	if err != nil {
+		return nil, err
+	}
+	before, promoted, rows := r.state.Load().promoted, o.promotions(&p.Plan), map[string]row{}
+	var scans errgroup.Group
+	scans.SetLimit(concurrentScans)
+	for name, one := range promoted {
+		one.At, one.Recorded, rows[keyPromoted+name] = before[name].At, true, row{Promoted: one}
+		for n := range one.Partitions {
+			if c := &one.Partitions[n]; c.End < 0 && n < len(before[name].Partitions) {
+				c.End = before[name].Partitions[n].End
+			}
+			scans.Go(func() error {
+				return r.findCopies(ctx, o, route.Partition{Topic: name, Partition: int32(n)}, &one.Partitions[n])
+			})
+		}
+	}
+	if err = scans.Wait(); err != nil {
+		return nil, err
+	}
+	if err = r.put(ctx, rows); err != nil {
+		return nil, err
+	}
+	parts, f := partitionsOf(promoted), &findings{}
+	for i := range parts {
+		if one := &parts[i]; one.Missing > 0 {
+			f.add(rule{RecordsMissing, warns, false, "the source has records that were not mirrored", "`causeway failback --export-stranded` saves them"},
+				route.Partition{Topic: one.Topic, Partition: one.Partition}.String(), fmt.Sprintf("offsets %d to %d", one.SourceOffset, one.SourceEnd-1))
+		}
+	}
+	p.Totals.setPartitions(parts)
+	p.PartitionChunks, err = r.saveReport(ctx, p.ID, partPartitions, parts)
+	return f, err
+}
+
+// findCopies moves the target offset of a cutover past the mirrored records that follow the checkpoint. A worker that
+// crashed has left them, and no later worker could compare them with the source.
+func (r *run) findCopies(ctx context.Context, o *observation, p route.Partition, c *cutover) error {
+	at, started := o.started(p)
+	target := o.targetOf(p)
+	log := o.target.of(target)
+	switch {
+	case !started || o.target.missing(target):
+		return o.target.err
+	case log.err != nil:
+		return fmt.Errorf("list the offsets of target partition %s: %w", target, log.err)
+	case log.End <= at.TargetOffset:
+		c.Target = log.End
+		return nil
+	case !at.Idempotent(): // nothing distinguishes the copies from the records of applications
+		c.Target = max(c.Target, 0)
+		return nil
+	}
+	end, err := r.deps.Target.endOfCopies(ctx, target, &at)
+	if err != nil {
+		return fmt.Errorf("read target partition %s: %w", target, err)
+	}
+	if c.Target = end; at.TargetOffset >= 0 {
+		c.Unconfirmed = int64(end - at.TargetOffset)
+	}
+	return nil
+}
+
+// releaseAttempts limits the attempts of release. Its error may concern another topic, and may be permanent.
+const releaseAttempts = 5
+
+// release applies what config sync and ACL sync have withheld, and announces the promotion.
+func (r *run) release(ctx context.Context, p *storedPlan) (*findings, error) {
+	f := &findings{}
+	if r.deps.Configs != nil {
+		var topics []metasync.Topic
+		for _, name := range p.Topics {
+			topics = append(topics, metasync.Topic{Source: name, Target: p.Mapping[name].Target, Partitions: p.Mapping[name].Partitions})
+		}
+		// The last attempt does without the source, which may have been lost since the plan started.
+		last := r.attempts >= releaseAttempts-1
+		unapplied := rule{ConfigDiffers, warns, false, "topic configs or ACLs were not applied on the target", "apply them manually"}
+		blocked, err := r.deps.Configs.Release(ctx, topics, p.WithSource && !last)
+		switch {
+		case err != nil && !last:
+			return nil, err
+		case err != nil:
+			f.add(unapplied, "", err.Error())
+		case last && p.WithSource:
+			f.add(unapplied, "", p.Steps[p.current()].Detail)
+		}
+		for i := range blocked {
+			f.add(unapplied, "", blocked[i].String()+" ("+blocked[i].Reason+")")
+		}
+	}
+	for _, name := range p.Topics {
+		r.deps.Events.Emit(events.Event{
+			Type: events.TopicPromoted, Severity: events.Info, Topic: name, Reason: "cutover " + p.ID,
+			Message: fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s", name, p.Mapping[name].Target, p.Target),
+		})
+	}
+	return f, nil
+}

@@ -1,0 +1,350 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+)
+
+// RefusedError means that a cutover was not started or changed.
+type RefusedError struct {
+	Blockers []Finding // at least one
+}
+
+func (e *RefusedError) Error() string { return messages(e.Blockers) }
+
+func refusal(code Code, message string) error {
+	return &RefusedError{[]Finding{{Code: code, Message: message}}}
+}
+
+func messages(all []Finding) string {
+	texts := make([]string, len(all))
+	for i := range all {
+		texts[i] = all[i].Message
+	}
+	return strings.Join(texts, ". ")
+}
+
+// maxTimeout limits Request.TimeoutSeconds.
+const maxTimeout = 24 * time.Hour
+
+func (r *Request) validate() error {
+	switch {
+	case stepsOf(r.Kind) == nil:
+		return &control.InvalidError{Key: "kind", Value: r.Kind, Reason: "must be promote, failover or failback"}
+	case r.TimeoutSeconds < 0 || r.TimeoutSeconds > maxTimeout.Seconds():
+		return &control.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
+	case r.ReverseRoute != "" && r.Kind != Failback:
+		return &control.InvalidError{Key: "reverse_route", Value: r.ReverseRoute, Reason: "applies only to a failback"}
+	}
+	return nil
+}
+
+// match returns the sorted names that the patterns select. A pattern that selects nothing is probably a typo, and the
+// topics that it was meant for would stay on the source.
+func match(patterns, names []string) ([]string, error) {
+	if len(patterns) == 0 {
+		return slices.Compact(slices.Sorted(slices.Values(names))), nil
+	}
+	var selected []string
+	for _, pattern := range patterns {
+		re, err := regexp.Compile(pattern) // on its own, so that the pattern cannot close the group below
+		if err == nil {
+			re, err = regexp.Compile(`^(?:` + pattern + `)$`)
+		}
+		if err != nil {
+			return nil, &control.InvalidError{Key: "topics", Value: pattern, Reason: err.Error()}
+		}
+		found := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !re.MatchString(name) })
+		if len(found) == 0 {
+			return nil, &control.InvalidError{Key: "topics", Value: pattern, Reason: "matches no mirrored or promoted topic of this route"}
+		}
+		selected = append(selected, found...)
+	}
+	return match(nil, selected)
+}
+
+// Start starts a cutover and returns its plan, without waiting for it. If the cutover is running or done already, Start
+// returns that plan. Errors: *RefusedError and *control.InvalidError.
+func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
+	if err := req.validate(); err != nil {
+		return Plan{}, err
+	}
+	t, err := m.leading(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	if !req.DryRun {
+		select {
+		case t.starting <- struct{}{}:
+			defer func() { <-t.starting }()
+		case <-ctx.Done():
+			return Plan{}, ctx.Err()
+		}
+	}
+	d := &draft{term: t, req: req}
+	if err := d.selectTopics(ctx); err != nil {
+		return Plan{}, err
+	}
+	if running := d.now.running(); running != nil && running.Kind == req.Kind && d.coveredBy(running) {
+		return running.Plan, nil
+	}
+	if len(d.plan.Topics) == 0 && len(d.finished) > 0 {
+		return d.earlierReport(ctx)
+	}
+	if err := d.check(ctx); err != nil {
+		return Plan{}, err
+	}
+	if req.DryRun {
+		return d.plan.Plan, nil
+	}
+	if len(d.plan.Blockers) > 0 {
+		return Plan{}, &RefusedError{d.plan.Blockers}
+	}
+	return d.submit(ctx)
+}
+
+// draft is a plan that has not been stored.
+type draft struct {
+	*term
+
+	req      Request
+	now      *state
+	plan     storedPlan
+	finished map[string]*promotion // the selected topics for which the cutover is done
+	notes    findings              // the findings about the request, which no step repeats
+}
+
+// selectTopics sets the topics of the plan.
+func (d *draft) selectTopics(ctx context.Context) error {
+	if d.req.Kind == Promote {
+		discovering, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
+		defer cancel()
+		problems, _ := d.deps.Mirror.Discover(discovering) // checkPromote reports an unreachable cluster
+		for _, problem := range problems {
+			d.notes.add(rule{NotStarted, warns, false, "a selected topic is not mirrored", ""}, "", problem)
+		}
+	}
+	mirrored, err := d.deps.Mirror.Topics(ctx)
+	if err != nil {
+		return err
+	}
+	d.now, d.finished = d.state.Load(), map[string]*promotion{}
+	names := slices.Collect(maps.Keys(d.now.promoted))
+	if d.req.Kind != Failback || len(d.req.Topics) > 0 {
+		names = slices.AppendSeq(names, maps.Keys(mirrored))
+	}
+	if names, err = match(d.req.Topics, names); err != nil {
+		return err
+	}
+	d.plan = d.newPlan()
+	for _, name := range names {
+		topic, promoted := mirrored[name], d.now.promoted[name]
+		switch {
+		case promoted == nil && d.req.Kind == Failback:
+			d.notes.add(rule{NotPromoted, refuses, false, "topics are not promoted", "promote them first, or select only promoted topics"}, name, "")
+			continue
+		case promoted != nil && (d.req.Kind != Failback || promoted.ReverseRoute != ""):
+			d.finished[name] = promoted
+			d.notes.add(rule{AlreadyDone, warns, false, "topics are left out, because this cutover is done for them", ""}, name, "")
+			continue
+		case promoted != nil:
+			topic = Topic{Target: promoted.Target, Partitions: int32(len(promoted.Partitions))}
+		}
+		d.plan.Topics, d.plan.Mapping[name] = append(d.plan.Topics, name), topic
+	}
+	d.plan.Totals.Topics = len(d.plan.Topics)
+	switch {
+	case len(names) > 0:
+	case d.req.Kind == Failback:
+		d.notes.add(rule{NotPromoted, refuses, false, "no topic of this route is promoted", "fail back on the route that was promoted"}, "", "")
+	default:
+		d.notes.add(rule{NotStarted, refuses, false, "the route mirrors no topic", ""}, "", "")
+	}
+	return nil
+}
+
+func (d *draft) newPlan() storedPlan {
+	p := storedPlan{Mapping: map[string]Topic{}, Plan: Plan{
+		Kind: d.req.Kind, State: Planned, Source: d.deps.Route.Source, Target: d.deps.Route.Target, Force: d.req.Force,
+		Topics: []string{}, Blockers: []Finding{}, Warnings: []Finding{},
+	}}
+	for _, s := range stepsOf(d.req.Kind) {
+		p.Steps = append(p.Steps, Step{Name: s.name, Description: s.description, State: Planned})
+	}
+	return p
+}
+
+// coveredBy reports whether a running plan includes all topics that the request still has to handle.
+func (d *draft) coveredBy(running *storedPlan) bool {
+	includes := func(name string) bool { _, ok := running.Mapping[name]; return ok }
+	if d.req.Force && !running.Force && running.cancelable() {
+		return false // the new plan replaces it
+	}
+	if len(d.plan.Topics) == 0 {
+		return slices.ContainsFunc(slices.Collect(maps.Keys(d.finished)), includes)
+	}
+	return !slices.ContainsFunc(d.plan.Topics, func(name string) bool { return !includes(name) })
+}
+
+// earlierReport returns the report of the plan that has done the cutover. If several plans have done it, or if the plan
+// was deleted, the report is built from the records of the topics.
+func (d *draft) earlierReport(ctx context.Context) (Plan, error) {
+	ids := map[string]bool{}
+	for _, one := range d.finished {
+		if d.req.Kind == Failback {
+			ids[one.FailbackPlan], d.plan.ReverseRoute = true, one.ReverseRoute
+		} else {
+			ids[one.Plan] = true
+		}
+	}
+	for id := range ids {
+		if p := d.now.plans[id]; p != nil && (len(ids) == 1 || p.State == Running) {
+			return d.report(ctx, p)
+		}
+	}
+	p := d.plan.Plan
+	p.State, p.Topics, p.Partitions = Done, slices.Sorted(maps.Keys(d.finished)), partitionsOf(d.finished)
+	for i := range p.Steps {
+		p.Steps[i].State = Done
+	}
+	p.Totals.Topics = len(p.Topics)
+	p.Totals.setPartitions(p.Partitions)
+	return p, nil
+}
+
+// replaces reports whether the request cancels a running plan. The source may be lost while a promote is waiting, and
+// an operator may decide to force a plan that is waiting.
+func (d *draft) replaces(running *storedPlan) bool {
+	return running.cancelable() && (d.req.Kind == Failover && running.Kind == Promote || d.req.Kind == running.Kind && d.req.Force && !running.Force)
+}
+
+// check sets the blockers, the warnings and the forecast of the plan.
+func (d *draft) check(ctx context.Context) (err error) {
+	if running := d.now.running(); running != nil && !d.replaces(running) {
+		d.notes.add(rule{InProgress, refuses, false, "another cutover is running", "wait for it, or cancel it"}, running.ID, "")
+	}
+	f := &findings{}
+	switch {
+	case len(d.plan.Topics) == 0:
+	case d.req.Kind == Failback:
+		f, err = d.checkFailback(ctx)
+	default:
+		f, err = d.checkPromotion(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	p := &d.plan
+	p.Blockers = append(d.notes.list(refuses, fails, p.Force), f.list(refuses, fails, p.Force)...)
+	p.Warnings = append(d.notes.list(warns, waits, p.Force), f.list(warns, waits, p.Force)...)
+	p.Totals.setPartitions(p.Partitions)
+	p.Totals.setGroups(p.Groups)
+	return nil
+}
+
+// submit stores the plan, and thereby starts it.
+func (d *draft) submit(ctx context.Context) (Plan, error) {
+	if running := d.now.running(); running != nil {
+		if _, err := d.cancel(ctx, running.ID, "a new "+string(d.req.Kind)+" has replaced it"); err != nil {
+			return Plan{}, err
+		}
+	}
+	if err := d.prune(ctx); err != nil {
+		return Plan{}, err
+	}
+	p, now := &d.plan, time.Now().UTC()
+	p.ID = now.Format("20060102-150405.000-") + string(p.Kind)
+	p.State, p.Steps[0].State, p.Started = Running, Running, now
+	p.Deadline = now.Add(cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.cfg.Timeout))
+	p.Partitions, p.Groups, p.Warnings = nil, nil, d.notes.list(warns, waits, p.Force)
+	// The write is finished even if the client has disconnected. Otherwise it is unknown whether the plan is stored.
+	writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
+	defer cancel()
+	if err := d.put(writing, map[string]row{keyPlan + p.ID: {Plan: p}}); err != nil {
+		return Plan{}, err
+	}
+	d.deps.Log.Info("cutover started", "plan", p.ID, "topics", len(p.Topics), "force", p.Force)
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+	return p.Plan, nil
+}
+
+// Cancel ends a plan that has changed nothing yet. Errors: *control.NotFoundError and *RefusedError.
+func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	return t.cancel(ctx, id, "an operator canceled it")
+}
+
+func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err error) {
+	err = t.update(ctx, func(s *state) (map[string]row, error) {
+		p := s.plans[id]
+		switch {
+		case p == nil:
+			return nil, &control.NotFoundError{What: "cutover", Name: id}
+		case p.State.Finished() && p.State != Done:
+			plan = p.Plan
+			return map[string]row{}, nil
+		case !p.cancelable():
+			return nil, refusal(InProgress, "cutover "+id+" has made changes, so it cannot be canceled")
+		}
+		next := p.clone()
+		next.end(Canceled, reason, time.Now())
+		next.Revision++
+		plan = next.Plan
+		return map[string]row{keyPlan + id: {Plan: next}}, nil
+	})
+	return plan, err
+}
+
+// Plans lists the stored plans, oldest first, without their partitions and groups.
+func (m *Manager) Plans(ctx context.Context) ([]Plan, error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	plans := t.state.Load().plans
+	all := make([]Plan, 0, len(plans))
+	for _, id := range slices.Sorted(maps.Keys(plans)) {
+		all = append(all, plans[id].Plan)
+	}
+	return all, nil
+}
+
+// Plan returns the progress or the report of a plan. It returns *control.NotFoundError for an unknown ID.
+func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	p := t.state.Load().plans[id]
+	if p == nil {
+		return Plan{}, &control.NotFoundError{What: "cutover", Name: id}
+	}
+	return t.report(ctx, p)
+}
+
+// report adds the partitions and the groups to a plan that is done.
+func (t *term) report(ctx context.Context, p *storedPlan) (Plan, error) {
+	out := p.Plan
+	if p.State != Done {
+		return out, nil
+	}
+	err := errors.Join(
+		t.loadReport(ctx, chunkKeys(p.ID, partPartitions, p.PartitionChunks), &out.Partitions),
+		t.loadReport(ctx, chunkKeys(p.ID, partGroups, p.GroupChunks), &out.Groups),
+	)
+	return out, err
+}

@@ -1,0 +1,180 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// watch holds the latest measurements of the old source.
+type watch struct {
+	mu     sync.Mutex
+	topics map[string]*watched
+
+	allPromoted atomic.Bool // see Manager.AllPromoted
+}
+
+// watched is the measurement of one promoted topic.
+type watched struct {
+	plan string // identifies the promotion
+	ends map[int32]route.Offset
+	// written is the number of source offsets that the report of the cutover does not list.
+	written  int64
+	reported time.Time
+	pending  bool // written has grown since the last event
+}
+
+// reportInterval is the minimum time between two source_written_after_cutover events of a topic.
+const reportInterval = 10 * time.Minute
+
+// CheckOldSource measures the stranded tails now. If the source is unreachable, the earlier results stay valid.
+func (m *Manager) CheckOldSource(ctx context.Context) error {
+	t, err := m.leading(ctx)
+	if err == nil {
+		t.checkOldSource(ctx)
+	}
+	return err
+}
+
+// AllPromoted reports whether the route had promoted topics and no others at the last check. It does no I/O.
+func (m *Manager) AllPromoted() bool {
+	t := m.active()
+	return t != nil && t.watch.allPromoted.Load()
+}
+
+// checkOldSource looks for a second writer. After a failback, the reverse route writes to the old source, and that
+// route detects other producers itself.
+func (t *term) checkOldSource(ctx context.Context) {
+	if len(t.state.Load().promoted) > 0 {
+		mirrored, err := t.deps.Mirror.Topics(ctx)
+		t.watch.allPromoted.Store(err == nil && len(mirrored) == 0)
+	}
+	names := slices.Collect(maps.Keys(t.state.Load().watched()))
+	if len(names) == 0 {
+		return
+	}
+	source := t.deps.Source.describe(ctx, names, t.cfg.ReadTimeout)
+	if err := t.confirm(ctx, names, source); err != nil {
+		t.deps.Log.Debug("failed to find the start of a stranded tail; retrying", "error", err)
+	}
+	t.watch.mu.Lock()
+	defer t.watch.mu.Unlock()
+	before, now := t.watch.topics, time.Now()
+	t.watch.topics = map[string]*watched{}
+	for name, one := range t.state.Load().watched() { // read again, because a failback may have started
+		w := before[name]
+		if w == nil || w.plan != one.Plan {
+			w = &watched{plan: one.Plan, ends: map[int32]route.Offset{}}
+		}
+		t.watch.topics[name] = w
+		if example := w.measure(name, one, source); w.pending && example != "" && now.Sub(w.reported) >= reportInterval {
+			w.reported, w.pending = now, false
+			t.deps.Events.Emit(events.Event{
+				Type: events.SourceWrittenAfterCutover, Severity: events.Error, Topic: name, Reason: example,
+				Message: fmt.Sprintf("promoted topic %s has grown by %d offsets on the old source %s; these records are not mirrored, "+
+					"so move their producers to %s", name, w.written, t.deps.Route.Source, t.deps.Route.Target),
+			})
+		}
+	}
+}
+
+// watched returns the topics that are promoted and not failed back.
+func (s *state) watched() map[string]*promotion {
+	all := maps.Clone(s.promoted)
+	maps.DeleteFunc(all, func(_ string, p *promotion) bool { return !p.Recorded || p.ReverseRoute != "" })
+	return all
+}
+
+// measure updates the measurement, and describes one partition that has grown.
+func (w *watched) measure(name string, p *promotion, source *logs) (example string) {
+	for _, partition := range source.topics[name].Partitions {
+		if log := source.of(route.Partition{Topic: name, Partition: partition.Partition}); log.err == nil {
+			w.ends[partition.Partition] = log.End
+		}
+	}
+	if source.topics[name].Partitions == nil {
+		return ""
+	}
+	var written int64
+	for _, n := range slices.Sorted(maps.Keys(w.ends)) {
+		known := route.Offset(0) // every record of a new partition or of a recreated topic is new
+		if int(n) < len(p.Partitions) && !p.SourceID.Differs(source.topics[name].ID) {
+			known = max(p.Partitions[n].End, p.Partitions[n].mirrored())
+		}
+		if w.ends[n] > known && example == "" {
+			example = fmt.Sprintf("partition %d ends at offset %d, and ended at offset %d at the cutover", n, w.ends[n], known)
+		}
+		written += int64(max(0, w.ends[n]-known))
+	}
+	w.written, w.pending = written, w.pending || written > w.written
+	return example
+}
+
+// Promotions lists the promoted topics, sorted. It does no I/O, and returns false until the leader has read them.
+func (m *Manager) Promotions() ([]Promotion, bool) {
+	t := m.active()
+	if t == nil || t.state.Load() == nil {
+		return nil, false
+	}
+	promoted := t.state.Load().promoted
+	all := make([]Promotion, 0, len(promoted))
+	t.watch.mu.Lock()
+	defer t.watch.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(promoted)) {
+		one := promoted[name]
+		out := Promotion{
+			Topic: name, TargetTopic: one.Target, Kind: one.Kind, Plan: one.Plan, At: one.At, ReverseRoute: one.ReverseRoute,
+			Partitions: partitionsOf(map[string]*promotion{name: one}),
+		}
+		w := t.watch.topics[name]
+		if w == nil || w.plan != one.Plan || one.ReverseRoute != "" {
+			w = &watched{}
+		}
+		for n := range out.Partitions {
+			if end, measured := w.ends[int32(n)]; measured {
+				out.Partitions[n] = out.Partitions[n].withEnd(end)
+			}
+			out.Stranded += max(0, out.Partitions[n].Missing)
+		}
+		out.written = w.written
+		all = append(all, out)
+	}
+	return all, true
+}
+
+// Stranded returns a page of the stranded tail of a partition, from an offset on. Errors: *control.NotFoundError and
+// *RefusedError.
+func (m *Manager) Stranded(ctx context.Context, p route.Partition, from route.Offset) (StrandedPage, error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return StrandedPage{}, err
+	}
+	one := t.state.Load().promoted[p.Topic]
+	if one == nil || !one.Recorded || p.Partition < 0 || int(p.Partition) >= len(one.Partitions) {
+		return StrandedPage{}, &control.NotFoundError{What: "promoted partition", Name: p.String()}
+	}
+	source := t.deps.Source.describe(ctx, []string{p.Topic}, t.cfg.ReadTimeout)
+	log := source.of(p)
+	if log.err != nil && !source.missing(p) {
+		return StrandedPage{}, refusal(SourceUnreachable, fmt.Sprintf("cannot read source partition %s: %v", p, log.err))
+	}
+	if err = t.confirm(ctx, []string{p.Topic}, source); err != nil {
+		return StrandedPage{}, err
+	}
+	if confirmed := t.state.Load().promoted[p.Topic]; confirmed != nil && confirmed.Plan == one.Plan {
+		one = confirmed
+	}
+	c := one.Partitions[p.Partition]
+	if one.ReverseRoute == "" {
+		c.End = log.End
+	}
+	return t.deps.Source.read(ctx, p, one.SourceID, max(from, c.mirrored()), c.End)
+}

@@ -1,0 +1,138 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+)
+
+// A promoted topic is removed from the assignment and excluded from discovery, like a topic that an operator has
+// removed. Workers and controllers of older releases therefore leave it alone too. Deps.Promoted keeps an operator, a
+// restored backup or a lost exclusion from adding the topic again.
+
+// ReasonPromoted is the reason why a promoted topic is not mirrored.
+const ReasonPromoted = "it was promoted, so applications now write to the target; `causeway failback` mirrors it in the opposite direction"
+
+// promoted returns those of the topics that are promoted.
+func (t *Term) promoted(ctx context.Context, topics []string) (map[string]bool, error) {
+	if t.deps.Promoted == nil || len(topics) == 0 {
+		return map[string]bool{}, nil
+	}
+	return t.deps.Promoted(ctx, topics)
+}
+
+// rejectPromoted returns *control.InvalidError for a promoted topic.
+func (t *Term) rejectPromoted(ctx context.Context, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, addedTopicTimeout)
+	defer cancel()
+	promoted, err := t.promoted(ctx, []string{topic})
+	switch {
+	case promoted[topic]:
+		return &control.InvalidError{Key: "topic", Value: topic, Reason: ReasonPromoted}
+	case t.cluster.State().Excluded[topic]:
+		return err
+	}
+	return nil // an unreachable store does not delay a topic that was never stopped
+}
+
+// withoutPromoted removes the promoted topics from the discovered ones, and records all promoted topics in the report.
+func (t *Term) withoutPromoted(ctx context.Context, found []coordination.Topic, report *discoveryReport) ([]coordination.Topic, error) {
+	names := slices.Collect(maps.Keys(t.cluster.State().Excluded))
+	for _, topic := range found {
+		names = append(names, topic.Name)
+	}
+	promoted, err := t.promoted(ctx, names)
+	if err != nil {
+		report.promoted = t.discovery.report.Load().promoted
+		if len(found) == 0 {
+			return nil, nil
+		}
+		return nil, err
+	}
+	report.promoted = promoted
+	for name := range promoted {
+		delete(report.excluded, name)
+	}
+	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] }), nil
+}
+
+// concurrentWrites limits the writes to the coordination backend that are in flight for a list of topics.
+const concurrentWrites = 32
+
+func eachTopic(topics []string, write func(topic string) error) error {
+	var group errgroup.Group
+	group.SetLimit(concurrentWrites)
+	for _, name := range topics {
+		group.Go(func() error { return write(name) })
+	}
+	return group.Wait()
+}
+
+// StopTopics excludes topics from discovery and removes them from the assignment. It is idempotent.
+func (t *Term) StopTopics(ctx context.Context, topics []string) error {
+	return t.change(ctx, func(s *coordination.State) error {
+		return eachTopic(topics, func(name string) error {
+			if err := t.cluster.Exclude(ctx, name, true); err != nil {
+				return fmt.Errorf("exclude topic %s: %w", name, err)
+			}
+			if _, mirrored := s.Topics[name]; !mirrored && !s.Unreadable[name] {
+				return nil
+			}
+			return t.cluster.Drop(ctx, name)
+		})
+	})
+}
+
+// ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. It is idempotent.
+func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error {
+	return t.change(ctx, func(s *coordination.State) error {
+		err := eachTopic(sortedKeys(counts), func(name string) error {
+			if err := t.cluster.Exclude(ctx, name, false); err != nil || s.Settings[name].IsZero() {
+				return err
+			}
+			return t.cluster.Configure(ctx, name, func(settings *control.Topic) {
+				settings.Paused = false
+				for n := range settings.Partitions {
+					settings.Pause(n, false)
+				}
+			})
+		})
+		var topics []coordination.Topic
+		for _, name := range sortedKeys(counts) {
+			origin := coordination.OriginManual
+			if t.discovers() && t.discovery.config.Load().unselected(name) == "" {
+				origin = coordination.OriginDiscovered
+			}
+			if _, mirrored := s.Topics[name]; !mirrored {
+				topics = append(topics, coordination.Topic{Name: name, Partitions: counts[name], Origin: origin})
+			}
+		}
+		if err != nil || len(topics) == 0 {
+			return err
+		}
+		if err = t.create(ctx, s, topics...); errors.Is(err, control.ErrExists) {
+			return fmt.Errorf("%w: %w", control.ErrConflict, err)
+		}
+		return err
+	})
+}
+
+// RefreshTopics runs topic discovery now. Deps.Source must be set.
+func (t *Term) RefreshTopics(ctx context.Context) error { return t.refreshTopics(ctx) }
+
+// WouldMirror reports whether the route would mirror a topic that the source lists.
+func (t *Term) WouldMirror(topic string) bool {
+	return t.discovers() && t.discovery.config.Load().unselected(topic) == "" && !t.cluster.State().Excluded[topic]
+}
+
+// Exclusion returns the reason why the configuration forbids mirroring a topic, or "".
+func (c *Controller) Exclusion(topic string) string {
+	return c.discovery.Load().stopReason(topic, coordination.OriginManual)
+}

@@ -1,0 +1,112 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Cutovers promotes topics, fails over and fails back. *failover.Manager implements it and documents the methods.
+type Cutovers interface {
+	Start(ctx context.Context, req failover.Request) (failover.Plan, error)
+	Cancel(ctx context.Context, id string) (failover.Plan, error)
+	Plan(ctx context.Context, id string) (failover.Plan, error)
+	Plans(ctx context.Context) ([]failover.Plan, error)
+	Promotions() ([]failover.Promotion, bool)
+	Readiness(ctx context.Context, patterns []string) (failover.Readiness, error)
+	Stranded(ctx context.Context, p route.Partition, from route.Offset) (failover.StrandedPage, error)
+}
+
+// cutoverTimeout limits a request that reads the clusters. It is below the client's timeout.
+const cutoverTimeout = 50 * time.Second
+
+// cutover wraps a call of Deps.Cutovers in an HTTP handler. If the result is nil, the call has written the response.
+func (s *Server) cutover(call func(context.Context, http.ResponseWriter, *http.Request) (any, error)) adminHandler {
+	return func(w http.ResponseWriter, r *http.Request, _ Admin) {
+		if s.deps.Cutovers == nil {
+			writeAdminError(w, fmt.Errorf("%w: cutovers need a controller that has the addresses of both clusters and of the "+
+				"checkpoint store", control.ErrUnsupported))
+			return
+		}
+		s.extendDeadline(w, cutoverTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), cutoverTimeout)
+		defer cancel()
+		body, err := call(ctx, w, r)
+		if refused, ok := errors.AsType[*failover.RefusedError](err); ok {
+			writeError(w, http.StatusConflict, string(refused.Blockers[0].Code), refused.Error())
+		} else if err != nil || body != nil {
+			writeResult(w, http.StatusOK, body, err)
+		}
+	}
+}
+
+func (s *Server) startCutover(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	var req failover.Request
+	if err := decode(r, &req); err != nil {
+		return nil, err
+	}
+	return s.deps.Cutovers.Start(ctx, req)
+}
+
+func (s *Server) cancelCutover(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	return s.deps.Cutovers.Cancel(ctx, r.PathValue("id"))
+}
+
+func (s *Server) getCutover(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	return s.deps.Cutovers.Plan(ctx, r.PathValue("id"))
+}
+
+func (s *Server) listCutovers(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
+	plans, err := s.deps.Cutovers.Plans(ctx)
+	if err == nil {
+		respondList(w, r, lister[failover.Plan]{
+			key:  func(p *failover.Plan) string { return p.ID },
+			text: func(p *failover.Plan) []string { return append([]string{p.ID, string(p.State)}, p.Topics...) },
+		}, plans)
+	}
+	return nil, err
+}
+
+func (s *Server) listPromotions(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
+	_, err := s.deps.Cutovers.Plans(ctx) // waits until a new leader has read the promotions
+	if err == nil {
+		all, _ := s.deps.Cutovers.Promotions()
+		respondList(w, r, lister[failover.Promotion]{
+			key:  func(p *failover.Promotion) string { return p.Topic },
+			text: func(p *failover.Promotion) []string { return []string{p.Topic, p.TargetTopic, p.ReverseRoute} },
+		}, all)
+	}
+	return nil, err
+}
+
+func (s *Server) failoverReadiness(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	return s.deps.Cutovers.Readiness(ctx, r.URL.Query()["topics"])
+}
+
+// strandedRecords is served for POST, because reads need no token by default and this response has the contents of
+// records.
+func (s *Server) strandedRecords(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
+	if err != nil {
+		return nil, fmt.Errorf("%w: partition %q is not a number", control.ErrInvalid, r.PathValue("partition"))
+	}
+	var from int64
+	if q := r.URL.Query(); q.Has("offset") {
+		if from, err = strconv.ParseInt(q.Get("offset"), 10, 64); err != nil || from < 0 || len(q["offset"]) > 1 {
+			return nil, fmt.Errorf("%w: query parameter offset %q: must be one number that is not negative", control.ErrInvalid, q.Get("offset"))
+		}
+	}
+	var page failover.StrandedPage
+	err = s.admission.scan(ctx, func() (err error) {
+		page, err = s.deps.Cutovers.Stranded(ctx, route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)}, route.Offset(from))
+		return err
+	})
+	return page, err
+}

@@ -1,0 +1,64 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// fakeCutovers returns err from every method, and otherwise values in which every field is set.
+type fakeCutovers struct{ err error }
+
+func samplePlan() failover.Plan {
+	now, findings := time.Now(), []failover.Finding{{Code: failover.Lagging, Message: "lagging", Subjects: []string{"orders-0"}}}
+	return failover.Plan{
+		ID: "p1", Kind: failover.Failback, State: failover.Done, ReverseRoute: "back", Started: now, Deadline: now, Finished: now,
+		Topics: []string{"orders"}, Steps: []failover.Step{{State: failover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
+		Partitions: []failover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
+		Groups:     []failover.Group{{State: "earlier", Partitions: []failover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
+	}
+}
+
+func (f fakeCutovers) Start(context.Context, failover.Request) (failover.Plan, error) {
+	return samplePlan(), f.err
+}
+func (f fakeCutovers) Cancel(context.Context, string) (failover.Plan, error) {
+	return samplePlan(), f.err
+}
+func (f fakeCutovers) Plan(context.Context, string) (failover.Plan, error) {
+	return samplePlan(), f.err
+}
+func (f fakeCutovers) Plans(context.Context) ([]failover.Plan, error) {
+	return []failover.Plan{samplePlan()}, f.err
+}
+
+func (fakeCutovers) Promotions() ([]failover.Promotion, bool) {
+	return []failover.Promotion{{Kind: failover.Promote, Partitions: samplePlan().Partitions}}, true
+}
+
+func (f fakeCutovers) Readiness(context.Context, []string) (failover.Readiness, error) {
+	p := samplePlan()
+	return failover.Readiness{Problems: p.Warnings, Groups: p.Groups, Differences: []failover.Difference{{Kind: "acls"}}}, f.err
+}
+
+func (f fakeCutovers) Stranded(context.Context, route.Partition, route.Offset) (failover.StrandedPage, error) {
+	return failover.StrandedPage{Next: -1, Records: []failover.StrandedRecord{{Value: []byte("v"), Headers: []failover.Header{{Key: "k"}}}}}, f.err
+}
+
+func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {
+	t.Parallel()
+	refused := &failover.RefusedError{Blockers: []failover.Finding{{Code: failover.PartitionHalted, Message: "a"}, {Code: failover.OpenTransaction, Message: "b"}}}
+	w := httptest.NewRecorder()
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/cutovers", strings.NewReader(`{"kind":"promote"}`))
+	serverOf(t, "controller", leader{fakeAdmin{err: refused}}, unchanged).ServeHTTP(w, r)
+	require.Equal(t, http.StatusConflict, w.Code)
+	require.JSONEq(t, `{"code":"partition_halted","message":"a. b"}`, w.Body.String())
+}

@@ -1,0 +1,279 @@
+package cutover
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+const (
+	group    = "billing"
+	patience = 25 * time.Second
+	all      = 1 << 30 // the number of records for site.consume
+)
+
+// programs is the directory of the binaries under test.
+var programs string
+
+func TestMain(m *testing.M) {
+	kafkatest.Main(testkit.Built{M: m, Programs: []string{"causeway", "worker", "controller"}, Use: func(dir string) { programs = dir }})
+}
+
+// await polls until check succeeds, and fails the test with the last error.
+func await(t *testing.T, check func() error) {
+	t.Helper()
+	deadline, tick := time.Now().Add(patience), time.Tick(50*time.Millisecond)
+	for err := check(); err != nil; err = check() {
+		require.True(t, time.Now().Before(deadline), err.Error())
+		<-tick
+	}
+}
+
+// world is a route from site a to site b.
+type world struct {
+	t    *testing.T
+	a, b *site
+	dir  string
+	// topics is the section route.topics, and extra holds further sections of the configuration file.
+	topics, extra string
+	started       int
+}
+
+func newWorld(t *testing.T) *world {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("builds and runs the programs")
+	}
+	t.Parallel()
+	w := &world{t: t, a: newSite(t, "a"), b: newSite(t, "b"), dir: t.TempDir(), topics: `include: [".*"]`}
+	w.extra = fmt.Sprintf("offsets: {dir: %q}", filepath.Join(w.dir, "state"))
+	return w
+}
+
+// process is a running program. Its methods use the route Client.Route.
+type process struct {
+	*client.Client
+
+	t    *testing.T
+	run  *kafkatest.Program
+	base string
+}
+
+func (w *world) configFile() string {
+	w.t.Helper()
+	w.started++
+	path := filepath.Join(w.dir, fmt.Sprint("config", w.started, ".yaml"))
+	require.NoError(w.t, os.WriteFile(path, fmt.Appendf(nil, `route:
+  source: {name: a, bootstrap: [%s]}
+  target: {name: b, bootstrap: [%s]}
+  topics: {discover_interval: 1s, %s}
+  sync: {groups: {include: [%s], interval: 200ms}}
+worker: {memory: 128MiB, commit_interval: 10m}
+server: {listen: "127.0.0.1:0"}
+%s
+`, w.a.ListenAddrs()[0], w.b.ListenAddrs()[0], w.topics, group, w.extra), 0o600))
+	return path
+}
+
+func (w *world) start(program string, args ...string) *process {
+	w.t.Helper()
+	args = slices.Concat([]string{filepath.Join(programs, program)}, args, []string{"--config", w.configFile()})
+	p := &process{t: w.t, run: kafkatest.NewProgram(fmt.Sprint(program, w.started), w.t.TempDir(), args...)}
+	require.NoError(w.t, p.run.Start())
+	w.t.Cleanup(func() {
+		if require.NoError(w.t, p.run.Kill()); w.t.Failed() {
+			w.t.Log(p.run.Log())
+		}
+	})
+	address := regexp.MustCompile(`(?:api=|UI at )(http://[0-9.]+:[0-9]+)`)
+	await(w.t, func() error {
+		found := address.FindStringSubmatch(p.run.Log())
+		if found == nil {
+			require.True(w.t, p.run.Running())
+			return errors.New("the process has not logged its address")
+		}
+		p.base = found[1]
+		return nil
+	})
+	return p.on(route.DefaultName)
+}
+
+func (w *world) standalone() *process { return w.start("causeway", "standalone") }
+
+// on returns a client for another route of the process.
+func (p *process) on(name string) *process {
+	other := *p
+	other.Client = client.New(client.Config{URL: p.base, Token: func() (string, error) { return "", nil }}, hclog.NewNullLogger())
+	other.Route = name
+	p.t.Cleanup(other.Close)
+	return &other
+}
+
+// caughtUp waits until the target has all records of the route.
+func (p *process) caughtUp() {
+	p.t.Helper()
+	await(p.t, func() error { return p.wait("") })
+}
+
+func (p *process) wait(topic string) error {
+	return p.Get(p.t.Context(), "/api/v1/wait", url.Values{"topic": {topic}, "timeout": {"1s"}}, nil)
+}
+
+func (p *process) post(path string, body any) error {
+	return p.Send(p.t.Context(), http.MethodPost, "/api/v1/"+path, body, nil)
+}
+
+// request sends a request, and repeats it while the API is unavailable.
+func (p *process) request(req failover.Request) (plan failover.Plan, err error) {
+	p.t.Helper()
+	await(p.t, func() error {
+		plan, err = p.StartCutover(p.t.Context(), req)
+		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Status != http.StatusServiceUnavailable {
+			return nil
+		}
+		return err
+	})
+	return plan, err
+}
+
+// finish waits for the end of a plan.
+func (p *process) finish(plan failover.Plan) failover.Plan {
+	p.t.Helper()
+	await(p.t, func() error {
+		if plan.State.Finished() {
+			return nil
+		}
+		next, err := p.Cutover(p.t.Context(), plan.ID)
+		if err == nil {
+			plan = next
+		}
+		return errors.Join(err, fmt.Errorf("the plan is not finished: %+v", plan))
+	})
+	return plan
+}
+
+// do runs a cutover, and requires it to succeed.
+func (p *process) do(kind failover.Kind, topics ...string) failover.Plan {
+	p.t.Helper()
+	var plan failover.Plan
+	await(p.t, func() (err error) { // a client fails for a moment after its cluster has come back
+		if plan, err = p.request(failover.Request{Kind: kind, Topics: topics}); codeOf(err) != string(failover.SourceUnreachable) {
+			require.NoError(p.t, err)
+		}
+		return err
+	})
+	plan = p.finish(plan)
+	require.Equal(p.t, failover.Done, plan.State, plan.Reason)
+	return plan
+}
+
+func codeOf(err error) string {
+	if failed, ok := errors.AsType[*client.Error](err); ok {
+		return failed.Code
+	}
+	return ""
+}
+
+// refused waits until a dry run has a blocker, and then requires the request to be refused because of it.
+func (p *process) refused(code failover.Code, kind failover.Kind, topics ...string) {
+	p.t.Helper()
+	await(p.t, func() error {
+		plan, err := p.request(failover.Request{Kind: kind, Topics: topics, DryRun: true})
+		if err == nil && (len(plan.Blockers) == 0 || plan.Blockers[0].Code != code) {
+			err = fmt.Errorf("the blockers are %+v instead of %s", plan.Blockers, code)
+		}
+		return err
+	})
+	_, err := p.request(failover.Request{Kind: kind, Topics: topics})
+	require.Equal(p.t, string(code), codeOf(err), err)
+}
+
+func codes(findings []failover.Finding) (all []failover.Code) {
+	for _, f := range findings {
+		all = append(all, f.Code)
+	}
+	return all
+}
+
+// awaitStatus waits until the route has a state, and a number of promoted partitions.
+func (p *process) awaitStatus(state string, promoted int) {
+	p.t.Helper()
+	await(p.t, func() error {
+		var s api.Status
+		err := p.Get(p.t.Context(), "/api/v1/status", nil, &s)
+		if r := &s.Route; err == nil && (r.State != state || r.Partitions[api.StatePromoted] != promoted || len(r.Warnings) > 0) {
+			err = fmt.Errorf("the status is %+v", r)
+		}
+		return err
+	})
+}
+
+func (p *process) count(kind events.Type) int {
+	p.t.Helper()
+	found, err := client.All[events.Event](p.t.Context(), p.Client, "/api/v1/events", nil)
+	require.NoError(p.t, err)
+	return len(slices.DeleteFunc(found, func(e events.Event) bool { return e.Type != kind }))
+}
+
+func (p *process) awaitEvent(kind events.Type) {
+	p.t.Helper()
+	await(p.t, func() error {
+		if p.count(kind) == 0 {
+			return fmt.Errorf("no event %s", kind)
+		}
+		return nil
+	})
+}
+
+// awaitSync waits until the group's offset on a site has a value.
+func awaitSync(s *site, topic string, want int64) {
+	s.t.Helper()
+	await(s.t, func() error {
+		if got := s.committed(topic); got != want {
+			return fmt.Errorf("the group is at offset %d of topic %s on site %s instead of %d", got, topic, s.name, want)
+		}
+		return nil
+	})
+}
+
+func (p *process) stranded(topic string) (values []string) {
+	p.t.Helper()
+	await(p.t, func() error {
+		values = nil
+		return p.Stranded(p.t.Context(), route.Partition{Topic: topic}, func(page failover.StrandedPage) error {
+			for _, r := range page.Records {
+				values = append(values, string(r.Value))
+			}
+			return nil
+		})
+	})
+	return values
+}
+
+// requireNoSurprise requires that the route has reported no loss, no duplicate and no second writer.
+func (p *process) requireNoSurprise() {
+	p.t.Helper()
+	for kind := range strings.FieldsSeq("range_skipped duplicates_possible foreign_writer loop_refused partition_halted " +
+		"target_changed source_written_after_cutover") {
+		require.Zero(p.t, p.count(events.Type(kind)), kind)
+	}
+}

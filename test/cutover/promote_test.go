@@ -1,0 +1,210 @@
+package cutover
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
+)
+
+func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
+	w := newWorld(t)
+	w.topics = `include: [orders, other]`
+	w.a.create("orders", 2)
+	w.a.create("other", 1)
+	written := w.a.transact("orders")
+	read := w.a.consume("orders", 4)
+	m := w.standalone()
+	m.caughtUp()
+	var backup controller.Saved
+	require.NoError(t, m.Get(t.Context(), "/api/v1/backup", nil, &backup))
+
+	dry, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"ord.*"}, DryRun: true})
+	require.NoError(t, err)
+	require.Equal(t, failover.Planned, dry.State)
+	m.awaitStatus(api.StateMirroring, 0)
+	plan := m.do(failover.Promote, "ord.*")
+	require.Equal(t, []failover.Partition{
+		{Topic: "orders", TargetTopic: "orders", SourceOffset: 12, TargetOffset: 6, SourceEnd: 12},
+		{Topic: "orders", Partition: 1, TargetTopic: "orders", TargetPartition: 1},
+	}, plan.Partitions)
+	require.Equal(t, plan.Partitions, dry.Partitions)
+	require.Equal(t, failover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1}, plan.Totals)
+	require.Empty(t, plan.Warnings)
+	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
+	require.Equal(t, plan, m.do(failover.Promote, "orders"), "the second command does nothing")
+	require.Equal(t, 1, m.count(events.TopicPromoted))
+	m.awaitStatus(api.StateMirroring, 2)
+	m.caughtUp()
+	require.NoError(t, m.wait("orders"))
+	m.requireNoSurprise()
+
+	require.Equal(t, "invalid", codeOf(m.post("topics", map[string]string{"topic": "orders"})))
+	require.Equal(t, "invalid", codeOf(m.post("topics/orders/resume", nil)))
+	require.NoError(t, m.post("restore", backup))
+	late := w.a.produce("orders", 2)
+	m.awaitEvent(events.SourceWrittenAfterCutover)
+	require.Error(t, m.wait("orders"), "the target lacks records")
+	require.Equal(t, late, m.stranded("orders"))
+
+	// The exclusion is lost, and the state moves to another backend.
+	require.NoError(t, m.run.Stop())
+	require.NoError(t, os.Remove(filepath.Join(w.dir, "state", "coordination.json")))
+	from := w.configFile()
+	w.extra = "coordination: {backend: kafka}"
+	out, err := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), "state", "migrate", "--from", from, "--to", w.configFile()).CombinedOutput()
+	require.NoError(t, err, string(out))
+	m = w.start("causeway", "run")
+	w.b.await("other", w.a.produce("other", 1))
+	m.awaitStatus(api.StateMirroring, 2)
+	require.Equal(t, written, w.b.values("orders"))
+	require.Equal(t, plan, m.do(failover.Promote, "orders"))
+}
+
+func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 2)
+	m := w.standalone()
+	m.caughtUp()
+	stop := w.a.keepProducing("orders")
+	plan, err := m.request(failover.Request{Kind: failover.Promote, TimeoutSeconds: 3})
+	require.NoError(t, err)
+	plan = m.finish(plan)
+	require.Equal(t, failover.TimedOut, plan.State)
+	require.Equal(t, failover.SourceStillWritten, plan.Blockers[0].Code)
+	require.Equal(t, []string{"orders-0"}, plan.Blockers[0].Subjects)
+
+	plan, err = m.request(failover.Request{Kind: failover.Promote})
+	require.NoError(t, err)
+	again, err := m.request(failover.Request{Kind: failover.Promote})
+	require.NoError(t, err)
+	require.Equal(t, plan.ID, again.ID)
+	plan, err = m.CancelCutover(t.Context(), plan.ID)
+	require.NoError(t, err)
+	require.Equal(t, failover.Canceled, plan.State)
+	stop()
+	w.a.produce("orders", 1)
+	w.b.await("orders", w.a.values("orders"))
+	m.awaitStatus(api.StateMirroring, 0)
+}
+
+func TestUnsafeCutoversAreRefused(t *testing.T) {
+	w := newWorld(t)
+	for _, topic := range []string{"open", "paused", "halted", "fine"} {
+		w.a.create(topic, 1)
+		w.a.produce(topic, 1)
+	}
+	m := w.standalone()
+	m.caughtUp()
+	_, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
+	require.Equal(t, "invalid", codeOf(err))
+	m.refused(failover.SourceReachable, failover.Failover, "fine")
+	m.refused(failover.NotPromoted, failover.Failback)
+	w.a.begin("open", 1)
+	m.refused(failover.OpenTransaction, failover.Promote, "open")
+	require.NoError(t, m.post("topics/paused/pause", nil))
+	awaitState(m, "paused", api.StatePaused)
+	unmirrored := w.a.produce("paused", 1)
+	m.refused(failover.PartitionPaused, failover.Promote, "paused")
+	_, err = w.b.admin.DeleteTopic(t.Context(), "halted")
+	require.NoError(t, err)
+	w.b.create("halted", 1)
+	w.a.produce("halted", 1)
+	m.refused(failover.PartitionHalted, failover.Promote, "halted")
+
+	plan, err := m.request(failover.Request{Kind: failover.Failover, Topics: []string{"paused"}, Force: true})
+	require.NoError(t, err)
+	plan = m.finish(plan)
+	require.EqualValues(t, 1, plan.Totals.Missing)
+	require.Contains(t, codes(plan.Warnings), failover.RecordsMissing)
+	require.Equal(t, unmirrored, m.stranded("paused"))
+
+	w.a.down.Store(true)
+	m.refused(failover.SourceUnreachable, failover.Promote, "fine")
+	m.refused(failover.SourceUnreachable, failover.Failback, "paused")
+	w.a.down.Store(false)
+	await(t, func() error { _, err := w.a.admin.DeleteTopic(t.Context(), "paused"); return err })
+	w.a.create("paused", 1)
+	m.refused(failover.TopicRecreated, failover.Failback, "paused")
+}
+
+func awaitState(p *process, topic, state string) {
+	p.t.Helper()
+	await(p.t, func() error {
+		var got api.Topic
+		err := p.Get(p.t.Context(), "/api/v1/topics/"+topic, nil, &got)
+		if err == nil && got.States[state] != got.PartitionCount {
+			err = fmt.Errorf("topic %s has the states %v", topic, got.States)
+		}
+		return err
+	})
+}
+
+func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	w.a.transact("orders")
+	w.a.consume("orders", 1)
+	consumer := w.a.connect(kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	var records []*kgo.Record
+	for len(records) < 5 {
+		records = append(records, consumer.PollFetches(t.Context()).Records()...)
+	}
+	m := w.standalone()
+	m.caughtUp()
+	plan, err := m.request(failover.Request{Kind: failover.Promote})
+	require.NoError(t, err)
+	await(t, func() error {
+		now, err := m.Cutover(t.Context(), plan.ID)
+		if err == nil && !slices.Contains(codes(now.Blockers), failover.GroupActive) {
+			err = fmt.Errorf("the plan is %+v", now)
+		}
+		return err
+	})
+	require.NoError(t, consumer.CommitRecords(t.Context(), records...))
+	require.Equal(t, failover.Done, m.finish(plan).State)
+	require.Empty(t, w.b.consume("orders", all))
+	m.awaitStatus(api.StatePromoted, 1)
+	require.NoError(t, m.Send(t.Context(), http.MethodGet, "/readyz", nil, nil))
+	m.caughtUp()
+}
+
+func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	w.a.produce("orders", 5)
+	w.a.consume("orders", 2)
+	m := w.standalone()
+	awaitReadiness := func(ok func(r *failover.Readiness) bool) (r failover.Readiness) {
+		await(t, func() (err error) {
+			if r, err = m.Readiness(t.Context(), nil); err == nil && !ok(&r) {
+				err = fmt.Errorf("the readiness is %+v", r)
+			}
+			return err
+		})
+		return r
+	}
+	awaitReadiness(func(r *failover.Readiness) bool {
+		return r.Ready && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
+	})
+	require.NoError(t, m.post("topics/orders/pause", nil))
+	awaitState(m, "orders", api.StatePaused)
+	w.a.produce("orders", 3)
+	w.a.consume("orders", all)
+	r := awaitReadiness(func(r *failover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
+	require.EqualValues(t, 3, r.RecoveryPointRecords)
+	require.Equal(t, []failover.Code{failover.PartitionPaused, failover.GroupNotSynced}, codes(r.Problems))
+	w.a.down.Store(true)
+	awaitReadiness(func(r *failover.Readiness) bool { return !r.Ready && !r.SourceReachable && r.RecoveryPointRecords == -1 })
+}
