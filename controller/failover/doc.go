@@ -1,8 +1,8 @@
 // Package failover moves applications between the two clusters of a route: promote, failover and failback.
 //
 // Each cutover is a stored plan of idempotent steps, which the leading controller runs. The next leader repeats the
-// current step and continues. The first steps of a plan only wait and change nothing, so the plan can time out or be
-// canceled there. From its first change on, a plan is retried until it is done.
+// current step and continues. The first steps of a plan do not change what is mirrored, so the plan can time out or be
+// canceled there. The later steps are retried until they are done.
 //
 // The package guarantees the following (docs/adr/030-cutover.md):
 //

@@ -53,7 +53,7 @@ func (d *draft) checkFailback(ctx context.Context) (*findings, error) {
 			f.add(rule{RouteConflict, fails, false, "topics share their target topic with another topic, which cannot be reversed", ""}, name, "")
 		}
 	}
-	if p.ReverseRoute, err = d.deps.Routes.Choose(d.req.ReverseRoute, p.reversed()); err != nil {
+	if p.ReverseRoute, err = d.deps.Routes.Choose(ctx, d.req.ReverseRoute, p.reversed()); err != nil {
 		f.add(rule{RouteConflict, fails, false, "no route can mirror the topics back", ""}, "", err.Error())
 		return f, nil
 	}

@@ -105,7 +105,7 @@ type ConfigSyncer interface {
 type Routes interface {
 	// Choose returns the name of the reverse route, which need not exist yet. requested may be empty. The error
 	// explains why no route can mirror the topics back. Choose changes nothing.
-	Choose(requested string, mapping map[string]string) (string, error)
+	Choose(ctx context.Context, requested string, mapping map[string]string) (string, error)
 	// Prepare creates the route or extends its mapping. It does not make the route mirror the topics. It is idempotent.
 	Prepare(ctx context.Context, name string, mapping map[string]string) error
 	// Manager returns the manager of a route, or nil if the route does not run in this process.

@@ -13,8 +13,8 @@ import (
 // step is the definition of a step. Stored plans refer to the steps by position, so the lists must not change.
 type step struct {
 	name, description string
-	// changes is false for a step that only waits. Such steps come first.
-	changes bool
+	// commits is true from the first step on that changes what is mirrored. Before it, the plan can still end early.
+	commits bool
 	// do makes one attempt. The step is done if the attempt has no error and no findings other than warnings. Only then
 	// are its changes to p stored.
 	do func(r *run, ctx context.Context, p *storedPlan) (*findings, error)
@@ -40,8 +40,8 @@ func stepsOf(kind Kind) []step {
 	case Failback:
 		return []step{
 			{"check", "Check that the old source is intact and is no longer written", false, (*run).awaitOldSource},
-			{"route", "Create or extend the reverse route", true, (*run).prepareReverse},
-			{"offsets", "Set the reverse route's checkpoints to the cutover offsets", true, (*run).seedReverse},
+			{"route", "Create or extend the reverse route", false, (*run).prepareReverse},
+			{"offsets", "Set the reverse route's checkpoints to the cutover offsets", false, (*run).seedReverse},
 			{"start", "Start mirroring in the reverse direction", true, (*run).startReverse},
 		}
 	}
@@ -54,7 +54,7 @@ func (p *storedPlan) current() int {
 }
 
 func (p *storedPlan) cancelable() bool {
-	return p.State == Running && !stepsOf(p.Kind)[p.current()].changes
+	return p.State == Running && !stepsOf(p.Kind)[p.current()].commits
 }
 
 // advance marks the running step as done.
@@ -68,10 +68,14 @@ func (p *storedPlan) advance(now time.Time) {
 	}
 }
 
-// end ends a plan that has changed nothing.
+// end ends a plan before its first step that commits.
 func (p *storedPlan) end(state State, reason string, now time.Time) {
+	effect := "; nothing was changed"
+	if p.Kind == Failback && p.current() > 0 {
+		effect = "; route " + p.ReverseRoute + " does not mirror the topics"
+	}
 	p.Steps[p.current()].State = Failed
-	p.State, p.Reason, p.Finished = state, reason+"; nothing was changed", now.UTC()
+	p.State, p.Reason, p.Finished = state, reason+effect, now.UTC()
 }
 
 // errWatching means that a step has found no problem yet, but has not observed the source for long enough.
@@ -152,7 +156,7 @@ func (r *run) attempt(ctx context.Context, p *storedPlan) (next *storedPlan, fin
 	next = p.clone()
 	next.Blockers, next.Steps[p.current()].Detail = blockers, detail
 	switch {
-	case s.changes:
+	case s.commits:
 	case len(f.list(fails, fails, p.Force)) > 0:
 		next.end(Failed, detail, now)
 	case now.After(p.Deadline) && !errors.Is(err, errWatching):

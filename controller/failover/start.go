@@ -220,10 +220,10 @@ func (d *draft) earlierReport(ctx context.Context) (Plan, error) {
 	return p, nil
 }
 
-// replaces reports whether the request cancels a running plan. The source may be lost while a promote is waiting, and
+// replaces reports whether the request cancels a running plan. The source may be lost while another plan is waiting, and
 // an operator may decide to force a plan that is waiting.
 func (d *draft) replaces(running *storedPlan) bool {
-	return running.cancelable() && (d.req.Kind == Failover && running.Kind == Promote || d.req.Kind == running.Kind && d.req.Force && !running.Force)
+	return running.cancelable() && (d.req.Kind == Failover && running.Kind != Failover || d.req.Kind == running.Kind && d.req.Force && !running.Force)
 }
 
 // check sets the blockers, the warnings and the forecast of the plan.

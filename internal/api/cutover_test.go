@@ -30,12 +30,15 @@ func samplePlan() failover.Plan {
 func (f fakeCutovers) Start(context.Context, failover.Request) (failover.Plan, error) {
 	return samplePlan(), f.err
 }
+
 func (f fakeCutovers) Cancel(context.Context, string) (failover.Plan, error) {
 	return samplePlan(), f.err
 }
+
 func (f fakeCutovers) Plan(context.Context, string) (failover.Plan, error) {
 	return samplePlan(), f.err
 }
+
 func (f fakeCutovers) Plans(context.Context) ([]failover.Plan, error) {
 	return []failover.Plan{samplePlan()}, f.err
 }

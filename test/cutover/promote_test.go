@@ -206,5 +206,7 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 	require.EqualValues(t, 3, r.RecoveryPointRecords)
 	require.Equal(t, []failover.Code{failover.PartitionPaused, failover.GroupNotSynced}, codes(r.Problems))
 	w.a.down.Store(true)
-	awaitReadiness(func(r *failover.Readiness) bool { return !r.Ready && !r.SourceReachable && r.RecoveryPointRecords == -1 })
+	awaitReadiness(func(r *failover.Readiness) bool {
+		return !r.Ready && !r.SourceReachable && r.RecoveryPointRecords == -1
+	})
 }

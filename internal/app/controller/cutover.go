@@ -31,7 +31,7 @@ type cutoverStore interface {
 
 // addCutovers adds promote, failover and failback to the leader's jobs. Call it after group sync and config sync have
 // been added.
-func (c *Controller) addCutovers(p *process.Process, s *settings, deps *Deps, inputs *controller.Deps) {
+func (c *Controller) addCutovers(p *process.Route, s *settings, deps *Deps, inputs *controller.Deps) {
 	store, ok := deps.Checkpoints.(cutoverStore)
 	if !ok {
 		return
@@ -59,7 +59,7 @@ func (c *Controller) addCutovers(p *process.Process, s *settings, deps *Deps, in
 		Source: &failover.Cluster{Metadata: source.metadata, ReadCommitted: s.committed, Records: records},
 		Target: &failover.Cluster{Metadata: target.metadata},
 		Mirror: &cutoverMirror{controller: c, settings: s, store: store, log: log},
-		Groups: c.groups, Routes: reverseRoutes{settings: s},
+		Groups: c.groups, Routes: reverseRoutes{routes: deps.Routes, settings: s},
 	}
 	cutovers.Configs, _ = c.syncPlanner.(failover.ConfigSyncer)
 	c.cutovers = failover.New(cfg, cutovers)

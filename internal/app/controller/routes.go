@@ -12,6 +12,7 @@ import (
 // methods.
 type Routes interface {
 	Entries() []control.RouteEntry
+	Check(ctx context.Context, spec control.RouteSpec) error
 	Add(ctx context.Context, spec control.RouteSpec) error
 	Update(ctx context.Context, name string, change func(*control.RouteSpec)) error
 	Remove(ctx context.Context, name string) error

@@ -119,6 +119,22 @@ func (h *Host) Add(ctx context.Context, spec control.RouteSpec) error {
 	})
 }
 
+// Check returns the error that Add would return for a route whose name is not in use. It changes nothing.
+func (h *Host) Check(ctx context.Context, spec control.RouteSpec) error {
+	if h.cfg.Catalog == nil {
+		return control.ErrUnsupported
+	}
+	text, err := h.cfg.Catalog.Read(ctx)
+	if err != nil {
+		return fmt.Errorf("read the stored routes: %w", err)
+	}
+	c, err := decodeCatalog(text)
+	if err != nil {
+		return err
+	}
+	return c.add(spec, h.File())
+}
+
 // Update changes a route that was added at run time. Every process then restarts the route.
 func (h *Host) Update(ctx context.Context, name string, change func(*control.RouteSpec)) error {
 	return h.change(ctx, name, func(c *catalog, f *config.File) error {

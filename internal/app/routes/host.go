@@ -391,7 +391,7 @@ func (h *Host) Progress() api.Snapshot {
 		if len(l.routes) == 1 {
 			return one
 		}
-		if all.Partitions = append(all.Partitions, one.Partitions...); all.State == api.StateMirroring && one.State != api.StateMirroring {
+		if all.Partitions = append(all.Partitions, one.Partitions...); all.State == api.StateMirroring && one.State != api.StateMirroring && one.State != api.StatePromoted {
 			all.State, all.Reason = one.State, "route "+r.Name+": "+one.Reason
 		}
 	}
