@@ -288,10 +288,16 @@ func (f *File) CheckOverlap(spec *control.RouteSpec, others []control.RouteSpec)
 	return nil
 }
 
+// SameClusters reports whether the bootstrap servers show that two routes have the same source and the same target.
+func (f *File) SameClusters(other *File) bool {
+	a, b := &f.Route, &other.Route
+	return SameCluster(a.Source.Bootstrap, b.Source.Bootstrap) && SameCluster(a.Target.Bootstrap, b.Target.Bootstrap)
+}
+
 // commonTopic returns an include pattern of f that other also copies to the same target topic, or "".
 func (f *File) commonTopic(other *File) string {
 	a, b := &f.Route, &other.Route
-	if !SameCluster(a.Source.Bootstrap, b.Source.Bootstrap) || !SameCluster(a.Target.Bootstrap, b.Target.Bootstrap) {
+	if !f.SameClusters(other) {
 		return ""
 	}
 	own, _ := f.Filter() // invalid patterns are reported elsewhere

@@ -29,6 +29,9 @@ type Route struct {
 	History  *History
 	// Handler is the route's topic mapping, which a reload updates. It is nil if this process does not know the mapping.
 	Handler *handler.Handler
+	// Overlaps returns, by source topic, another route of the deployment that selects the topic and gives it the same
+	// target topic. The argument maps source topics to target topics. Overlaps is nil if there are no other routes.
+	Overlaps func(targets map[string]string) map[string]string
 
 	process *Process
 	name    route.Route
@@ -54,6 +57,9 @@ func (p *Process) NewRoute(f *config.File) *Route {
 
 // Name returns the identity of the route.
 func (r *Route) Name() route.Route { return r.name }
+
+// File returns the latest accepted configuration of the route.
+func (r *Route) File() *config.File { return r.file.Load() }
 
 // ID returns the name of the process in its cluster.
 func (r *Route) ID() string { return r.process.ID() }

@@ -27,6 +27,9 @@ const (
 	requestTimeout = 30 * time.Second
 )
 
+// ErrOverlap means that two routes of a deployment would copy a topic to the same target topic.
+var ErrOverlap = errors.New("two routes select the topic")
+
 // Probe reads the ID of a Kafka cluster. The ID is empty if the brokers do not report one.
 type Probe func(ctx context.Context) (string, error)
 
@@ -57,6 +60,8 @@ type Checker struct {
 	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. They are set only for a controller in
 	// cluster mode, which compares them with the recorded addresses while it cannot read a cluster ID.
 	SourceBootstrap, TargetBootstrap []string
+	// Overlaps is process.Route.Overlaps. It may be nil.
+	Overlaps func(targets map[string]string) map[string]string
 	// Hint is coordination.RouteMismatchError.Hint.
 	Hint string
 	Log  hclog.Logger
@@ -202,7 +207,10 @@ func (c Checker) Admit(ctx context.Context, sourceID, targetID string, targets m
 	defer cancel()
 	own := c.Route
 	own.SourceID, own.TargetID = sourceID, targetID
-	rejected := map[string]error{}
+	rejected, overlaps := map[string]error{}, map[string]string{}
+	if c.Overlaps != nil {
+		overlaps = c.Overlaps(targets)
+	}
 	err := c.Store.UpdateRoute(ctx, func(recorded *coordination.Route) error {
 		clear(rejected)
 		routeErr := c.mismatch(recorded.Merge(own))
@@ -212,6 +220,9 @@ func (c Checker) Admit(ctx context.Context, sourceID, targetID string, targets m
 				rejected[topic] = routeErr
 			case was != "" && was != target:
 				rejected[topic] = c.mismatch([]coordination.Difference{{Key: coordination.MappingKey + topic, Recorded: was, Own: target}})
+			case was == "" && overlaps[topic] != "": // a route that already mirrors the topic continues
+				rejected[topic] = fmt.Errorf("%w: route %s also copies %s to %s, so every record would be stored twice; "+
+					"exclude the topic from one of the routes", ErrOverlap, overlaps[topic], topic, target)
 			default:
 				recorded.Topics[topic] = target
 			}

@@ -84,6 +84,7 @@ type slot struct {
 type listing struct {
 	routes     []api.HostedRoute
 	instances  map[string]Instance
+	scopes     map[string]*process.Route
 	file       *config.File
 	catalogErr error
 	replaced   chan struct{} // closed when there is a newer listing
@@ -225,7 +226,6 @@ func (h *Host) reconcileLocked(ctx context.Context) {
 	if h.stopping {
 		return
 	}
-	defer h.publishLocked()
 	wanted := h.entriesLocked()
 	for name, s := range h.slots {
 		entry, exists := wanted[name]
@@ -244,7 +244,10 @@ func (h *Host) reconcileLocked(ctx context.Context) {
 		if h.slots[name] == nil {
 			h.slots[name] = h.buildLocked(ctx, wanted[name])
 		}
-		if s := h.slots[name]; s.scope != nil && s.stop == nil && h.launch != nil {
+	}
+	h.publishLocked() // before any route starts, because a route compares its topics with those of the other routes
+	for _, s := range h.slots {
+		if s.scope != nil && s.stop == nil && h.launch != nil {
 			h.launch(s)
 		}
 	}
@@ -260,6 +263,7 @@ func (h *Host) buildLocked(ctx context.Context, entry control.RouteEntry) *slot 
 	var err error
 	if s.file, err = h.file.ForRoute(&entry.RouteSpec); err == nil {
 		s.scope, s.label = h.process.NewRoute(s.file), s.file.RouteName().String()
+		s.scope.Overlaps = func(targets map[string]string) map[string]string { return h.overlaps(entry.Name, targets) }
 		if s.Instance, err = h.cfg.Build(context.WithoutCancel(ctx), s.scope, s.file); err != nil {
 			err = errors.Join(err, s.scope.Close())
 		}
@@ -323,13 +327,16 @@ func (h *Host) isFatalLocked(failed *slot) bool {
 }
 
 func (h *Host) publishLocked() {
-	next := &listing{instances: map[string]Instance{}, file: h.file, catalogErr: h.catalogErr, replaced: make(chan struct{})}
+	next := &listing{
+		instances: map[string]Instance{}, scopes: map[string]*process.Route{}, file: h.file, catalogErr: h.catalogErr,
+		replaced: make(chan struct{}),
+	}
 	wanted := h.entriesLocked()
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		hosted := api.HostedRoute{RouteEntry: wanted[name], Label: name}
 		if s := h.slots[name]; s != nil && sameRoute(&s.entry, &hosted.RouteEntry) {
 			if hosted.Label, hosted.Err = s.label, s.err; s.scope != nil {
-				hosted.Server, next.instances[name] = s.scope.Server(), s.Instance
+				hosted.Server, next.instances[name], next.scopes[name] = s.scope.Server(), s.Instance, s.scope
 			}
 		}
 		next.routes = append(next.routes, hosted)

@@ -62,6 +62,7 @@ type Worker struct {
 // New adds a worker to a process. The caller must have called p.LoadHandler. New does no network I/O.
 func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
 	route := routecheck.New(deps.Member, f, p.Handler, p.Log)
+	route.Overlaps = p.Overlaps
 	e, err := engine.New(f, p.ID(), engine.Deps{
 		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit, Shared: !deps.Standalone,
 	})
