@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,9 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -84,6 +87,33 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 		return err
 	}))
 	require.Equal(t, example(t), got)
+}
+
+func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
+	t.Parallel()
+	from, to, log := directory(t), directory(t), hclog.NewNullLogger()
+	back := &control.RouteSpec{Name: "back", Source: "target", Target: "source"}
+	require.NoError(t, (&local.Catalog{Dir: from.Offsets.Dir}).Update(t.Context(), func([]byte) ([]byte, error) {
+		return json.Marshal(map[string]any{"v": 1, "routes": []any{back}})
+	}))
+	old, err := from.ForRoute(back)
+	require.NoError(t, err)
+	fill(t, from, example(t))
+	fill(t, old, example(t))
+
+	result, err := Run(t.Context(), from, to, log)
+	require.NoError(t, err)
+	require.Equal(t, 2, result.Routes)
+	stored, err := routes.Stored(t.Context(), &local.Catalog{Dir: to.Offsets.Dir})
+	require.NoError(t, err)
+	require.Equal(t, []control.RouteSpec{*back}, stored)
+	next, err := to.ForRoute(back)
+	require.NoError(t, err)
+	require.NoError(t, asLeader(t.Context(), next, log, func(ctx context.Context, s *side, c coordination.Cluster) error {
+		got, err := s.read(ctx, c)
+		require.Equal(t, example(t), got)
+		return err
+	}))
 }
 
 func TestUnsafeMigrationsAreRefused(t *testing.T) {
