@@ -3,6 +3,7 @@
 export type State = "starting" | "padding" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned";
 
 export interface Status {
+  id: string;
   role: "standalone" | "worker" | "controller";
   version: string;
   leader: string;
@@ -15,6 +16,7 @@ export interface Route {
   name: string;
   state: State;
   reason: string;
+  unreachable?: "source" | "target";
   delivery?: "exactly-once" | "at-least-once";
   throttled?: string;
   partitions: Partial<Record<State, number>>;
@@ -27,6 +29,22 @@ export interface Route {
   warnings: string[];
   offsets?: Partial<Record<Alignment, number>>;
   padding?: { offsets: number; remaining_offsets: number; seconds_remaining: number };
+}
+
+export interface RouteList {
+  clusters: { name: string }[];
+  routes: RouteInfo[];
+}
+
+export interface RouteInfo {
+  name: string;
+  source: string;
+  target: string;
+  origin: "file" | "api";
+  paused?: boolean;
+  state: State | "failed";
+  reason?: string;
+  status?: Status; // absent if the route is not running
 }
 
 /** Whether records have the same offsets on the target as on the source. */

@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { type History, now } from "./api";
-import { minute } from "./format";
+import { duration, minute } from "./format";
 import { type RouteSample, recentSamples, usePoll } from "./polling";
 
 interface Props {
@@ -16,9 +16,11 @@ interface Props {
 }
 
 const height = 150;
-const span = 15 * 60;
+const minSpan = 30; // seconds
 const scale = Array.from({ length: 13 }, (_, k) => [1, 2, 2.5, 5].map((m) => m * 10 ** k)).flat();
 const steps = scale.filter(Number.isInteger); // integer ticks only, because fractions would be rounded in the labels
+
+const second = (seconds: number): string => new Date(seconds * 1000).toLocaleTimeString("en-GB");
 
 const color = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(name);
 
@@ -31,15 +33,16 @@ function options(p: Props, width: number): uPlot.Options {
     cursor: { y: false },
     legend: { show: true, live: true },
     scales: {
-      x: { time: true, range: () => [now() / 1000 - span, now() / 1000] },
+      // The axis starts at the first sample, so that the short history of a new process fills the chart.
+      x: { time: true, range: (u) => [Math.min(u.data[0][0] ?? Infinity, now() / 1000 - minSpan), now() / 1000] },
       y: { range: (_u, _low, high) => [0, high > 0 ? high * 1.1 : 1] },
     },
     axes: [
-      { ...axis, values: (_u, at) => at.map(minute), space: 60 },
+      { ...axis, values: (_u, at, _axis, _space, step) => at.map(step < 60 ? second : minute), space: 70 },
       { ...axis, values: (_u, at) => at.map(p.format), incrs: steps, size: 76, space: 24 },
     ],
     series: [
-      { label: "Time", value: (u, at) => newest(u, 0, at, (s) => new Date(s * 1000).toLocaleTimeString("en-GB")) },
+      { label: "Time", value: (u, at) => newest(u, 0, at, second) },
       { label: p.name, stroke: color("--accent"), fill: color("--accent-tint"), width: 2, points: { show: false }, value: (u, v) => newest(u, 1, v, p.format) },
     ],
   };
@@ -70,12 +73,12 @@ function points(p: Props, history: History | undefined): uPlot.AlignedData {
   return [at, values];
 }
 
-/** Charts the last 15 minutes of a metric for the route or for one topic. */
+/** Charts a metric for the route or for one topic, over all the history that the server has: at most one hour. */
 export function Chart(p: Props): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const topic = p.topic === undefined ? "" : "&topic=" + encodeURIComponent(p.topic);
-  const { data, error } = usePoll<History>(`history?metric=${p.metric}&since=15m${topic}`, 10_000);
+  const { data, error } = usePoll<History>(`history?metric=${p.metric}&since=1h${topic}`, 10_000);
   const drawn = points(p, data);
   const at = drawn[0];
   useEffect(() => {
@@ -100,7 +103,7 @@ export function Chart(p: Props): JSX.Element {
   const last = drawn[1]!.at(-1);
   return (
     <figure class="chart">
-      <div ref={box} role="img" aria-label={`${p.name} over the last 15 minutes; now ${last === undefined || last === null ? "unknown" : p.format(last)}`} />
+      <div ref={box} role="img" aria-label={`${p.name} over the last ${duration(now() / 1000 - (at[0] ?? now() / 1000))}; now ${last === undefined || last === null ? "unknown" : p.format(last)}`} />
       {at.length < 2 && <figcaption class="quiet">{error ? error.message : "Waiting for data. Samples are taken every 10 s."}</figcaption>}
     </figure>
   );

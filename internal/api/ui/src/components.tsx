@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import type { MirrorEvent, ApiError, State } from "./api";
 import { clock, count, plural } from "./format";
 import { now } from "./api";
+import { RunbookLink, alertOfEvent } from "./runbook";
 
 /** Partition states, most severe first. */
 export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "padding", "draining", "paused", "mirroring"];
@@ -34,6 +35,7 @@ const symbols: Record<string, string> = {
   standby: "–",
   mirroring: "✓",
   active: "✓",
+  healthy: "✓",
   info: "·",
 };
 
@@ -119,7 +121,7 @@ export function EventLine({ of: e }: { of: MirrorEvent }): JSX.Element {
           </a>
         )}{" "}
         {e.message}
-        {e.first_offset !== undefined && ` (offsets ${e.first_offset} to ${e.last_offset})`}
+        {e.first_offset !== undefined && ` (offsets ${e.first_offset} to ${e.last_offset})`} <RunbookLink alert={alertOfEvent(e)} />
         {reasons(e).map((reason) => (
           <span key={reason} class="reason">
             {reason}

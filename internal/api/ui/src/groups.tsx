@@ -6,6 +6,7 @@ import { ActionButton, type Action } from "./dialog";
 import { duration, exact } from "./format";
 import { usePoll } from "./polling";
 import { type ViewLocation, setQuery } from "./router";
+import { RunbookLink } from "./runbook";
 import { Filter, Header } from "./topics";
 
 /** Sync states, most severe first. */
@@ -49,7 +50,7 @@ const since = (time: string | undefined): string => (time === undefined ? "–" 
 function StateCell({ of }: { of: Result }): JSX.Element {
   return (
     <td data-label="State" class="whole">
-      <Badge state={of.state} />
+      <Badge state={of.state} /> {of.state === "failed" && <RunbookLink alert="CausewayGroupSyncStale" />}
       {of.reason && <small class="reason">{of.reason}</small>}
     </td>
   );
@@ -109,6 +110,7 @@ function Summary({ of: sync }: { of: GroupList["sync"] }): JSX.Element {
           {sync.problems.map((problem) => (
             <li key={problem}>
               <Badge state="warning" /> <span class="reason">{problem}</span>
+              <RunbookLink alert={problem.includes("matches no") ? "CausewayGroupPatternUnmatched" : "CausewayGroupSyncStale"} />
             </li>
           ))}
         </ul>

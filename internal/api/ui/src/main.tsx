@@ -3,44 +3,61 @@ import type { JSX } from "preact";
 import { render } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { ActionDialog } from "./dialog";
-import type { List, Status, Worker } from "./api";
+import type { ApiError, List, RouteInfo, RouteList, Status, Worker } from "./api";
+import { Config } from "./config";
 import { Events } from "./events";
-import { duration, plural } from "./format";
+import { duration } from "./format";
+import { type Health, HealthBanner, deploymentHealth, routeHealth, statusHealth } from "./health";
 import { Group, Groups } from "./groups";
 import { type PollResult, useEvents, usePoll, useStatus } from "./polling";
 import { Login } from "./login";
 import { Overview } from "./overview";
-import { clusters } from "./diagram";
-import { Placeholder, attentionStates } from "./components";
-import { type ViewLocation, useLocation } from "./router";
+import { Panel, Placeholder } from "./components";
+import { type ViewLocation, selectRoute, useLocation } from "./router";
+import { RouteSelector, RouteTable, Routes } from "./routes";
+import { Runbook } from "./runbook";
 import "./style.css";
 import { Sync } from "./sync";
 import { Topic } from "./topic";
 import { Topics } from "./topics";
-import { now } from "./api";
+import { now, selectedRoute } from "./api";
 import { Workers } from "./workers";
 
 const views: [string, string][] = [
-  ["", "Overview"],
+  ["", "Routes"],
+  ["overview", "Overview"],
   ["topics", "Topics"],
   ["groups", "Groups"],
   ["sync", "Sync"],
   ["events", "Events"],
   ["workers", "Workers"],
+  ["config", "Config"],
+  ["runbook", "Runbook"],
 ];
 
 function Page(): JSX.Element {
   const loc = useLocation();
-  const { data: status, error, since } = useStatus();
-  const locked = error?.status === 401;
   const view = loc.path[0] ?? "";
+  const routes = usePoll<RouteList>("routes", 2000);
+  const all = routes.data?.routes ?? [];
+  // Select the only route by name. The views then keep showing that route when a second route is added.
+  const only = all.length === 1 && (selectedRoute() === "" || view === "") ? all[0]!.name : undefined;
+  useEffect(() => {
+    if (only !== undefined && only !== selectedRoute()) selectRoute(only, location.hash, true);
+  }, [only, loc]);
+  const route = selectedRoute();
+  const info = all.find((r) => r.name === route);
+  const allRoutes = routes.data !== undefined && (route === "" || (view === "" && all.length !== 1));
+  const polled = useStatus(allRoutes || (route === "" && !routes.error) ? null : route);
+  const { data: status, error } = polled;
+  const denied = [routes.error, error].find((e) => e?.status === 401);
   const title = loc.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Not found";
   const heading = useRef<HTMLHeadingElement>(null);
   const first = useRef(true);
-  const [source, target] = status ? clusters(status.route.name) : ["", ""];
+  const subject = info && !allRoutes ? `${info.source} → ${info.target} · ` : "";
   useEffect(() => {
-    document.title = `${title} · ${status ? `${source} → ${target} · ` : ""}Causeway`;
-  }, [title, source, target]);
+    document.title = `${title} · ${subject}Causeway`;
+  }, [title, subject]);
   useEffect(() => {
     if (!first.current) heading.current?.focus(); // makes screen readers announce the new view
     first.current = false;
@@ -52,9 +69,10 @@ function Page(): JSX.Element {
       </a>
       <header class="top">
         <strong class="brand">Causeway</strong>
-        {status && (
-          <span class="route" title={status.route.name}>
-            {source} → {target}
+        {all.length > 1 && view !== "" && <RouteSelector routes={all} loc={loc} />}
+        {all.length === 1 && info && (
+          <span class="route" title={info.name}>
+            {info.source} → {info.target}
           </span>
         )}
         <nav aria-label="Views">
@@ -66,15 +84,26 @@ function Page(): JSX.Element {
         </nav>
       </header>
       <main id="main">
-        {locked ? (
-          <p>Enter the API token to view this mirror.</p>
-        ) : (
-          <HealthBanner status={status} loadError={error ? `${error.message}; last updated ${duration((now() - since) / 1000)} ago` : ""} />
-        )}
+        {denied ? <p>Enter the API token to view this mirror.</p> : <HealthBanner of={allRoutes ? healthOfAll(routes) : healthOfOne(info, polled)} />}
         <h1 ref={heading} tabIndex={-1} class={loc.path.length > 1 ? undefined : "visually-hidden"}>
           {title}
         </h1>
-        {locked ? <Login rejected={error.sentToken} /> : status ? <View status={status} loc={loc} /> : <Placeholder error={undefined} />}
+        {view === "runbook" ? (
+          <Runbook entry={loc.query.get("entry") ?? ""} />
+        ) : denied ? (
+          <Login rejected={denied.sentToken} />
+        ) : (
+          <>
+            {view === "" && routes.data && <Routes list={routes.data} loc={loc} />}
+            {view !== "" && allRoutes && only === undefined && (
+              <Panel title="Select a route" id="select">
+                <RouteTable routes={all} writable={false} view={location.hash} />
+              </Panel>
+            )}
+            {!allRoutes && view === "config" && (route !== "" || routes.error) && <Config key={route} status={status} />}
+            {!allRoutes && view !== "config" && (status ? <View key={route} status={status} loc={loc} /> : !error && <Placeholder error={undefined} />)}
+          </>
+        )}
       </main>
       <footer>
         <a href="../api/v1/openapi.yaml">API</a> <a href="../metrics">Metrics</a> <a href="../readyz">Readiness</a> <a href="licenses.txt">Third-party licenses</a>
@@ -89,37 +118,27 @@ function Page(): JSX.Element {
   );
 }
 
-/** A one-line summary of the route's health. It appears on every view. */
-function HealthBanner({ status, loadError }: { status: Status | undefined; loadError: string }): JSX.Element {
-  const [kind, text] = loadError ? ["bad", "Status unavailable: " + loadError + "."] : status ? healthSummary(status) : ["pending", "Loading…"];
-  return (
-    <div class={"health " + kind} role="status">
-      <span aria-hidden="true">{{ good: "✓", bad: "✕", pending: "…", warn: "!" }[kind]}</span> {text}
-    </div>
-  );
+function unavailable(error: ApiError, since?: number): Health {
+  const age = since === undefined ? "" : `; last updated ${duration((now() - since) / 1000)} ago`;
+  const alert = error.status === 0 ? "CausewayDown" : error.status === 503 ? "CausewayNoLeader" : undefined;
+  return { level: "bad", text: `Status unavailable: ${error.message}${age}.`, alert };
 }
 
-function healthSummary(s: Status): [string, string] {
-  const { route } = s;
-  const total = Object.values(route.partitions).reduce((a, b) => a + b, 0);
-  const reason = route.reason ? ": " + route.reason : "";
-  if (route.state === "halted" || route.state === "degraded" || route.state === "stopped" || route.state === "suspended") return ["bad", `The route is ${route.state}${reason}.`];
-  const problems = attentionStates.filter((t) => route.partitions[t]).map((t) => `${route.partitions[t]} ${t}`);
-  if (problems.length > 0) return [route.partitions.halted ? "bad" : "warn", `Partitions need attention: ${problems.join(", ")} (of ${total}).`];
-  if (route.state !== "mirroring") return ["pending", `The route is ${route.state}${reason}.`];
-  if (route.warnings.length > 0) return ["warn", `The route has ${plural(route.warnings.length, "warning")}.`];
-  const waiting = (route.partitions.starting ?? 0) + (route.partitions.stopped ?? 0);
-  if (waiting > 0) return ["pending", `${waiting} of ${plural(total, "partition")} not running yet.`];
-  const paused = route.partitions.paused ?? 0;
-  if (paused > 0) return ["warn", `${paused} of ${plural(total, "partition")} paused by an operator. No other problems.`];
-  return ["good", `Healthy: ${plural(total, "partition")}.`];
+const healthOfAll = ({ data, error }: PollResult<RouteList>): Health => (error ? unavailable(error) : deploymentHealth(data?.routes ?? []));
+
+/** Returns the health of the selected route. A route that failed to start has no status, so its error says less than its entry in the list. */
+function healthOfOne(info: RouteInfo | undefined, { data, error, since }: ReturnType<typeof useStatus>): Health {
+  if (info?.state === "failed" && error?.status !== 0) return routeHealth(info);
+  if (error) return unavailable(error, data && since);
+  if (info?.paused) return routeHealth(info);
+  return data ? statusHealth(data) : { level: "pending", text: "Loading…" };
 }
 
 function View({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
   const workers = useWorkers(status);
   const events = useEvents();
   const [view = "", name] = loc.path;
-  if (view === "") return <Overview status={status} events={events} workers={workers.data ?? []} />;
+  if (view === "" || view === "overview") return <Overview status={status} events={events} workers={workers.data ?? []} />;
   if (view === "topics" && name !== undefined) return <Topic key={name} name={name} status={status} workers={workers.data ?? []} loc={loc} />;
   if (view === "topics") return <Topics status={status} loc={loc} />;
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;

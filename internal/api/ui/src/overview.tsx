@@ -8,6 +8,7 @@ import { bytes, bytesPerSecond, count, duration, perSecond, plural, records, rec
 import { type PollResult, usePoll } from "./polling";
 import { Badge, EventLine, Stat, Placeholder, Panel, StateBar, attentionStates } from "./components";
 import { RouteDiagram } from "./diagram";
+import { RunbookLink, alertOfState } from "./runbook";
 
 export function Overview({ status, events, workers }: { status: Status; events: PollResult<MirrorEvent[]>; workers: Worker[] }): JSX.Element {
   const { route } = status;
@@ -88,6 +89,7 @@ function Problems({ status }: { status: Status }): JSX.Element | null {
           <li key={warning}>
             <Badge state="warning" />
             <span class="reason">{warning}</span>
+            <RunbookLink alert="CausewayDataAtRisk" />
           </li>
         ))}
       </ul>
@@ -113,6 +115,7 @@ function PartitionsInState({ state, n, can }: { state: (typeof attentionStates)[
             {p.recovery_point_seconds > 0 && `; recovery point ${recoveryPoint(p.recovery_point_seconds)}`}
             {p.worker && `; on ${p.worker}`}
           </span>
+          <RunbookLink alert={p.risk && p.risk === p.reason ? "CausewayDataAtRisk" : alertOfState(state)} />
           {can && state === "halted" && <ActionButton label="Retry" of={`${p.topic}-${p.partition}`} action={() => retryPartition(p)} />}
         </li>
       ))}
@@ -125,6 +128,7 @@ function PartitionsInState({ state, n, can }: { state: (typeof attentionStates)[
         <li>
           {found.length === 0 && <Badge state={state} />}
           <a href={"#/topics?filter=" + state}>{unlisted(state, n, found.length)}</a>
+          {found.length === 0 && <RunbookLink alert={alertOfState(state)} />}
         </li>
       )}
     </>

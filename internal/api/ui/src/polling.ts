@@ -74,26 +74,33 @@ const recent: RouteSample[] = []; // finer-grained than the server's history
 /** Returns the route metrics that this tab has polled in the last 90 seconds. */
 export const recentSamples = (): readonly RouteSample[] => recent;
 
-/** Polls the status every two seconds. `since` is the time of the last successful response. */
-export function useStatus(): PollResult<Status> & { since: number } {
-  const [result, setResult] = useState<PollResult<Status> & { since: number }>({ data: undefined, error: undefined, since: now() });
+/**
+ * Polls the status of the selected route every two seconds. `route` is its name, or null to disable polling. `since` is
+ * the time of the last successful response.
+ */
+export function useStatus(route: string | null): PollResult<Status> & { since: number } {
+  const empty = { route, data: undefined, error: undefined, since: now() };
+  const [result, setResult] = useState<PollResult<Status> & { route: string | null; since: number }>(empty);
+  useEffect(() => void recent.splice(0), [route]);
   useLoop(
     async (signal) => {
+      if (route === null) return;
       try {
         const data = await read<Status>("status", signal);
+        if (signal.aborted) return;
         const at = now() / 1000;
         const { lag_records: lag, records_per_second: records, bytes_per_second: bytes } = data.route;
         recent.push({ at, lag, records, bytes });
         while (recent.length > 0 && recent[0]!.at < at - 90) recent.shift();
-        setResult({ data, error: undefined, since: now() });
+        setResult({ route, data, error: undefined, since: now() });
       } catch (err) {
-        if (!signal.aborted) setResult((old) => ({ ...old, error: err as ApiError }));
+        if (!signal.aborted) setResult((old) => ({ ...(old.route === route ? old : empty), error: err as ApiError }));
       }
     },
     2000,
-    [],
+    [route],
   );
-  return result;
+  return result.route === route ? result : empty; // never show the status of the previously selected route
 }
 
 /**

@@ -24,8 +24,9 @@ export function useLocation(): ViewLocation {
   const [loc, setLoc] = useState(currentLocation);
   useEffect(() => {
     const onHashChange = (): void => setLoc(currentLocation());
-    addEventListener("hashchange", onHashChange);
-    return () => removeEventListener("hashchange", onHashChange);
+    const events = ["hashchange", "popstate"]; // going back to another route fires only popstate
+    for (const name of events) addEventListener(name, onHashChange);
+    return () => events.forEach((name) => removeEventListener(name, onHashChange));
   }, []);
   return loc;
 }
@@ -46,3 +47,22 @@ export function setQuery(loc: ViewLocation, changes: Record<string, string>, rep
   history.replaceState(null, "", hash);
   dispatchEvent(new HashChangeEvent("hashchange"));
 }
+
+const routeURL = (route: string, view: string): string => (route && "?route=" + encodeURIComponent(route)) + view;
+
+/** Shows a view of another route. It does not reload the page, because a reload would discard the token. */
+export function selectRoute(route: string, view: string, replace = false): void {
+  history[replace ? "replaceState" : "pushState"](null, "", routeURL(route, view));
+  dispatchEvent(new HashChangeEvent("hashchange"));
+}
+
+/** Returns the attributes of a link to a view of a route. */
+export const routeLink = (route: string, view = "#/overview") => ({
+  href: routeURL(route, view),
+  onClick: (e: MouseEvent): void => {
+    if (e.ctrlKey || e.metaKey || e.shiftKey) return; // the browser opens a new tab or window
+    e.preventDefault();
+    selectRoute(route, view);
+    scrollTo(0, 0);
+  },
+});

@@ -5,6 +5,7 @@ import { Badge, Pager, Panel, Placeholder, Stat } from "./components";
 import { duration } from "./format";
 import { usePoll } from "./polling";
 import { type ViewLocation, setQuery } from "./router";
+import { RunbookLink } from "./runbook";
 
 interface Change {
   kind: "configs" | "acls";
@@ -77,7 +78,7 @@ function ReadError({ name, of }: { name: string; of: SyncState }): JSX.Element |
   if (!of.error) return null;
   return (
     <p class={of.enabled ? "error-text" : "quiet"}>
-      {name} cannot be compared: {of.error}
+      {name} cannot be compared: {of.error} {of.enabled && <RunbookLink alert="CausewaySyncStale" />}
     </p>
   );
 }
@@ -101,7 +102,7 @@ function Changes({ plan }: { plan: Plan }): JSX.Element {
               <th scope="row">{c.kind === "acls" ? "ACL" : "Topic " + c.topic}</th>
               <td data-label="Change">{describe(c)}</td>
               <td data-label="Status">
-                <Badge state={c.status} />
+                <Badge state={c.status} /> {c.status === "blocked" && <RunbookLink alert="CausewaySyncBlocked" />}
                 <small class="reason">{c.reason || (plan[c.kind].enabled ? "" : "applied if sync is enabled")}</small>
               </td>
             </tr>

@@ -9,6 +9,7 @@ import { usePoll } from "./polling";
 import { Badge, Stat, Placeholder, Pager, Panel, StateBar } from "./components";
 import { Header } from "./topics";
 import { type ViewLocation, setQuery } from "./router";
+import { RunbookLink, alertOfState } from "./runbook";
 
 const size = 100;
 
@@ -110,7 +111,7 @@ function Row({ of: p, can, workers }: { of: Partition; can: actions.Capabilities
         {p.target_partition !== p.partition && <small>→ {p.target_partition}</small>}
       </th>
       <td data-label="State" class="whole">
-        <Badge state={p.state} />
+        <Badge state={p.state} /> <RunbookLink alert={p.risk && p.state !== "halted" ? "CausewayDataAtRisk" : alertOfState(p.state)} />
         {problem && <small class="reason">{problem}</small>}
         {p.risk && p.risk !== p.reason && <small class="reason">{p.risk}</small>}
         {p.held_back_records > 0 && <small class="reason">{records(p.held_back_records)} held back by an open transaction</small>}
