@@ -75,7 +75,7 @@ func variables() []object {
 	}
 	return []object{
 		{"name": "source", "label": "Data source", "type": "datasource", "query": "prometheus", "current": object{}},
-		choice("route", "Route", "label_values(causeway_build_info, route)"),
+		choice("route", "Route", "label_values(causeway_route_info, route)"),
 		choice("process", "Process", `label_values(causeway_build_info{route=~"$route"}, instance)`),
 		choice("topic", "Topic", `label_values(causeway_lag_records{route=~"$route"}, topic)`),
 	}
@@ -85,8 +85,8 @@ func variables() []object {
 func annotations() []object {
 	mark := func(name, color, types string) object {
 		return object{
-			"name": name, "datasource": source(), "enable": true, "iconColor": color, "titleFormat": "{{type}}", "textFormat": "{{instance}}", "step": "60s",
-			"expr": `sum by (type, instance) (increase(causeway_events_total{route=~"$route",type=~"` + types + `"}[1m])) > 0`,
+			"name": name, "datasource": source(), "enable": true, "iconColor": color, "titleFormat": "{{type}}", "textFormat": "{{route}} on {{instance}}", "step": "60s",
+			"expr": `sum by (route, type, instance) (increase(causeway_events_total{route=~"$route",type=~"` + types + `"}[1m])) > 0`,
 		}
 	}
 	return []object{

@@ -15,6 +15,10 @@ type panel struct {
 	queries       []query
 	stacked       bool
 	steps         []object // color thresholds; if empty, each series has its own color
+	labels        object   // texts that replace values
+	columns       []column // of a table; may be empty
+	zero          bool     // see orZero
+	noValue       string   // see absent
 }
 
 // query is a PromQL expression and its legend format.
@@ -31,7 +35,7 @@ const (
 )
 
 func stat(title, unit, expr, help string, steps ...object) panel {
-	return panel{kind: "stat", title: title, help: help, unit: unit, width: 4, height: 4, queries: []query{{expr, ""}}, steps: steps}
+	return panel{kind: "stat", title: title, help: help, unit: unit, width: 6, height: 4, queries: []query{{expr, ""}}, steps: steps}
 }
 
 func graph(title, unit, help string, queries ...query) panel {
@@ -53,60 +57,57 @@ func from(value any, color string) object { return object{"value": value, "color
 
 // rows returns the dashboard's rows in display order.
 func rows() []row {
-	return []row{overview(), topics(), workers(), dataPath(), spill(), groupSync(), metaSync(), coordination(), process(), gateway()}
+	return []row{health(), overview(), topics(), workers(), dataPath(), spill(), groupSync(), metaSync(), coordination(), process(), gateway()}
 }
 
 func overview() row {
 	good, bad := from(nil, "green"), from(1, "red")
 	return row{"Overview", []panel{
 		stat("Lag", "short", "sum(causeway_lag_records"+ofRoute+")", "Records that the target has not acknowledged yet.", good),
-		stat("Recovery point", "s", "max(causeway_recovery_point_seconds"+ofRoute+") unless max(causeway_recovery_point_unknown_partitions"+ofRoute+") > 0",
-			"Age of the oldest source record that is not yet on the target. No data means that it is unknown. Alert: CausewayRecoveryPointHigh.", good, from(60, "orange"), from(300, "red")),
 		stat("Records per second", "short", "sum(rate(causeway_records_total"+ofRoute+rate+"))", "Records acknowledged by the target.", from(nil, "blue")),
 		stat("Bytes per second", "Bps", "sum(rate(causeway_bytes_total"+ofRoute+rate+"))", "Size of the mirrored batches on the wire, after compression.", from(nil, "blue")),
-		stat("Halted partitions", "short", `sum(causeway_partitions{route=~"$route",state="halted"})`, "Partitions stopped by an error that needs an operator. Alert: CausewayPartitionHalted.", good, bad),
 		stat("Degraded routes", "short",
-			`count(max by (route) (causeway_route_degraded{route=~"$route"}) > 0) or vector(0)`,
+			`count(max by (route) (causeway_route_degraded{route=~"$route"}) > 0) or `+zero,
 			"Routes that cannot reach a cluster or are making no progress. Alert: CausewayRouteDegraded.", good, bad),
 		graph("Rejected configuration reloads", "short", "1 while a process runs with its old configuration because the last reload failed.",
-			query{"1 - causeway_config_last_reload_successful" + ofRoute, "{{instance}}"}),
+			query{"1 - min by (instance) (causeway_config_last_reload_successful" + ofRoute + ")", "{{instance}}"}),
 		graph("Partitions by state", "short", "Number of partitions in each state, as reported by workers and standalone processes.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
 		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
 			query{"sum by (route) (causeway_lag_records" + ofRoute + ")", "{{route}}"},
 			query{"sum by (route) (causeway_controller_lag_records" + ofRoute + ")", "{{route}} (controller)"}),
 		graph("Events", "short", "Events per interval, by type. See docs/events.md.",
-			query{"sum by (type) (increase(causeway_events_total" + ofRoute + rate + ")) > 0", "{{type}}"}).stack(),
+			query{"sum by (route, type) (increase(causeway_events_total" + ofRoute + rate + ")) > 0", "{{type}} ({{route}})"}).stack(),
 		graph("Errors", "short", "Events with severity error per interval, by type. See docs/events.md.",
-			query{"sum by (type) (increase(causeway_error_events_total" + ofRoute + rate + ")) > 0", "{{type}}"}).stack(),
+			query{"sum by (route, type) (increase(causeway_error_events_total" + ofRoute + rate + ")) > 0", "{{type}} ({{route}})"}).stack(),
 	}}
 }
 
 func topics() row {
 	return row{"Topics", []panel{
-		graph("Lag", "short", "Records that the target has not acknowledged yet, for the top ten topics.", query{"topk(10, sum by (topic) (causeway_lag_records" + ofTopic + "))", "{{topic}}"}),
+		graph("Lag", "short", "Records that the target has not acknowledged yet, for the top ten topics.", query{"topk(10, sum by (route, topic) (causeway_lag_records" + ofTopic + "))", "{{topic}} ({{route}})"}),
 		graph("Lag in bytes", "bytes", "Lag in bytes for the top ten topics, estimated from the average size of earlier records.",
-			query{"topk(10, sum by (topic) (causeway_lag_bytes" + ofTopic + "))", "{{topic}}"}),
+			query{"topk(10, sum by (route, topic) (causeway_lag_bytes" + ofTopic + "))", "{{topic}} ({{route}})"}).absent("Nothing was copied yet"),
 		graph("Recovery point", "s", "Age of the oldest source record that is not yet on the target, for the top ten topics. Alert: CausewayRecoveryPointHigh.",
-			query{"topk(10, max by (topic) (causeway_recovery_point_seconds" + ofTopic + "))", "{{topic}}"}),
+			query{"topk(10, max by (route, topic) (causeway_recovery_point_seconds" + ofTopic + "))", "{{topic}} ({{route}})"}),
 		graph("Partitions with an unknown recovery point", "short", "The panel Recovery point omits these partitions. Alert: CausewayRecoveryPointUnknown.",
 			query{"max by (route) (causeway_recovery_point_unknown_partitions" + ofRoute + ")", "{{route}}"}),
-		graph("Time lag", "s", "Time since a lagging partition last caught up. Shows the worst partition of each of the top ten topics.", query{"topk(10, max by (topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}}"}),
+		graph("Time lag", "s", "Time since a lagging partition last caught up. Shows the worst partition of each of the top ten topics.", query{"topk(10, max by (route, topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}} ({{route}})"}),
 		graph("Records blocked by open transactions", "short", "Records that wait for an open transaction on the source, for the top ten topics. Alert: CausewayTransactionStalled.",
-			query{"topk(10, sum by (topic) (causeway_held_back_records" + ofTopic + "))", "{{topic}}"}),
+			query{"topk(10, sum by (route, topic) (causeway_held_back_records" + ofTopic + "))", "{{topic}} ({{route}})"}).orZero(),
 		graph("Offsets left to pad", "short", "With route.preserve_offsets, the filler records that are still to be written before a topic is copied.",
-			query{"topk(10, sum by (topic) (causeway_padding_remaining_offsets" + ofTopic + "))", "{{topic}}"}),
+			query{"topk(10, sum by (route, topic) (causeway_padding_remaining_offsets" + ofTopic + "))", "{{topic}} ({{route}})"}).orZero(),
 		graph("Partitions with identical offsets", "short", "With route.preserve_offsets, partitions by whether their records have the same offsets on the target.",
-			query{"sum by (offsets) (causeway_preserved_offsets_partitions" + ofTopic + ")", "{{offsets}}"}),
+			query{"sum by (offsets) (causeway_preserved_offsets_partitions" + ofTopic + ")", "{{offsets}}"}).absent("preserve_offsets is off"),
 		graph("Partitions at risk", "short", "Partitions whose data on the target is at risk. Alert: CausewayDataAtRisk.",
-			query{"sum by (topic, kind) (causeway_partitions_at_risk" + ofTopic + ")", "{{topic}}: {{kind}}"}),
-		graph("Records per second", "short", "The top ten topics.", query{"topk(10, sum by (topic) (rate(causeway_records_total" + ofTopic + rate + ")))", "{{topic}}"}),
-		graph("Bytes per second", "Bps", "The top ten topics.", query{"topk(10, sum by (topic) (rate(causeway_bytes_total" + ofTopic + rate + ")))", "{{topic}}"}),
+			query{"sum by (route, topic, kind) (causeway_partitions_at_risk" + ofTopic + ")", "{{topic}} ({{route}}): {{kind}}"}).orZero(),
+		graph("Records per second", "short", "The top ten topics.", query{"topk(10, sum by (route, topic) (rate(causeway_records_total" + ofTopic + rate + ")))", "{{topic}} ({{route}})"}),
+		graph("Bytes per second", "Bps", "The top ten topics.", query{"topk(10, sum by (route, topic) (rate(causeway_bytes_total" + ofTopic + rate + ")))", "{{topic}} ({{route}})"}),
 		graph("Share of batches forwarded raw", "percentunit", "Raw batches are forwarded without decompression. The others are rewritten, which costs about ten times as much.",
-			query{`sum by (topic) (rate(causeway_batches_total{route=~"$route",topic=~"$topic",path="raw"}` + rate + `)) / sum by (topic) (rate(causeway_batches_total` + ofTopic + rate + `))`, "{{topic}}"}),
+			query{`sum by (route, topic) (rate(causeway_batches_total{route=~"$route",topic=~"$topic",path="raw"}` + rate + `)) / (sum by (route, topic) (rate(causeway_batches_total` + ofTopic + rate + `)) > 0)`, "{{topic}} ({{route}})"}).absent("No traffic"),
 		graph("Skipped offsets", "short", "Source offsets that were not mirrored, by reason. Alert: CausewayDataSkipped.",
-			query{"sum by (topic, reason) (increase(causeway_skipped_records_total" + ofTopic + rate + ")) > 0", "{{topic}}: {{reason}}"}),
+			query{"sum by (route, topic, reason) (increase(causeway_skipped_records_total" + ofTopic + rate + ")) > 0", "{{topic}} ({{route}}): {{reason}}"}),
 		graph("Records filtered in two-way topics", "short", "Records per second that are not mirrored back because the reverse route wrote them. This rate should match the reverse route's throughput.",
-			query{"topk(10, sum by (topic) (rate(causeway_returned_records_total" + ofTopic + rate + ")))", "{{topic}}"}),
+			query{"topk(10, sum by (route, topic) (rate(causeway_returned_records_total" + ofTopic + rate + ")))", "{{topic}} ({{route}})"}),
 		{
 			kind: "table", title: "Partitions with the highest lag", help: "Records that the target has not acknowledged yet.", unit: "short", width: columns, height: height,
 			queries: []query{{"topk(20, sum by (route, topic, partition, instance) (causeway_lag_records" + ofTopic + "))", ""}},
@@ -119,23 +120,23 @@ func workers() row {
 		graph("Mirroring partitions", "short", "By worker.", query{`sum by (instance) (causeway_partitions{route=~"$route",instance=~"$process",state="mirroring"})`, "{{instance}}"}).stack(),
 		graph("Records per second", "short", "By worker.", query{"sum by (instance) (rate(causeway_records_total" + ofProcess + rate + "))", "{{instance}}"}).stack(),
 		graph("Partitions in other states", "short", "By worker and state. Paused partitions were paused by an operator.",
-			query{`sum by (instance, state) (causeway_partitions{route=~"$route",instance=~"$process",state!="mirroring"}) > 0`, "{{instance}}: {{state}}"}).stack(),
+			query{`sum by (instance, state) (causeway_partitions{route=~"$route",instance=~"$process",state!="mirroring"}) > 0`, "{{instance}}: {{state}}"}).orZero().stack(),
 	}}
 }
 
 func dataPath() row {
 	quantile := func(q, name string) query {
-		return query{"histogram_quantile(" + q + ", sum by (le) (rate(causeway_replication_latency_seconds_bucket" + ofProcess + rate + ")))", name}
+		return query{"histogram_quantile(" + q + ", sum by (le) (rate(causeway_replication_latency_seconds_bucket" + ofProcess + rate + "))) >= 0", name}
 	}
 	return row{"Data path", []panel{
-		graph("Latency", "s", "Time from the fetch response to the target's acknowledgement of a batch.", quantile("0.5", "p50"), quantile("0.99", "p99"), quantile("0.999", "p99.9")),
-		graph("Fetch errors", "short", "Errors per second from the source. LINK means a connection failure.", query{"sum by (error) (rate(causeway_fetch_errors_total" + ofProcess + rate + "))", "{{error}}"}),
-		graph("Produce errors", "short", "Batches per second that the target did not acknowledge.", query{"sum by (error) (rate(causeway_produce_errors_total" + ofProcess + rate + "))", "{{error}}"}),
+		graph("Latency", "s", "Time from the fetch response to the target's acknowledgement of a batch.", quantile("0.5", "p50"), quantile("0.99", "p99"), quantile("0.999", "p99.9")).absent("No traffic"),
+		graph("Fetch errors", "short", "Errors per second from the source. LINK means a connection failure.", query{"sum by (route, error) (rate(causeway_fetch_errors_total" + ofProcess + rate + "))", "{{error}} ({{route}})"}),
+		graph("Produce errors", "short", "Batches per second that the target did not acknowledge.", query{"sum by (route, error) (rate(causeway_produce_errors_total" + ofProcess + rate + "))", "{{error}} ({{route}})"}),
 		graph("Throttling", "s", "Throttle time per second that brokers report because of a quota, summed over all connections.",
-			query{"sum by (side) (rate(causeway_throttle_seconds_total" + ofProcess + rate + "))", "{{side}}"}),
-		graph("In-flight requests", "short", "By target broker.", query{"sum by (broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}}"}),
-		graph("Buffers", "bytes", "Memory reserved for batches.", query{"causeway_buffer_bytes" + ofProcess, "{{instance}}"}),
-		graph("Checkpoint commit age", "s", "Age of the oldest checkpoint that has not been stored yet. Alert: CausewayCommitOld.", query{"causeway_commit_age_seconds" + ofProcess, "{{instance}}"}),
+			query{"sum by (route, side) (rate(causeway_throttle_seconds_total" + ofProcess + rate + "))", "{{side}} ({{route}})"}),
+		graph("In-flight requests", "short", "By target broker.", query{"sum by (route, broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}} ({{route}})"}).orZero(),
+		graph("Buffers", "bytes", "Memory reserved for batches.", query{"sum by (instance) (causeway_buffer_bytes" + ofProcess + ")", "{{instance}}"}),
+		graph("Checkpoint commit age", "s", "Age of the oldest checkpoint that has not been stored yet. Alert: CausewayCommitOld.", query{"max by (route) (causeway_commit_age_seconds" + ofProcess + ")", "{{route}}"}),
 		graph("Duplicates avoided", "short", "Records that were not sent again after an interruption, because the target already had them.",
 			query{"sum by (instance) (increase(causeway_duplicates_avoided_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
 		graph("Slow partitions", "short", "Partitions that were moved to a separate connection because their responses were slow.",
@@ -146,9 +147,9 @@ func dataPath() row {
 func metaSync() row {
 	return row{"Topic config and ACL sync", []panel{
 		graph("Sync age", "s", "Time since the last successful round. Alert: CausewaySyncStale.",
-			query{"max by (route, kind) (causeway_sync_age_seconds" + ofRoute + ")", "{{route}}: {{kind}}"}),
+			query{"max by (route, kind) (causeway_sync_age_seconds" + ofRoute + ")", "{{route}}: {{kind}}"}).absent("Sync is off"),
 		graph("Remaining differences", "short", "By status. Blocked changes need an operator. Alert: CausewaySyncBlocked.",
-			query{"sum by (kind, status) (causeway_sync_pending_changes" + ofRoute + ")", "{{kind}}: {{status}}"}),
+			query{"sum by (kind, status) (causeway_sync_pending_changes" + ofRoute + ")", "{{kind}}: {{status}}"}).orZero(),
 		graph("Sync changes and failures", "short", "Applied changes and failed rounds per interval.",
 			query{"sum by (kind) (increase(causeway_sync_changes_total" + ofRoute + rate + "))", "{{kind}}: changes"},
 			query{"sum by (kind) (increase(causeway_sync_failures_total" + ofRoute + rate + "))", "{{kind}}: failed rounds"}),
@@ -158,7 +159,7 @@ func metaSync() row {
 func spill() row {
 	return row{"Spill", []panel{
 		graph("Spill size", "bytes", "Data on disk that is waiting for the target, including quarantined data. The limit is worker.spill.max_bytes.",
-			query{"sum by (instance) (causeway_spill_bytes" + ofProcess + ")", "{{instance}}"}),
+			query{"sum by (instance) (causeway_spill_bytes" + ofProcess + ")", "{{instance}}"}).orZero(),
 		graph("Batches per second", "short", "Batches written to the spill queue on disk and drained from it. The queue shrinks while more are drained than written.",
 			query{"sum(rate(causeway_spill_put_items_total" + ofProcess + rate + "))", "written"},
 			query{"sum(rate(causeway_spill_taken_items_total" + ofProcess + rate + "))", "drained"}),
@@ -173,29 +174,29 @@ func gateway() row {
 	const all = `{route="gateway"}`
 	return row{"Gateways", []panel{
 		graph("Bytes per second", "Bps", "Bytes forwarded to brokers (in) and to clients (out).",
-			query{"sum by (direction) (rate(causeway_gateway_bytes_total" + all + rate + "))", "{{direction}}"}).wide(),
-		graph("Requests per second", "short", "By Kafka API.", query{"sum by (request) (rate(causeway_gateway_requests_total" + all + rate + "))", "{{request}}"}).wide(),
-		graph("Connections", "short", "Open client connections.", query{"sum by (instance) (causeway_network_connections" + all + ")", "{{instance}}"}).wide(),
+			query{"sum by (direction) (rate(causeway_gateway_bytes_total" + all + rate + "))", "{{direction}}"}).wide().absent("No gateway"),
+		graph("Requests per second", "short", "By Kafka API.", query{"sum by (request) (rate(causeway_gateway_requests_total" + all + rate + "))", "{{request}}"}).wide().absent("No gateway"),
+		graph("Connections", "short", "Open client connections.", query{"sum by (instance) (causeway_network_connections" + all + ")", "{{instance}}"}).wide().absent("No gateway"),
 		graph("Failures", "short", "Failures per interval.",
 			query{"sum(increase(causeway_gateway_dial_errors_total" + all + rate + "))", "failed broker connections"},
 			query{"sum(increase(causeway_gateway_requests_refused_total" + all + rate + "))", "rejected requests"},
-			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "rejected connections"}).wide(),
+			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "rejected connections"}).wide().absent("No gateway"),
 	}}
 }
 
 func groupSync() row {
 	return row{"Consumer group sync", []panel{
 		graph("Group sync age", "s", "The longest time for which a group has not been handled without a failure. Alert: CausewayGroupSyncStale.",
-			query{"max by (route) (causeway_group_sync_age_seconds" + ofRoute + ")", "{{route}}"}),
+			query{"max by (route) (causeway_group_sync_age_seconds" + ofRoute + ")", "{{route}}"}).absent("Group sync is off"),
 		graph("Groups by state", "short", "Groups in the state exact continue on the target with their next record.",
-			query{"sum by (state) (causeway_group_sync_groups" + ofRoute + ")", "{{state}}"}).stack(),
+			query{"sum by (state) (causeway_group_sync_groups" + ofRoute + ")", "{{state}}"}).absent("Group sync is off").stack(),
 		graph("Group sync failures", "short", "Failures per interval by reason, and patterns that match no group. Alert: CausewayGroupPatternUnmatched.",
 			query{"sum by (reason) (increase(causeway_group_sync_failures_total" + ofRoute + rate + "))", "{{reason}}"},
-			query{"sum(causeway_group_sync_unmatched_patterns" + ofRoute + ")", "unmatched patterns"}),
+			query{"sum(causeway_group_sync_unmatched_patterns" + ofRoute + ")", "unmatched patterns"}).orZero(),
 		graph("Synced offsets per second", "short", "Offsets committed on the target.",
 			query{"sum by (route) (rate(causeway_group_sync_commits_total" + ofRoute + rate + "))", "{{route}}"}).wide(),
 		graph("Group sync round duration", "s", "A round should take less than the sync interval.",
-			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_group_sync_round_seconds_bucket" + ofRoute + rate + ")))", "p99"}).wide(),
+			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_group_sync_round_seconds_bucket" + ofRoute + rate + "))) >= 0", "p99"}).absent("Group sync is off").wide(),
 	}}
 }
 
@@ -205,15 +206,15 @@ func coordination() row {
 			query{"sum by (route) (causeway_controller_leader" + ofRoute + ")", "leaders of {{route}}"}, query{"max by (route) (causeway_workers" + ofRoute + ")", "workers of {{route}}"}),
 		graph("Partition moves", "short", "By reason.", query{"sum by (reason) (increase(causeway_rebalance_moves_total" + ofRoute + rate + "))", "{{reason}}"}).stack(),
 		graph("Offline and failed partitions", "short", "Partitions that the workers report in the Helix state OFFLINE or ERROR.",
-			query{`sum by (state) (causeway_controller_partitions{route=~"$route",state=~"offline|error"})`, "{{state}}"}),
+			query{`sum by (state) (causeway_controller_partitions{route=~"$route",state=~"offline|error"})`, "{{state}}"}).orZero(),
 		graph("State transitions per second", "short", "Helix state transitions on the workers, by result.", query{"sum by (result) (rate(causeway_helix_transitions_total" + ofRoute + rate + "))", "{{result}}"}),
-		graph("Suspended workers", "short", "Workers that have lost contact with ZooKeeper. Alert: CausewaySuspended.", query{"sum by (route) (causeway_helix_suspended" + ofRoute + ")", "{{route}}"}),
+		graph("Suspended workers", "short", "Workers that have lost contact with ZooKeeper. Alert: CausewaySuspended.", query{"sum by (route) (causeway_helix_suspended" + ofRoute + ")", "{{route}}"}).orZero(),
 		graph("Failed controller tasks", "short", "Failures of the leader's background tasks. Alert: CausewayControllerTaskFails.",
-			query{"sum by (task) (increase(causeway_controller_job_errors_total" + ofRoute + rate + "))", "{{task}}"}),
+			query{"sum by (route, task) (increase(causeway_controller_job_errors_total" + ofRoute + rate + "))", "{{task}} ({{route}})"}),
 		graph("Rebalance duration", "s", "Time from the decision to rebalance until the new assignment is written. Only rebalances that moved partitions are counted.",
-			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_rebalance_seconds_bucket" + ofRoute + rate + ")))", "p99"}).wide(),
+			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_rebalance_seconds_bucket" + ofRoute + rate + "))) >= 0", "p99"}).absent("No rebalance").wide(),
 		graph("Topics in error state", "short", "Topics for which the workers do not report all partitions.",
-			query{`sum by (route) (causeway_controller_topics{route=~"$route",state="error"})`, "{{route}}"}).wide(),
+			query{`sum by (route) (causeway_controller_topics{route=~"$route",state="error"})`, "{{route}}"}).orZero().wide(),
 	}}
 }
 
@@ -225,8 +226,8 @@ func process() row {
 		graph("HTTP requests per second", "short", "By status code.", query{"sum by (code) (rate(causeway_http_requests_total" + ofProcess + rate + "))", "{{code}}"}),
 		graph("Time until certificate expiry", "s", "The client certificates for the clusters, and the API's server certificate. Alert: CausewayCertificateExpires.",
 			query{"min by (cluster) (causeway_certificate_expiry_seconds" + ofProcess + ")", "{{cluster}}"},
-			query{"min(causeway_server_certificate_expiry_seconds" + ofProcess + ")", "API"}),
-		graph("Free space on the checkpoint disk", "bytes", "Alert: CausewayDiskFull.", query{"causeway_state_free_bytes" + ofProcess, "{{instance}}"}),
+			query{"min(causeway_server_certificate_expiry_seconds" + ofProcess + ")", "API"}).absent("No certificates"),
+		graph("Free space on the checkpoint disk", "bytes", "Alert: CausewayDiskFull.", query{"min by (instance) (causeway_state_free_bytes" + ofProcess + ")", "{{instance}}"}).absent("No state directory"),
 		{
 			kind: "table", title: "Builds", help: "", unit: "short", width: columns, height: 6,
 			queries: []query{{"count by (route, instance, version, revision, goversion) (causeway_build_info" + ofProcess + ")", ""}},
@@ -234,11 +235,14 @@ func process() row {
 	}}
 }
 
+// refID returns Grafana's name for the query at index i.
+func refID(i int) string { return string(rune('A' + i)) }
+
 // json returns the panel in Grafana's JSON model.
 func (p panel) json() object {
 	var targets []object
 	for i, q := range p.queries {
-		target := object{"refId": string(rune('A' + i)), "datasource": source(), "expr": q.expr, "legendFormat": q.legend}
+		target := object{"refId": refID(i), "datasource": source(), "expr": p.expr(q), "legendFormat": q.legend}
 		if p.kind != "timeseries" {
 			target["instant"] = true
 		}
@@ -251,6 +255,12 @@ func (p panel) json() object {
 	if len(p.steps) > 0 {
 		defaults["color"], defaults["thresholds"] = object{"mode": "thresholds"}, object{"mode": "absolute", "steps": p.steps}
 	}
+	if p.noValue != "" {
+		defaults["noValue"] = p.noValue
+	}
+	if p.labels != nil {
+		defaults["mappings"] = mappings(p.labels)
+	}
 	shown := object{
 		"type": p.kind, "title": p.title, "description": p.help, "datasource": source(), "targets": targets,
 		"fieldConfig": object{"defaults": defaults, "overrides": []object{}},
@@ -262,6 +272,9 @@ func (p panel) json() object {
 		hidden := object{"Time": true, "__name__": true}
 		shown["options"] = object{"showHeader": true}
 		shown["transformations"] = []object{{"id": "organize", "options": object{"excludeByName": hidden}}}
+		if len(p.columns) > 0 {
+			addColumns(shown, p.columns)
+		}
 	default:
 		custom := object{"fillOpacity": 10, "showPoints": "never"}
 		if p.stacked {

@@ -48,6 +48,20 @@ groups:
 
   - name: causeway-progress
     rules:
+      - alert: CausewayRouteFailed
+        expr: count by (route) (causeway_route_running == 0) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Route {{ $labels.route }} failed to start in {{ $value }} processes. Those processes mirror none of its records."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayroutefailed
+      - alert: CausewayRoutePaused
+        expr: max by (route) (causeway_route_paused) == 1
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: "Route {{ $labels.route }} has been paused for an hour. Its records are not being mirrored, and will be lost when the source's retention deletes them."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayroutepaused
       - alert: CausewayPartitionHalted
         expr: causeway_partitions{state="halted"} > 0
         for: 2m

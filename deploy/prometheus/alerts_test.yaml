@@ -22,6 +22,26 @@ tests:
         exp_samples:
           - {labels: '{alertname="CausewayGroupPatternUnmatched"}', value: 1}
 
+  - name: one route fails to start, one stays paused, and one has both problems briefly
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="brief",instance="c1"}', values: "1x70"}
+      - {series: 'causeway_route_running{route="failed",instance="c1"}', values: "1x70"}
+      - {series: 'causeway_route_running{route="failed",instance="c2"}', values: "0x10 1x59"}
+      - {series: 'causeway_route_running{route="brief",instance="c1"}', values: "1x3 0 1x65"}
+      - {series: 'causeway_route_paused{route="paused",instance="c1"}', values: "1x30 stale"}
+      - {series: 'causeway_route_paused{route="paused",instance="c2"}', values: "1x70"}
+      - {series: 'causeway_route_paused{route="brief",instance="c1"}', values: "0x20 1x49"}
+    promql_expr_test:
+      - eval_time: 4m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewayRouteFailed"}', value: 1}
+      - eval_time: 65m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewayRoutePaused"}', value: 1}
+
   - name: a healthy cluster fires no alerts
     interval: 1m
     input_series:

@@ -45,12 +45,13 @@ type healthCollector struct {
 	server        *Server
 	desc          *prometheus.Desc
 	recoveryPoint recoveryPointMetrics
+	summary       summaryMetrics
 }
 
 func newHealthCollector(s *Server) healthCollector {
 	const help = "1 while the route is degraded, by reason."
 	labels := prometheus.Labels{"route": s.deps.Identity.Route.String()}
-	return healthCollector{s, prometheus.NewDesc("causeway_route_degraded", help, []string{"reason"}, labels), newRecoveryPointMetrics(labels)}
+	return healthCollector{s, prometheus.NewDesc("causeway_route_degraded", help, []string{"reason"}, labels), newRecoveryPointMetrics(labels), newSummaryMetrics(labels)}
 }
 
 // Describe implements prometheus.Collector.
@@ -58,6 +59,8 @@ func (c healthCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- c.desc
 	out <- c.recoveryPoint.age
 	out <- c.recoveryPoint.unknown
+	out <- c.summary.healthy
+	out <- c.summary.halted
 }
 
 // Collect implements prometheus.Collector.
@@ -66,10 +69,11 @@ func (c healthCollector) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	snapshot := c.server.deps.Mirror.Snapshot()
+	r := totalsOfRoute("", snapshot)
 	if c.server.deps.Leadership != nil { // a worker has only a part of the information
 		c.recoveryPoint.collect(out, snapshot.Partitions)
+		c.summary.collect(out, &r, snapshot.Partitions)
 	}
-	r := totalsOfRoute("", snapshot)
 	for reason, side := range map[string]string{"source_unreachable": "source", "target_unreachable": "target", "other": ""} {
 		value := 0.0
 		if r.State == StateDegraded && r.Unreachable == side {

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Problem returns why the route is not healthy, or "" if it is. The command `causeway status` and the metric
+// causeway_route_healthy use this rule, and the web UI has the same one. Lag is not a problem by itself.
+func (r *Route) Problem() string {
+	if r.State != StateMirroring && r.State != "promoted" {
+		return withReason(r.State, r.Reason)
+	}
+	var problems []string
+	for _, state := range []string{StateHalted, StateDegraded, StateUnassigned, StateSuspended, StateStopped, StateStarting, StatePaused} {
+		if n := r.Partitions[state]; n > 0 {
+			problems = append(problems, fmt.Sprintf("%d %s", n, state))
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		return "partitions: " + strings.Join(problems, ", ")
+	case len(r.Warnings) > 0:
+		return "warning: " + r.Warnings[0]
+	}
+	return ""
+}
+
+// summaryMetrics describe the health of a whole route. Only the leader exports them.
+type summaryMetrics struct{ healthy, halted *prometheus.Desc }
+
+func newSummaryMetrics(labels prometheus.Labels) summaryMetrics {
+	return summaryMetrics{
+		healthy: prometheus.NewDesc("causeway_route_healthy", "1 if the route has no warning and no partition that needs attention.", nil, labels),
+		halted:  prometheus.NewDesc("causeway_halted_partitions", "Halted partitions of a topic.", []string{"topic"}, labels),
+	}
+}
+
+func (m summaryMetrics) collect(out chan<- prometheus.Metric, totals *Route, parts []Partition) {
+	healthy := 0.0
+	if totals.Problem() == "" {
+		healthy = 1
+	}
+	out <- prometheus.MustNewConstMetric(m.healthy, prometheus.GaugeValue, healthy)
+	halted := map[string]float64{}
+	for i := range parts {
+		if parts[i].State == StateHalted {
+			halted[parts[i].Topic]++
+		}
+	}
+	for topic, n := range halted {
+		out <- prometheus.MustNewConstMetric(m.halted, prometheus.GaugeValue, n, topic)
+	}
+}
