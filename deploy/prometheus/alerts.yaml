@@ -56,7 +56,8 @@ groups:
           summary: "Route {{ $labels.route }} failed to start in {{ $value }} processes. Those processes mirror none of its records."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayroutefailed
       - alert: CausewayRoutePaused
-        expr: max by (route) (causeway_route_paused) == 1
+        # Only the leader exports the metric. The range keeps a leader change from restarting the hour.
+        expr: max by (route) (max_over_time(causeway_route_paused[2m])) == 1
         for: 60m
         labels: {severity: warning}
         annotations:

@@ -30,7 +30,7 @@ tests:
       - {series: 'causeway_route_running{route="failed",instance="c2"}', values: "0x10 1x59"}
       - {series: 'causeway_route_running{route="brief",instance="c1"}', values: "1x3 0 1x65"}
       - {series: 'causeway_route_paused{route="paused",instance="c1"}', values: "1x30 stale"}
-      - {series: 'causeway_route_paused{route="paused",instance="c2"}', values: "1x70"}
+      - {series: 'causeway_route_paused{route="paused",instance="c2"}', values: "_x32 1x38"}
       - {series: 'causeway_route_paused{route="brief",instance="c1"}', values: "0x20 1x49"}
     promql_expr_test:
       - eval_time: 4m

@@ -60,6 +60,7 @@ func (c healthCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- c.recoveryPoint.age
 	out <- c.recoveryPoint.unknown
 	out <- c.summary.healthy
+	out <- c.summary.paused
 	out <- c.summary.halted
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/cli/check"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -19,21 +20,24 @@ import (
 // checkCommand implements `causeway check`, the read-only preflight check of a mirror.
 type checkCommand struct {
 	flags   settingFlags
+	routes  routeSelector
 	out     output
 	timeout time.Duration
 	stdout  io.Writer
+	stderr  io.Writer
 }
 
-func newCheck(stdout io.Writer) *cobra.Command {
-	c := &checkCommand{stdout: stdout}
+func newCheck(stdout, stderr io.Writer) *cobra.Command {
+	c := &checkCommand{stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
 		Use: "check", Short: "Check both clusters for problems that would stop a mirror (read-only; exits with 1 on errors)", Args: argsFromUsage,
 		Example: `  causeway check --config causeway.yaml`,
 		RunE:    action(c.run),
 	}
 	c.flags.registerAll(cmd) // `causeway check` accepts the same flags as `causeway standalone`
+	c.routes.register(cmd)
 	c.out.flag(cmd)
-	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Minute, "time limit for the whole check")
+	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Minute, "time limit for the check of each route")
 	return cmd
 }
 
@@ -42,15 +46,20 @@ func (c *checkCommand) run(ctx context.Context) error {
 	if err = errors.Join(err, config.Positive("--timeout", conf.Duration(c.timeout))); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	// Wait up to 3 s for open transactions to end, or less if the timeout is short.
-	report, err := check.Run(limited, check.Config{File: &s, TransactionWait: min(3*time.Second, c.timeout/20)})
+	routes, err := c.routes.routes(ctx, &s, c.flags.config)
+	if err != nil {
+		return err
+	}
+	c.routes.noteScope(c.stderr, &s)
+	report, err := c.checkAll(ctx, routes)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
 	err = c.out.print(c.stdout, report.Findings, func(*table) {
-		for _, f := range report.Findings {
+		for i, f := range report.Findings {
+			if f.Route != "" && (i == 0 || f.Route != report.Findings[i-1].Route) {
+				fmt.Fprintf(c.stdout, "route %s:\n", f.Route)
+			}
 			fmt.Fprintln(c.stdout, f)
 		}
 		fmt.Fprintf(c.stdout, "%s, %s\n", human.Plural(report.Count(check.Error), "error"), human.Plural(report.Count(check.Warning), "warning"))
@@ -59,4 +68,37 @@ func (c *checkCommand) run(ctx context.Context) error {
 		err = &exitError{exitFailure, nil}
 	}
 	return err
+}
+
+// maxConcurrentChecks limits the number of routes that are checked at the same time.
+const maxConcurrentChecks = 8
+
+// checkAll returns the findings of all routes, in the order of the routes. Each route has its own timeout, so that an
+// unreachable cluster does not use up the time of the other routes.
+func (c *checkCommand) checkAll(ctx context.Context, routes []*config.File) (*check.Report, error) {
+	reports := make([]*check.Report, len(routes))
+	var checks errgroup.Group
+	checks.SetLimit(maxConcurrentChecks)
+	for i, f := range routes {
+		checks.Go(func() (err error) {
+			limited, cancel := context.WithTimeout(ctx, c.timeout)
+			defer cancel()
+			// Wait up to 3 s for open transactions to end, or less if the timeout is short.
+			reports[i], err = check.Run(limited, check.Config{File: f, TransactionWait: min(3*time.Second, c.timeout/20)})
+			return err
+		})
+	}
+	if err := checks.Wait(); err != nil {
+		return nil, err
+	}
+	all := &check.Report{}
+	for i, report := range reports {
+		for _, finding := range report.Findings {
+			if len(routes) > 1 {
+				finding.Route = routeName(routes[i])
+			}
+			all.Findings = append(all.Findings, finding)
+		}
+	}
+	return all, nil
 }

@@ -28,15 +28,21 @@ type apiFlags struct {
 	log                            config.Log
 }
 
-func (f *apiFlags) register(cmd *cobra.Command) {
+// registerConnection registers the flags that say how to reach the API.
+func (f *apiFlags) registerConnection(cmd *cobra.Command) {
 	f.cmd = cmd
 	set := cmd.Flags()
 	set.StringVar(&f.url, "api", cmp.Or(os.Getenv("CAUSEWAY_API"), defaultAPI), "`URL` of the running mirror's API (or CAUSEWAY_API)")
-	set.StringVar(&f.config, "config", "", "the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
 	set.StringVar(&f.tokenFile, "token-file", os.Getenv("CAUSEWAY_TOKEN_FILE"), "`FILE` that contains the API's bearer token (or CAUSEWAY_TOKEN_FILE)")
 	set.StringVar(&f.caFile, "api-ca", "", "PEM `FILE` of the CA certificates that verify the API's certificate (default: the system's CAs)")
-	set.StringVar(&f.route, "route", "", "`NAME` of the route; optional if there is only one route")
 	cmd.Flag("api").DefValue, cmd.Flag("token-file").DefValue = defaultAPI, "" // keep the help text independent of the environment
+}
+
+func (f *apiFlags) register(cmd *cobra.Command) {
+	f.registerConnection(cmd)
+	set := cmd.Flags()
+	set.StringVar(&f.config, "config", "", "the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
+	set.StringVar(&f.route, "route", "", "`NAME` of the route; optional if there is only one route")
 	d := config.Default().Log
 	set.StringVar(&f.log.Level, "log-level", d.Level, "log `LEVEL`: trace, debug, info, warn, error or off; debug logs each HTTP request")
 	set.StringVar(&f.log.Format, "log-format", d.Format, "log `FORMAT`: text or json")

@@ -32,14 +32,22 @@ func newConfigValidate(stdout io.Writer) *cobra.Command {
 func newConfigShow(stdout io.Writer) *cobra.Command {
 	var (
 		f   settingFlags
+		routes routeSelector
 		out output
 	)
 	cmd := &cobra.Command{
 		Use: "show", Short: "Print the effective configuration, including defaults, with secrets masked", Args: argsFromUsage,
-		RunE: action(func(context.Context) error {
+		RunE: action(func(ctx context.Context) error {
 			s, err := f.loadAny()
 			if err != nil {
 				return err
+			}
+			if routes.api.route != "" {
+				selected, routeErr := routes.routes(ctx, &s, f.config)
+				if routeErr != nil {
+					return routeErr
+				}
+				s = *selected[0]
 			}
 			text, err := yaml.Marshal(s)
 			if err != nil {
@@ -57,6 +65,7 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 		}),
 	}
 	f.registerAll(cmd)
+	routes.register(cmd)
 	out.flag(cmd)
 	return cmd
 }

@@ -20,6 +20,9 @@ type settingFlags struct {
 	set      *pflag.FlagSet
 	config   string
 	readErrs []error // a *conf.DecodeError for each section whose properties file could not be read
+	// selectsPerRoute means that the command calls applySelection for each route, so those flags are also valid for a
+	// file without the section route.
+	selectsPerRoute bool
 	routeFlags
 	workerFlags
 }
@@ -142,6 +145,9 @@ func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) er
 		fileErr = s.Load(f.config)
 	}
 	flagErr := errors.Join(f.applyClusters(&s), f.applyMirror(&s))
+	if s.HasRouteSection() || !f.selectsPerRoute {
+		f.applySelection(&s)
+	}
 	// An empty rename template keeps the topic names. Replace it with the equivalent explicit template, so that the
 	// printed configuration shows this.
 	if s.Route.Topics.Rename == "" {
@@ -167,10 +173,15 @@ func (f *settingFlags) applyClusters(s *config.File) error {
 	targetErr := f.applyCluster(&s.Route.Target, "target", f.target, f.targetConfig)
 	override(f, "source-name", f.sourceName, &s.Route.Source.Name)
 	override(f, "target-name", f.targetName, &s.Route.Target.Name)
-	override(f, "topics", splitAll(f.topics), &s.Route.Topics.Include)
-	override(f, "exclude", splitAll(f.exclude), &s.Route.Topics.Exclude)
 	override(f, "rename", f.rename, &s.Route.Topics.Rename)
 	return errors.Join(sourceErr, targetErr)
+}
+
+// applySelection applies the flags that say which topics a route has, and how their offsets relate.
+func (f *settingFlags) applySelection(s *config.File) {
+	override(f, "topics", splitAll(f.topics), &s.Route.Topics.Include)
+	override(f, "exclude", splitAll(f.exclude), &s.Route.Topics.Exclude)
+	override(f, "preserve-offsets", f.preserveOffsets, &s.Route.PreserveOffsets)
 }
 
 // applyCluster configures a cluster from a properties file, if one is set. The bootstrap flag overrides the file.
@@ -215,7 +226,6 @@ func (f *settingFlags) applyMirror(s *config.File) error {
 	override(f, "linger", conf.Duration(f.linger), &s.Worker.Linger)
 	override(f, "commit-interval", conf.Duration(f.commitInterval), &s.Worker.CommitInterval)
 	override(f, "create-topics", f.createTopics, &s.Route.Topics.Create)
-	override(f, "preserve-offsets", f.preserveOffsets, &s.Route.PreserveOffsets)
 	override(f, "sync-acls", f.syncACLs, &s.Route.Sync.ACLs.Enabled)
 	override(f, "log-level", f.logLevel, &s.Log.Level)
 	override(f, "log-format", f.logFormat, &s.Log.Format)

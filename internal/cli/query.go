@@ -25,6 +25,7 @@ type query[T any] struct {
 	flags      func(set *pflag.FlagSet) // registers additional flags; may be nil
 	get        func(ctx context.Context, c *client.Client, args []string) (T, error)
 	table      func(t *table, value T)
+	verdict    func(value T) error // decides on the exit code after the value was printed; may be nil
 }
 
 func (q query[T]) command(stdout io.Writer) *cobra.Command {
@@ -41,7 +42,10 @@ func (q query[T]) command(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return out.print(stdout, value, func(t *table) { q.table(t, value) })
+			if err = out.print(stdout, value, func(t *table) { q.table(t, value) }); err != nil || q.verdict == nil {
+				return err
+			}
+			return q.verdict(value)
 		}
 		if !*watching {
 			return show()

@@ -106,10 +106,10 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	root.AddCommand(
-		newDemo(stdout, stderr), newRun(stdout, stderr), newStandalone(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newTopics(stdout), newPartitions(stdout),
+		newDemo(stdout, stderr), newRun(stdout, stderr), newStandalone(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newRoutes(stdout), newTopics(stdout), newPartitions(stdout),
 		newGroups(stdout, stderr),
 		newWorkers(stdout), newDeadLetters(stdout), newOffsets(stdout), newBackup(stdout), newRestore(stdout), newEvents(stdout), newWait(stdout),
-		newSync(stdout), newVerify(stdout, stderr), newCheck(stdout), newConfig(stdout), newState(stdout, stderr), newZooKeeper(stdout), newVersion(stdout),
+		newSync(stdout), newVerify(stdout, stderr), newCheck(stdout, stderr), newConfig(stdout), newState(stdout, stderr), newZooKeeper(stdout), newVersion(stdout),
 	)
 	return root
 }

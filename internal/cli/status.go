@@ -34,10 +34,11 @@ type statusView struct {
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
-	cmd := query[statusView]{
-		use: "status", short: "Show the route's state, partition counts, lag, throughput and recent events",
-		get: getStatus, table: statusRows,
+	cmd := query[statusReport]{
+		use: "status", short: "Show the state, lag and recent events of a route, or a summary of all routes (exits with 1 if one of several is not healthy)",
+		get: getStatusReport, table: func(t *table, report statusReport) { report.rows(t) }, verdict: statusReport.verdict,
 	}.command(stdout)
+	cmd.Flag("route").Usage = "`NAME` of the route to show (default: all routes)"
 	cmd.SuggestFor = []string{"stats"}
 	return cmd
 }
@@ -82,7 +83,19 @@ func sampleProblems(ctx context.Context, c *client.Client, counts map[string]int
 func statusRows(t *table, view statusView) {
 	r := view.Route
 	t.row("route", routeText(r.Name))
-	t.row("state", t.colorize(withProblems(routeState(r.State, r.Reason, r.Partitions), view.problems)))
+	healthRows(t, &r, view.problems)
+	t.row("workers", human.Count(view.Workers))
+	t.row("uptime", seconds(view.UptimeSeconds))
+	t.row("version", view.Role+" "+view.Version)
+	for i := range view.RecentEvents {
+		e := &view.RecentEvents[i]
+		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
+	}
+}
+
+// healthRows adds the rows for the state and the totals of a route. problems holds example partitions, and may be empty.
+func healthRows(t *table, r *api.Route, problems []api.Partition) {
+	t.row("state", t.colorize(withProblems(routeState(r.State, r.Reason, r.Partitions), problems)))
 	t.row("partitions", t.colorize(states(r.Partitions)))
 	if r.Delivery == route.AtLeastOnce {
 		t.row("delivery", "at-least-once: records can be stored twice after a failure")
@@ -90,7 +103,7 @@ func statusRows(t *table, view statusView) {
 	for _, warning := range r.Warnings {
 		t.row("warning", warning)
 	}
-	offsetRows(t, &r)
+	offsetRows(t, r)
 	t.row("lag", lagText(r.LagRecords))
 	t.row("recovery point", recoveryPointText(r.RecoveryPointSeconds))
 	if r.Throttled != "" {
@@ -103,13 +116,6 @@ func statusRows(t *table, view statusView) {
 		t.row("spilled", formatBytes(r.SpilledBytes)+" on disk, waiting for the target")
 	}
 	t.row("throughput", rate(r.RecordsPerSecond)+", "+human.Throughput(r.BytesPerSecond))
-	t.row("workers", human.Count(view.Workers))
-	t.row("uptime", seconds(view.UptimeSeconds))
-	t.row("version", view.Role+" "+view.Version)
-	for i := range view.RecentEvents {
-		e := &view.RecentEvents[i]
-		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
-	}
 }
 
 // offsetRows adds the rows of a route that preserves offsets.

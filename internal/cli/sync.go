@@ -14,6 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/app/controller"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
@@ -32,7 +34,7 @@ func newSyncPlan(stdout io.Writer) *cobra.Command {
 	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) (err error) {
 		var plan metasync.Plan
 		if *offline {
-			plan, err = planOffline(ctx, cmd.Flag("config").Value.String())
+			plan, err = planOffline(ctx, cmd.Flag("config").Value.String(), c.Route)
 		} else {
 			plan, err = fetchSyncPlan(ctx, c)
 		}
@@ -50,7 +52,7 @@ func newSyncPlan(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-func planOffline(ctx context.Context, path string) (metasync.Plan, error) {
+func planOffline(ctx context.Context, path, route string) (metasync.Plan, error) {
 	if path == "" {
 		return metasync.Plan{}, &exitError{exitUsage, errors.New("--offline needs the mirror's configuration file; set --config")}
 	}
@@ -59,9 +61,20 @@ func planOffline(ctx context.Context, path string) (metasync.Plan, error) {
 	if err != nil {
 		return metasync.Plan{}, err
 	}
+	specs := f.RouteSpecs()
+	if route == "" && len(specs) == 1 {
+		route = specs[0].Name
+	}
+	if !f.HasRoute(route) {
+		return metasync.Plan{}, config.InvalidValue("--route", route, "must be one of the routes of the file: "+specNames(specs))
+	}
+	one, err := f.ForRoute(&control.RouteSpec{Name: route})
+	if err != nil {
+		return metasync.Plan{}, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, api.SyncPlanTimeout)
 	defer cancel()
-	return controller.PlanSync(ctx, &f)
+	return controller.PlanSync(ctx, one)
 }
 
 // fetchSyncPlan requests the largest page size, because the server reads both clusters again for every page.

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
@@ -22,6 +25,7 @@ const exitIncomparable = 2
 
 type verifyCommand struct {
 	flags   settingFlags
+	routes  routeSelector
 	out     output
 	from    string
 	sample  float64
@@ -31,13 +35,14 @@ type verifyCommand struct {
 }
 
 func newVerify(stdout, stderr io.Writer) *cobra.Command {
-	v := &verifyCommand{stdout: stdout, stderr: stderr}
+	v := &verifyCommand{flags: settingFlags{selectsPerRoute: true}, stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
 		Use: "verify", Short: "Compare both clusters record by record (exit code 0: equal, 1: different, 2: could not compare)", Args: argsFromUsage,
 		Example: `  causeway verify --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'`,
 		RunE:    action(v.run),
 	}
 	v.flags.clusterFlags(cmd)
+	v.routes.register(cmd)
 	v.out.flag(cmd)
 	cmd.Flags().StringVar(&v.flags.state, "state", standaloneDefaults().Offsets.Dir, "state directory `DIR` of the standalone mirror, for --from checkpoint")
 	cmd.Flags().StringVar(&v.from, "from", "earliest", "start `POSITION` of the comparison: earliest or checkpoint")
@@ -49,14 +54,17 @@ func newVerify(stdout, stderr io.Writer) *cobra.Command {
 }
 
 func (v *verifyCommand) run(ctx context.Context) error {
-	s, err := v.settings()
+	routes, err := v.settings(ctx)
 	if err != nil {
 		return &exitError{exitIncomparable, err}
 	}
-	if s.Clustered() && len(v.flags.topics) == 0 {
+	if routes[0].Clustered() && len(v.flags.topics) == 0 {
 		fmt.Fprintln(v.stderr, "only topics that match route.topics.include are compared; use --topics to compare topics that were added manually")
 	}
-	found, err := v.compare(ctx, &s)
+	if len(routes) > 1 {
+		return v.compareAll(ctx, routes)
+	}
+	found, err := v.compare(ctx, routes[0])
 	for _, warning := range found.Warnings {
 		fmt.Fprintln(v.stderr, "warning: "+warning)
 	}
@@ -66,17 +74,58 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()) }); err != nil {
 		return err
 	}
+	return verifyExit(routeResult{Result: found})
+}
+
+// routeResult is the result of verify for one of several routes.
+type routeResult struct {
+	Route string `json:"route"`
+	Error string `json:"error,omitempty"` // why the route could not be compared
+
+	verify.Result
+}
+
+// compareAll compares one route after the other. A route that cannot be compared does not stop the others.
+func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.File) error {
+	results := make([]routeResult, len(routes))
+	for i, f := range routes {
+		found, err := v.compare(ctx, f)
+		if ctx.Err() != nil {
+			return &exitError{exitIncomparable, ctx.Err()}
+		}
+		results[i] = routeResult{Route: routeName(f), Result: found}
+		if err != nil {
+			results[i].Equal, results[i].Error = false, redact.Text(err.Error())
+		}
+		for _, warning := range found.Warnings {
+			fmt.Fprintf(v.stderr, "warning: route %s: %s\n", routeName(f), warning)
+		}
+	}
+	err := v.out.print(v.stdout, results, func(t *table) {
+		for i := range results {
+			if r := &results[i]; r.Error != "" {
+				t.row(r.Route, "could not compare: "+r.Error)
+			} else {
+				t.row(r.Route, r.String())
+			}
+		}
+	})
+	return cmp.Or(err, verifyExit(results...))
+}
+
+// verifyExit returns the exit code for the results. A difference outranks a route that could not be compared.
+func verifyExit(results ...routeResult) error {
 	switch {
-	case found.Difference != "" || len(found.AtRisk) > 0:
+	case slices.ContainsFunc(results, func(r routeResult) bool { return r.Difference != "" || len(r.AtRisk) > 0 }):
 		return &exitError{exitFailure, nil}
-	case !found.Equal:
+	case slices.ContainsFunc(results, func(r routeResult) bool { return !r.Equal }):
 		return &exitError{exitIncomparable, nil}
 	}
 	return nil
 }
 
-// settings loads the configuration and validates the flags of verify.
-func (v *verifyCommand) settings() (config.File, error) {
+// settings validates the flags of verify, and returns the configuration of each route to compare.
+func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	s, err := v.flags.loadAny()
 	errs := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
@@ -85,10 +134,27 @@ func (v *verifyCommand) settings() (config.File, error) {
 	if s.Clustered() && v.from == "checkpoint" {
 		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper or Kafka; use --from earliest"))
 	}
-	if s.Clustered() { // a configuration for cluster mode may list no topics, but verify needs them
-		errs = append(errs, requireTopics(&s))
+	if err = errors.Join(errs...); err != nil {
+		return nil, err
 	}
-	return s, errors.Join(errs...)
+	routes, err := v.routes.routes(ctx, &s, v.flags.config)
+	if err != nil {
+		return nil, err
+	}
+	if len(routes) > 1 && v.flags.isSet("topics") {
+		return nil, errors.New("--topics: needs --route, because the file has several routes: " + specNames(s.RouteSpecs()))
+	}
+	v.routes.noteScope(v.stderr, &s)
+	for _, f := range routes {
+		v.flags.applySelection(f)
+		// A route may list no topics in cluster mode or if it was added at run time, but verify needs them.
+		if err = requireTopics(f); err != nil && len(routes) > 1 {
+			return nil, config.PrefixEach(err, "route "+routeName(f)+": ")
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return routes, nil
 }
 
 func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {

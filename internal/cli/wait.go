@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -44,6 +43,7 @@ func newWait(stdout io.Writer) *cobra.Command {
 	}
 	withClient(cmd, w.run)
 	w.out.flag(cmd)
+	cmd.Flag("route").Usage = "`NAME` of the route to wait for (default: all routes)"
 	cmd.Flags().StringVar(&w.topic, "topic", "", "topic to wait for (default: all topics)")
 	cmd.Flags().Int64Var(&w.lag, "lag", 0, "maximum lag, in records, that counts as caught up")
 	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; 0s checks once")
@@ -62,28 +62,33 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 		return errors.Join(errs...)
 	}
 	deadline := time.Now().Add(w.timeout)
+	result, err := w.waitFor(ctx, c, deadline)
+	// With --topic, the user must select the route. A route that has not discovered the topic yet cannot be told from a
+	// route that does not mirror it.
+	if routeRequired(err) && w.topic == "" {
+		return w.waitForAll(ctx, c, deadline)
+	}
+	if err != nil {
+		return err
+	}
+	return w.out.print(w.stdout, result, func(t *table) { result.rows(t, "") })
+}
+
+// waitFor waits for the client's route.
+func (w *waitCommand) waitFor(ctx context.Context, c *client.Client, deadline time.Time) (caughtUpResult, error) {
 	for {
-		left := max(time.Until(deadline), 0)
-		if w.timeout == 0 {
+		left := time.Until(deadline)
+		if left <= 0 {
 			left = singleCheckTimeout
 		}
 		q := url.Values{"topic": {w.topic}, "lag": {strconv.FormatInt(w.lag, 10)}, "timeout": {min(left, waitPoll).String()}}
-		var done api.WaitResponse
-		requested := time.Now() // the mirror reads the source's log end offsets when the request arrives
-		err := c.Waiting(min(left, waitPoll)).Get(ctx, "/api/v1/wait", q, &done)
-		if err == nil {
-			return w.out.print(w.stdout, done, func(t *table) {
-				t.row(caughtUp(done.LagRecords, requested))
-				for _, warning := range done.Warnings {
-					t.row("warning: " + warning)
-				}
-			})
-		}
-		if !client.Retriable(err) || ctx.Err() != nil {
-			return err
+		result := caughtUpResult{requested: time.Now()}
+		err := c.Waiting(min(left, waitPoll)).Get(ctx, "/api/v1/wait", q, &result.WaitResponse)
+		if err == nil || !client.Retriable(err) || ctx.Err() != nil {
+			return result, err
 		}
 		if time.Now().Add(retryPause).After(deadline) {
-			return fmt.Errorf("timed out after %s: %w", w.timeout, err)
+			return result, fmt.Errorf("timed out after %s: %w", w.timeout, err)
 		}
 		backoff.Sleep(ctx, retryPause)
 	}

@@ -31,6 +31,7 @@ type Finding struct {
 	result
 
 	Topics []string `json:"topics"`
+	Route  string   `json:"route,omitempty"` // set by the caller if it has checked several routes
 }
 
 // String returns the finding as one line.

@@ -16,6 +16,7 @@ export interface Route {
   name: string;
   state: State;
   reason: string;
+  paused?: boolean;
   unreachable?: "source" | "target";
   delivery?: "exactly-once" | "at-least-once";
   throttled?: string;
@@ -34,6 +35,7 @@ export interface Route {
 export interface RouteList {
   clusters: { name: string }[];
   routes: RouteInfo[];
+  problem?: string; // why the list may be incomplete
 }
 
 export interface RouteInfo {

@@ -1,6 +1,6 @@
 // The health of a route, and of all routes together. The banner, the map and the route list share these rules.
 import type { JSX } from "preact";
-import type { RouteInfo, Status } from "./api";
+import type { RouteInfo, RouteList, Status } from "./api";
 import { attentionStates } from "./components";
 import { plural } from "./format";
 import { RunbookLink, alertOfState } from "./runbook";
@@ -25,6 +25,7 @@ export function statusHealth({ route }: Status): Health {
   const total = Object.values(route.partitions).reduce((a, b) => a + b, 0);
   const stateText = `The route is ${state}${because(route.reason)}.`;
   if (["halted", "degraded", "stopped", "suspended"].includes(state)) return { level: "bad", text: stateText, alert: alertOfState(state) };
+  if (route.paused) return { level: "warn", text: "The route is paused by an operator.", alert: "CausewayRoutePaused" };
   const problems = attentionStates.filter((s) => route.partitions[s]);
   if (problems.length > 0) {
     const counts = problems.map((s) => `${route.partitions[s]} ${s}`).join(", ");
@@ -40,16 +41,18 @@ export function statusHealth({ route }: Status): Health {
   return { level: "good", text: `Healthy: ${plural(total, "partition")}.` };
 }
 
-/** Returns the health of a route. The route's status says neither that the route is paused nor that it failed to start. */
+/** Is like statusHealth, but also covers a route whose status is unavailable. */
 export function routeHealth(info: RouteInfo): Health {
   if (info.state === "failed") return { level: "bad", text: `The route failed to start${because(info.reason)}.`, alert: "CausewayRouteFailed" };
-  if (info.paused) return { level: "warn", text: "The route is paused by an operator.", alert: "CausewayRoutePaused" };
-  return info.status ? statusHealth(info.status) : { level: "pending", text: `The route is ${info.state}${because(info.reason)}.` };
+  if (info.status) return statusHealth(info.status);
+  const text = `The route is ${info.state}${because(info.reason)}.`;
+  return info.state === "starting" ? { level: "pending", text } : { level: "bad", text, alert: "CausewayNoLeader" };
 }
 
 const maxNamed = 5;
 
-export function deploymentHealth(routes: RouteInfo[]): Health {
+export function deploymentHealth({ routes, problem }: RouteList): Health {
+  if (problem) return { level: "bad", text: `The list of routes may be incomplete: ${problem}.`, alert: "CausewayNoLeader" };
   if (routes.length === 0) return { level: "warn", text: "There are no routes. Nothing is mirrored." };
   if (routes.length === 1) return routeHealth(routes[0]!);
   const unhealthy = routes

@@ -124,13 +124,12 @@ function unavailable(error: ApiError, since?: number): Health {
   return { level: "bad", text: `Status unavailable: ${error.message}${age}.`, alert };
 }
 
-const healthOfAll = ({ data, error }: PollResult<RouteList>): Health => (error ? unavailable(error) : deploymentHealth(data?.routes ?? []));
+const healthOfAll = ({ data, error }: PollResult<RouteList>): Health => (error ? unavailable(error) : deploymentHealth(data!));
 
 /** Returns the health of the selected route. A route that failed to start has no status, so its error says less than its entry in the list. */
 function healthOfOne(info: RouteInfo | undefined, { data, error, since }: ReturnType<typeof useStatus>): Health {
   if (info?.state === "failed" && error?.status !== 0) return routeHealth(info);
   if (error) return unavailable(error, data && since);
-  if (info?.paused) return routeHealth(info);
   return data ? statusHealth(data) : { level: "pending", text: "Loading…" };
 }
 

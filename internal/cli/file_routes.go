@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+)
+
+// routeSelector selects routes for a command that reads the configuration file and connects to the clusters itself.
+type routeSelector struct{ api apiFlags }
+
+func (r *routeSelector) register(cmd *cobra.Command) {
+	r.api.log = config.Default().Log
+	r.api.registerConnection(cmd)
+	cmd.Flags().StringVar(&r.api.route, "route", "", "`NAME` of one route (default: all routes of the file); a route that was added at run time is read from --api")
+}
+
+// routes returns the configuration of the route that --route names, or else of each route of the file f, which was read
+// from path. It returns at least one route or an error.
+func (r *routeSelector) routes(ctx context.Context, f *config.File, path string) ([]*config.File, error) {
+	specs := f.RouteSpecs()
+	if name := r.api.route; f.HasRoute(name) {
+		specs = []control.RouteSpec{{Name: name}}
+	} else if name != "" {
+		spec, err := r.fetch(ctx, path)
+		if err != nil {
+			return nil, config.InvalidValue("--route", name, "is not a route of the configuration ("+specNames(specs)+"), "+
+				"and cannot be read from the running mirror: "+err.Error())
+		}
+		specs = []control.RouteSpec{spec}
+	}
+	if len(specs) == 0 {
+		return nil, errors.New("the configuration file has no routes; select a route that was added at run time with --route")
+	}
+	all := make([]*config.File, len(specs))
+	for i := range specs {
+		var err error
+		if all[i], err = f.ForRoute(&specs[i]); err != nil {
+			return nil, config.PrefixEach(err, "route "+specs[i].Name+": ")
+		}
+	}
+	return all, nil
+}
+
+// fetch reads the definition of a route that was added at run time.
+func (r *routeSelector) fetch(ctx context.Context, path string) (control.RouteSpec, error) {
+	r.api.config = path
+	c, err := r.api.open()
+	if err != nil {
+		return control.RouteSpec{}, err
+	}
+	defer c.Close()
+	var info api.RouteInfo
+	if err = c.Get(ctx, routePath(r.api.route), nil, &info); err == nil && info.Origin != control.OriginAPI {
+		err = errors.New("the mirror has that route in its own configuration file; pass that file with --config")
+	}
+	return info.RouteSpec, err
+}
+
+// noteScope prints which routes a command covers. A file with named clusters is likely to be used for routes that are
+// added at run time, and the command cannot see those.
+func (r *routeSelector) noteScope(stderr io.Writer, f *config.File) {
+	if r.api.route == "" && len(f.Clusters) > 0 {
+		fmt.Fprintf(stderr, "covering the routes of the file (%s); select a route that was added at run time with --route\n", specNames(f.RouteSpecs()))
+	}
+}
+
+func specNames(specs []control.RouteSpec) string {
+	names := make([]string, len(specs))
+	for i := range specs {
+		names[i] = specs[i].Name
+	}
+	if len(names) == 0 {
+		return "none"
+	}
+	return strings.Join(names, ", ")
+}
+
+// routeName returns the name of the route of a configuration that routeSelector.routes has returned.
+func routeName(f *config.File) string { return f.RouteName().Key() }

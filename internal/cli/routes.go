@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/human"
+)
+
+const routesPath = "/api/v1/routes"
+
+func routePath(name string) string { return routesPath + "/" + url.PathEscape(name) }
+
+func newRoutes(stdout io.Writer) *cobra.Command {
+	cmd := group("routes", "List, add, remove, pause and resume the routes of a deployment",
+		newRoutesList(stdout), newRoutesDescribe(stdout), newRoutesAdd(stdout), newRoutesRemove(stdout),
+		newRoutesPause(stdout, "pause", "Stop mirroring all topics of a route until it is resumed", "paused"),
+		newRoutesPause(stdout, "resume", "Resume a paused route", "resumed"))
+	for _, child := range cmd.Commands() {
+		child.Flag("route").Hidden = true
+		child.PreRunE = func(child *cobra.Command, _ []string) error {
+			if child.Flag("route").Changed {
+				return fmt.Errorf("--route: is not a flag of this command; usage: %s", child.UseLine())
+			}
+			return nil
+		}
+	}
+	return cmd
+}
+
+// routeRequired reports whether the server rejected a request because it does not have exactly one route.
+func routeRequired(err error) bool {
+	failed, ok := errors.AsType[*client.Error](err)
+	return ok && failed.Code == "route_required"
+}
+
+// completeRoutes returns all routes. It fails if the server knows that its list may be incomplete.
+func completeRoutes(ctx context.Context, c *client.Client) ([]api.RouteInfo, error) {
+	var list api.RouteList
+	if err := c.Get(ctx, routesPath, nil, &list); err != nil {
+		return nil, err
+	}
+	if list.Problem != "" {
+		return nil, &client.Error{
+			Status:        http.StatusServiceUnavailable,
+			ErrorResponse: api.ErrorResponse{Code: "unavailable", Message: "the list of routes may be incomplete: " + list.Problem},
+		}
+	}
+	return list.Routes, nil
+}
+
+func newRoutesList(stdout io.Writer) *cobra.Command {
+	return query[[]api.RouteInfo]{
+		use: "list", short: "List the routes with their state, lag and recovery point",
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.RouteInfo, error) {
+			return completeRoutes(ctx, c)
+		},
+		table: routeRows,
+	}.command(stdout)
+}
+
+func routeRows(t *table, routes []api.RouteInfo) {
+	t.optional = []string{"BYTE-RATE", "PARTITIONS", "LAG"}
+	t.row("ROUTE", "SOURCE", "TARGET", t.colorize("STATE"), "PARTITIONS", "LAG", "RECOVERY-POINT", "BYTE-RATE", "PROBLEM")
+	for i := range routes {
+		r := &routes[i]
+		partitions, lag, age, throughput := "-", "unknown", "unknown", "-"
+		if r.Status != nil {
+			totals, n := &r.Status.Route, 0
+			for _, count := range totals.Partitions {
+				n += count
+			}
+			partitions, age, throughput = human.Count(n), recoveryPointText(totals.RecoveryPointSeconds), human.Throughput(totals.BytesPerSecond)
+			if totals.LagRecords >= 0 {
+				lag = human.Count(totals.LagRecords)
+			}
+		}
+		t.row(r.Name, r.Source, r.Target, t.colorize(r.State), partitions, lag, age, throughput, strings.TrimPrefix(r.Problem(), r.State+": "))
+	}
+}
+
+func newRoutesDescribe(stdout io.Writer) *cobra.Command {
+	return query[api.RouteInfo]{
+		use: "describe NAME", short: "Show the definition and the state of a route",
+		get: func(ctx context.Context, c *client.Client, args []string) (info api.RouteInfo, err error) {
+			err = c.Get(ctx, routePath(args[0]), nil, &info)
+			return info, err
+		},
+		table: describeRoute,
+	}.command(stdout)
+}
+
+func describeRoute(t *table, r api.RouteInfo) {
+	var mapping []string
+	for _, from := range slices.Sorted(maps.Keys(r.Mapping)) {
+		mapping = append(mapping, from+" -> "+r.Mapping[from])
+	}
+	on := map[bool]string{true: "on"}
+	for _, row := range [][2]string{
+		{"route", r.Name}, {"source", r.Source}, {"target", r.Target}, {"origin", r.Origin}, {"metric label", r.Label},
+		{"topics", strings.Join(r.Topics, ", ")}, {"exclude", strings.Join(r.ExcludeTopics, ", ")}, {"rename", r.Rename},
+		{"mapping", strings.Join(mapping, ", ")}, {"groups", strings.Join(r.Groups, ", ")}, {"start", r.Start},
+		{"sync ACLs", on[r.SyncACLs]}, {"preserve offsets", on[r.PreserveOffsets]}, {"like", r.Like}, {"offsets group", r.OffsetsGroup},
+	} {
+		if row[1] != "" {
+			t.row(row[0], row[1])
+		}
+	}
+	if r.Status == nil {
+		t.row("state", t.colorize(r.Problem()))
+		return
+	}
+	healthRows(t, &r.Status.Route, nil)
+}
+
+func newRoutesAdd(stdout io.Writer) *cobra.Command {
+	var spec control.RouteSpec
+	return mutation{
+		use: "add NAME", short: "Start a route between two clusters of the configuration", args: requireFlags(argsFromUsage, "source", "target"),
+		example: `  causeway routes add sjc1-dca1 --source sjc1 --target dca1 --topics 'orders,payments\..*'`,
+		flags: func(cmd *cobra.Command) {
+			set := cmd.Flags()
+			set.StringVar(&spec.Source, "source", "", "name of the `CLUSTER` to read from (required)")
+			set.StringVar(&spec.Target, "target", "", "name of the `CLUSTER` to write to (required)")
+			set.StringArrayVar(&spec.Topics, "topics", nil, "topics to mirror, as `REGEX,...` (RE2; must match the whole name)")
+			set.StringArrayVar(&spec.ExcludeTopics, "exclude", nil, "topics to exclude, as `REGEX,...`")
+			set.StringArrayVar(&spec.Groups, "groups", nil, "consumer groups whose offsets are synced to the target, as `REGEX,...`")
+			set.StringVar(&spec.Rename, "rename", "", "`TEMPLATE` for target topic names; can contain {source}, {target} and {topic}")
+			set.StringToStringVar(&spec.Mapping, "mapping", nil, "target names of single topics, as `SOURCE=TARGET,...`")
+			set.StringVar(&spec.Start, "start", "", "start `POSITION`: earliest (the default), latest, target, a time (RFC 3339) or a duration ago (24h)")
+			set.BoolVar(&spec.SyncACLs, "sync-acls", false, "copy topic and group ACLs to the target; write permissions are withheld")
+			set.BoolVar(&spec.PreserveOffsets, "preserve-offsets", false, "give records the same offsets on the target as on the source")
+			set.StringVar(&spec.Like, "like", "", "`ROUTE` of the configuration file whose isolation, delivery, policies and sync settings are copied")
+			set.StringVar(&spec.OffsetsGroup, "offsets-group", "", "`GROUP` under which ZooKeeper stores the checkpoints (default: causeway-SOURCE-TARGET-NAME)")
+			cmd.Flag("mapping").DefValue = ""
+		},
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			spec.Name, spec.Topics, spec.ExcludeTopics, spec.Groups = args[0], splitAll(spec.Topics), splitAll(spec.ExcludeTopics), splitAll(spec.Groups)
+			var added api.RouteInfo
+			if err := c.Send(ctx, http.MethodPost, routesPath, spec, &added); err != nil {
+				return "", err
+			}
+			if added.State == api.StateFailed {
+				return "", fmt.Errorf("route %s was added, but failed to start: %s", spec.Name, added.Reason)
+			}
+			done := fmt.Sprintf("%s: added from %s to %s", spec.Name, spec.Source, spec.Target)
+			if len(spec.Topics) == 0 {
+				done += "; it mirrors nothing until you run `causeway topics add TOPIC --route " + spec.Name + "`"
+			}
+			return done, nil
+		},
+	}.command(stdout)
+}
+
+func newRoutesRemove(stdout io.Writer) *cobra.Command {
+	return mutation{
+		use: "remove NAME", short: "Stop and remove a route that was added at run time (keeps its checkpoints)", args: argsFromUsage,
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			return args[0] + ": removed; its checkpoints are kept", c.Send(ctx, http.MethodDelete, routePath(args[0]), nil, nil)
+		},
+	}.command(stdout)
+}
+
+func newRoutesPause(stdout io.Writer, verb, short, done string) *cobra.Command {
+	return mutation{
+		use: verb + " NAME", short: short, args: argsFromUsage,
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			return args[0] + ": " + done, c.Send(ctx, http.MethodPost, routePath(args[0])+"/"+verb, nil, nil)
+		},
+	}.command(stdout)
+}
