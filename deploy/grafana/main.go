@@ -76,7 +76,7 @@ func variables() []object {
 	return []object{
 		{"name": "source", "label": "Data source", "type": "datasource", "query": "prometheus", "current": object{}},
 		choice("route", "Route", "label_values(causeway_route_info, route)"),
-		choice("process", "Process", `label_values(causeway_build_info{route=~"$route"}, instance)`),
+		choice("process", "Process", `label_values(causeway_route_info{route=~"$route"}, instance)`),
 		choice("topic", "Topic", `label_values(causeway_lag_records{route=~"$route"}, topic)`),
 	}
 }

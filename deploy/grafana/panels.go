@@ -29,9 +29,10 @@ const rate = "[$__rate_interval]"
 
 // Label selectors for the selected routes, processes and topics.
 const (
-	ofRoute   = `{route=~"$route"}`
-	ofProcess = `{route=~"$route",instance=~"$process"}`
-	ofTopic   = `{route=~"$route",topic=~"$topic"}`
+	ofRoute    = `{route=~"$route"}`
+	ofProcess  = `{route=~"$route",instance=~"$process"}`
+	ofInstance = `{instance=~"$process"}` // for the metrics of a whole process, whose label route names the deployment
+	ofTopic    = `{route=~"$route",topic=~"$topic"}`
 )
 
 func stat(title, unit, expr, help string, steps ...object) panel {
@@ -70,7 +71,7 @@ func overview() row {
 			`count(max by (route) (causeway_route_degraded{route=~"$route"}) > 0) or `+zero,
 			"Routes that cannot reach a cluster or are making no progress. Alert: CausewayRouteDegraded.", good, bad),
 		graph("Rejected configuration reloads", "short", "1 while a process runs with its old configuration because the last reload failed.",
-			query{"1 - min by (instance) (causeway_config_last_reload_successful" + ofRoute + ")", "{{instance}}"}),
+			query{"1 - min by (instance) (causeway_config_last_reload_successful" + ofInstance + ")", "{{instance}}"}),
 		graph("Partitions by state", "short", "Number of partitions in each state, as reported by workers and standalone processes.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
 		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
 			query{"sum by (route) (causeway_lag_records" + ofRoute + ")", "{{route}}"},
@@ -220,17 +221,17 @@ func coordination() row {
 
 func process() row {
 	return row{"Processes", []panel{
-		graph("CPU", "percentunit", "Cores in use.", query{`rate(process_cpu_seconds_total{instance=~"$process"}` + rate + `) and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
-		graph("Memory", "bytes", "Resident memory.", query{`process_resident_memory_bytes{instance=~"$process"} and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
-		graph("Goroutines", "short", "", query{`go_goroutines{instance=~"$process"} and on (instance) causeway_build_info` + ofProcess, "{{instance}}"}),
-		graph("HTTP requests per second", "short", "By status code.", query{"sum by (code) (rate(causeway_http_requests_total" + ofProcess + rate + "))", "{{code}}"}),
+		graph("CPU", "percentunit", "Cores in use.", query{`rate(process_cpu_seconds_total{instance=~"$process"}` + rate + `) and on (instance) causeway_route_info` + ofProcess, "{{instance}}"}),
+		graph("Memory", "bytes", "Resident memory.", query{`process_resident_memory_bytes{instance=~"$process"} and on (instance) causeway_route_info` + ofProcess, "{{instance}}"}),
+		graph("Goroutines", "short", "", query{`go_goroutines{instance=~"$process"} and on (instance) causeway_route_info` + ofProcess, "{{instance}}"}),
+		graph("HTTP requests per second", "short", "By status code.", query{"sum by (code) (rate(causeway_http_requests_total" + ofInstance + rate + "))", "{{code}}"}).orZero(),
 		graph("Time until certificate expiry", "s", "The client certificates for the clusters, and the API's server certificate. Alert: CausewayCertificateExpires.",
 			query{"min by (cluster) (causeway_certificate_expiry_seconds" + ofProcess + ")", "{{cluster}}"},
-			query{"min(causeway_server_certificate_expiry_seconds" + ofProcess + ")", "API"}).absent("No certificates"),
+			query{"min(causeway_server_certificate_expiry_seconds" + ofInstance + ")", "API"}).absent("No certificates"),
 		graph("Free space on the checkpoint disk", "bytes", "Alert: CausewayDiskFull.", query{"min by (instance) (causeway_state_free_bytes" + ofProcess + ")", "{{instance}}"}).absent("No state directory"),
 		{
 			kind: "table", title: "Builds", help: "", unit: "short", width: columns, height: 6,
-			queries: []query{{"count by (route, instance, version, revision, goversion) (causeway_build_info" + ofProcess + ")", ""}},
+			queries: []query{{"count by (instance, version, revision, goversion) (causeway_build_info" + ofInstance + ")", ""}},
 		},
 	}}
 }

@@ -31,9 +31,9 @@ func newConfigValidate(stdout io.Writer) *cobra.Command {
 
 func newConfigShow(stdout io.Writer) *cobra.Command {
 	var (
-		f   settingFlags
+		f      settingFlags
 		routes routeSelector
-		out output
+		out    output
 	)
 	cmd := &cobra.Command{
 		Use: "show", Short: "Print the effective configuration, including defaults, with secrets masked", Args: argsFromUsage,

@@ -109,10 +109,21 @@ func describeRoute(t *table, r api.RouteInfo) {
 	}
 	on := map[bool]string{true: "on"}
 	for _, row := range [][2]string{
-		{"route", r.Name}, {"source", r.Source}, {"target", r.Target}, {"origin", r.Origin}, {"metric label", r.Label},
-		{"topics", strings.Join(r.Topics, ", ")}, {"exclude", strings.Join(r.ExcludeTopics, ", ")}, {"rename", r.Rename},
-		{"mapping", strings.Join(mapping, ", ")}, {"groups", strings.Join(r.Groups, ", ")}, {"start", r.Start},
-		{"sync ACLs", on[r.SyncACLs]}, {"preserve offsets", on[r.PreserveOffsets]}, {"like", r.Like}, {"offsets group", r.OffsetsGroup},
+		{"route", r.Name},
+		{"source", r.Source},
+		{"target", r.Target},
+		{"origin", r.Origin},
+		{"metric label", r.Label},
+		{"topics", strings.Join(r.Topics, ", ")},
+		{"exclude", strings.Join(r.ExcludeTopics, ", ")},
+		{"rename", r.Rename},
+		{"mapping", strings.Join(mapping, ", ")},
+		{"groups", strings.Join(r.Groups, ", ")},
+		{"start", r.Start},
+		{"sync ACLs", on[r.SyncACLs]},
+		{"preserve offsets", on[r.PreserveOffsets]},
+		{"like", r.Like},
+		{"offsets group", r.OffsetsGroup},
 	} {
 		if row[1] != "" {
 			t.row(row[0], row[1])
