@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { launch } from "./launch.mjs";
+import { routeList, topologies } from "./routes.mjs";
 
-const { DEMO, CLUSTER, UNHEALTHY, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
+const { DEMO, ROUTES, CLUSTER, UNHEALTHY, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
 const only = new RegExp(process.env.CAUSEWAY_CHECKS ?? ""); // runs only the checks whose names match
 const timeoutMs = 60_000; // generous, for overloaded CI machines
 
@@ -255,7 +256,7 @@ await check("spilled bytes are shown", WORKER, "", async (page) => {
 });
 
 await check("the banner is not green while the route has a warning", WORKER, "", async (page) => {
-  await page.route("**/api/v1/status", async (r) => {
+  await page.route(/\/api\/v1\/status/, async (r) => {
     const status = await (await r.fetch()).json();
     status.route.warnings = ["pattern ordrs matches no topic"];
     await r.fulfill({ json: status });
@@ -286,6 +287,126 @@ await check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
 });
 
+const nav = (page, name) => page.getByRole("navigation", { name: "Views" }).getByRole("link", { name, exact: true }).click();
+
+await check("routes: add, pause, resume and remove", ROUTES, "", async (page) => {
+  await see(page, "All 2 routes are healthy.");
+  await page.locator(".map .node.unused", { hasText: "fra1" }).waitFor();
+  assert.equal(await page.getByRole("button", { name: /^Remove/ }).count(), 0); // both routes are in the file
+  await press(page, "Add a route");
+  await fill(page, "Name", "audit");
+  await dialog(page).getByLabel("Source cluster").selectOption("fra1");
+  await dialog(page).getByLabel("Target cluster").selectOption("dca1");
+  await fill(page, "Topics", "audit, audit{1,2}");
+  await press(page, "Add");
+  await withToken(page);
+  await see(page, "All 3 routes are healthy.");
+  await press(page, "Pause route audit");
+  await press(page, "Pause");
+  await page.locator(".map .label.warn", { hasText: "audit" }).waitFor();
+  await see(page, "1 of 3 routes is not healthy: audit.");
+  await press(page, "Resume route audit");
+  await press(page, "Resume");
+  await page.locator(".map .label.good", { hasText: "audit" }).click();
+  await page.locator(".diagram", { hasText: "fra1" }).waitFor();
+  await nav(page, "Routes");
+  await press(page, "Remove route audit");
+  await press(page, "Remove"); // the page was never reloaded, so it still has the token
+  await see(page, "All 2 routes are healthy.");
+});
+
+await check("routes: the selector decides which route a view shows and changes", ROUTES, "topics", async (page) => {
+  await page.getByRole("region", { name: "Select a route" }).getByRole("link", { name: "sjc1-dca1" }).click();
+  await page.getByRole("link", { name: "orders" }).waitFor();
+  await page.getByRole("combobox", { name: /^Route/ }).selectOption("dca1-sjc1");
+  await page.getByRole("link", { name: "replies" }).waitFor();
+  assert.equal(await page.getByRole("link", { name: "orders" }).count(), 0);
+  await page.goBack();
+  await page.getByRole("link", { name: "orders" }).click();
+  await page.reload();
+  await press(page, "Resume orders");
+  await press(page, "Resume");
+  await withToken(page);
+  await see(page, "orders was resumed.");
+});
+
+await check("routes: a failed route links to its runbook entry", ROUTES, "", async (page) => {
+  await press(page, "Add a route");
+  await fill(page, "Name", "broken");
+  await fill(page, "Topics", "none");
+  await press(page, "Add");
+  await withToken(page);
+  await page.locator(".map .label.bad").waitFor();
+  await page.locator("tbody tr", { hasText: "failed to start" }).getByRole("link", { name: "Runbook" }).click();
+  await page.locator("h2:focus", { hasText: "CausewayRouteFailed" }).waitFor();
+  await page.locator(".health.bad", { hasText: "failed to start" }).waitFor();
+  await see(page, "causeway status --route broken");
+  await nav(page, "Routes");
+  await press(page, "Remove route broken");
+  await press(page, "Remove");
+  await see(page, "All 2 routes are healthy.");
+});
+
+await check("routes: the configuration needs the token", ROUTES, "config", async (page) => {
+  await page.getByRole("link", { name: "dca1-sjc1" }).click();
+  await page.getByLabel("Token").fill("s3cret");
+  await press(page, "Sign in");
+  await page.locator("pre", { hasText: "- replies" }).waitFor();
+});
+
+await check("a halted partition links to the runbook", UNHEALTHY, "overview", async (page) => {
+  await page.locator(".problems li", { hasText: "topic-0001-2" }).getByRole("link", { name: "Runbook" }).click();
+  await page.locator("h2:focus", { hasText: "CausewayPartitionHalted" }).waitFor();
+  assert.doesNotMatch(await page.locator(".runbook").textContent(), /\*\*|\]\(|\|-|&\w+;/, "Markdown that was not rendered");
+});
+
+await check("the runbook works without a leader", LEADERLESS, "", async (page) => {
+  await page.locator(".health").getByRole("link", { name: "Runbook" }).click();
+  await page.locator("h2:focus", { hasText: "CausewayNoLeader" }).waitFor();
+});
+
+await check("a chart is filled by two minutes of history", WORKER, "topics/topic-0000", async (page) => {
+  const items = () => Array.from({ length: 13 }, (_, i) => ({ time: new Date(Date.now() - (12 - i) * 10_000), value: 50 }));
+  await page.route(/\/api\/v1\/history/, (r) => r.fulfill({ json: { items: items() } }));
+  await page.reload();
+  await page.waitForFunction(() => {
+    const canvas = document.querySelector(".chart canvas");
+    if (!canvas?.width) return false;
+    const { data } = canvas.getContext("2d").getImageData(Math.round(canvas.width / 5), 0, 1, canvas.height);
+    return data.some((red, i) => i % 4 === 0 && data[i + 3] > 200 && data[i + 2] - red > 100); // the blue line
+  });
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+// Replaces the list of routes with a generated one, and waits for its map.
+async function showTopology(page, pairs) {
+  const status = await (await fetch(UNHEALTHY + "/api/v1/status")).json();
+  await page.route(/\/api\/v1\/routes$/, (r) => r.fulfill({ json: routeList(pairs, status) }));
+  await page.reload();
+  await page.locator("table.routes tbody tr").nth(pairs.length - 1).waitFor();
+}
+
+for (const [name, pairs] of Object.entries(topologies)) {
+  await check("the map is readable with " + name, UNHEALTHY, "", async (page) => {
+    await showTopology(page, pairs);
+    const drawn = () =>
+      page.locator(".map .node, .map .label").evaluateAll((all) =>
+        all.map((e) => ({ name: e.querySelector("text").textContent, box: e.querySelector("rect").getBBox(), text: e.querySelector("text").getBBox() }))
+          .map(({ name, box, text }) => ({ name, x: box.x, y: box.y, right: box.x + box.width, bottom: box.y + box.height, overflow: text.width - box.width })),
+      );
+    const boxes = await drawn();
+    const size = await page.locator(".map").boundingBox();
+    for (const [i, a] of boxes.entries()) {
+      assert.ok(a.x >= 0 && a.y >= 0 && a.right <= size.width && a.bottom <= size.height && a.overflow <= 0, `${a.name} is cut off`);
+      for (const b of boxes.slice(0, i)) assert.ok(a.right <= b.x || b.right <= a.x || a.bottom <= b.y || b.bottom <= a.y, `${a.name} covers ${b.name}`);
+    }
+    assert.equal(await page.locator(".map .label:not(.good)").count(), await page.locator(".map .link:not(.good)").count(), "a problem has no label");
+    await page.setViewportSize(phone);
+    await fits(page);
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+  });
+}
+
 for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["groups", "groups"], ["group", "groups/shipping"], ["sync", "sync"], ["workers", "workers"], ["events", "events"]]) {
   await check("on a phone, dark: " + name, CLUSTER, hash, async (page) => {
     await page.locator(".panel").first().waitFor();
@@ -309,10 +430,12 @@ if (CAUSEWAY_PICTURES) await screenshots(CAUSEWAY_PICTURES);
 async function screenshots(directory) {
   const demo = process.env.CAUSEWAY_PICTURES_DEMO ?? DEMO; // a demo that has run long enough to have history
   for (const [name, site, hash, options] of [
-    ["overview", demo, "", {}],
-    ["overview-dark", demo, "", { colorScheme: "dark" }],
-    ["problems", UNHEALTHY, "", {}],
-    ["problems-phone", UNHEALTHY, "", { viewport: phone }],
+    ["overview", demo, "overview", {}],
+    ["overview-dark", demo, "overview", { colorScheme: "dark" }],
+    ["routes", UNHEALTHY, "", { pairs: topologies["4 routes"] }],
+    ["routes-dark", UNHEALTHY, "", { pairs: topologies["50 routes between 8 clusters"], colorScheme: "dark" }],
+    ["problems", UNHEALTHY, "overview", {}],
+    ["problems-phone", UNHEALTHY, "overview", { viewport: phone }],
     ["topics", UNHEALTHY, "topics", {}],
     ["topic", UNHEALTHY, "topics/topic-0001", {}],
     ["groups", UNHEALTHY, "groups", {}],
@@ -322,10 +445,11 @@ async function screenshots(directory) {
     ["events", UNHEALTHY, "events", {}],
   ]) {
     await check("screenshot: " + name, site, hash, async (page) => {
-      if (site === UNHEALTHY) await fakeHistory(page);
+      if (options.pairs) await showTopology(page, options.pairs);
+      else if (site === UNHEALTHY) await fakeHistory(page);
       await page.locator(".panel").first().waitFor();
       await page.waitForTimeout(4000); // let the charts load
-      await page.screenshot({ path: join(directory, name + ".png"), fullPage: true });
+      await page.screenshot({ path: join(directory, name + ".png"), fullPage: !options.pairs });
       await page.unrouteAll({ behavior: "ignoreErrors" });
     }, options);
   }

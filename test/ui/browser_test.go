@@ -23,8 +23,11 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func TestWebUIInBrowser(t *testing.T) {
 	path := testkit.Browser(t)
 	modified, unhealthy, remote := newFakeCluster(8, 6, true), newFakeCluster(8, 6, true), newFakeCluster(1, 1, false)
+	program := filepath.Join(t.TempDir(), "causeway")
+	require.NoError(t, testkit.Build(t.Context(), "causeway", program))
 	sites := map[string]string{
-		"DEMO":       demo(t),
+		"DEMO":       run(t, t.TempDir(), program, "demo", "--rate", "200"),
+		"ROUTES":     severalRoutes(t, program),
 		"CLUSTER":    serve(t, modified, "controller", leader{modified}, access{token: "s3cret"}),
 		"UNHEALTHY":  serve(t, unhealthy, "controller", leader{unhealthy}, access{}),
 		"STANDBY":    serve(t, newFakeCluster(0, 0, false), "controller", standby{serve(t, remote, "controller", leader{remote}, access{})}, access{}),
@@ -80,15 +83,12 @@ func BenchmarkTopicsOfALargeCluster(b *testing.B) {
 	}
 }
 
-// demo runs causeway demo until the test ends, and returns its base URL.
-func demo(t *testing.T) string {
+// run runs a command of the program causeway in dir until the test ends, and returns its base URL.
+func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
-	dir := t.TempDir()
-	program := filepath.Join(dir, "causeway")
-	require.NoError(t, testkit.Build(t.Context(), "causeway", program))
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
-	p := exec.CommandContext(t.Context(), program, "demo", "--rate", "200", "--listen", kafkad.Loopback(ports[0]))
+	p := exec.CommandContext(t.Context(), program, append(args, "--listen", kafkad.Loopback(ports[0]))...)
 	p.Dir, p.WaitDelay = dir, 30*time.Second
 	p.Cancel = func() error { return p.Process.Signal(os.Interrupt) } // SIGINT lets the demo delete its data directory
 	require.NoError(t, p.Start())

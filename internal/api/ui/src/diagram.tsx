@@ -1,20 +1,14 @@
 // A diagram of the route: source, workers and target, with the current throughput.
 import type { JSX } from "preact";
-import { type Status, type Worker } from "./api";
+import { type RouteInfo, type Status, type Worker } from "./api";
 import { bytesPerSecond, count, perSecond, plural, records } from "./format";
 import { Badge } from "./components";
 
 const maxWorkers = 6;
 
-/** Returns the source and target cluster names from a route name of the form @source@target@id. */
-export function clusters(name: string): [string, string] {
-  const [, source = "source", target = "target"] = name.split("@");
-  return [source, target];
-}
-
-export function RouteDiagram({ status, workers }: { status: Status; workers: Worker[] }): JSX.Element {
+export function RouteDiagram({ status, info, workers }: { status: Status; info: RouteInfo | undefined; workers: Worker[] }): JSX.Element {
   const { route } = status;
-  const [source, target] = clusters(route.name);
+  const { source, target } = info ?? { source: "source", target: "target" };
   const live = workers.filter((w) => w.state !== "gone");
   const flow = `${perSecond(route.records_per_second)}, ${bytesPerSecond(route.bytes_per_second)}`;
   return (

@@ -41,7 +41,7 @@ export function statusHealth({ route }: Status): Health {
   return { level: "good", text: `Healthy: ${plural(total, "partition")}.` };
 }
 
-/** Is like statusHealth, but also covers a route whose status is unavailable. */
+/** Returns the health of a route, even if its status is unavailable. */
 export function routeHealth(info: RouteInfo): Health {
   if (info.state === "failed") return { level: "bad", text: `The route failed to start${because(info.reason)}.`, alert: "CausewayRouteFailed" };
   if (info.status) return statusHealth(info.status);

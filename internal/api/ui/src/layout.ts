@@ -21,7 +21,7 @@ const gap = 4;
 export function placeClusters(names: string[], hub: string | undefined, available: number): { width: number; height: number; boxes: Map<string, Box> } {
   const ring = names.filter((name) => name !== hub);
   const n = ring.length;
-  const boxWidth = Math.min(200, Math.max(84, 20 + 8.5 * Math.max(...names.map((name) => name.length))));
+  const boxWidth = Math.min(230, Math.max(84, 34 + 9.3 * Math.max(...names.map((name) => name.length))));
   const boxHeight = n > maxRing ? 26 : 44;
   const perSide = Math.ceil(n / 2);
   const width = Math.max(Math.min(available, n <= 2 ? 720 : 1100), n <= 4 ? 2 * boxWidth + 150 : 4 * boxWidth + 320);

@@ -101,7 +101,7 @@ function Page(): JSX.Element {
               </Panel>
             )}
             {!allRoutes && view === "config" && (route !== "" || routes.error) && <Config key={route} status={status} />}
-            {!allRoutes && view !== "config" && (status ? <View key={route} status={status} loc={loc} /> : !error && <Placeholder error={undefined} />)}
+            {!allRoutes && view !== "config" && (status ? <View key={route} status={status} info={info} loc={loc} /> : !error && <Placeholder error={undefined} />)}
           </>
         )}
       </main>
@@ -133,11 +133,11 @@ function healthOfOne(info: RouteInfo | undefined, { data, error, since }: Return
   return data ? statusHealth(data) : { level: "pending", text: "Loading…" };
 }
 
-function View({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
+function View({ status, info, loc }: { status: Status; info: RouteInfo | undefined; loc: ViewLocation }): JSX.Element {
   const workers = useWorkers(status);
   const events = useEvents();
   const [view = "", name] = loc.path;
-  if (view === "" || view === "overview") return <Overview status={status} events={events} workers={workers.data ?? []} />;
+  if (view === "" || view === "overview") return <Overview status={status} info={info} events={events} workers={workers.data ?? []} />;
   if (view === "topics" && name !== undefined) return <Topic key={name} name={name} status={status} workers={workers.data ?? []} loc={loc} />;
   if (view === "topics") return <Topics status={status} loc={loc} />;
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;

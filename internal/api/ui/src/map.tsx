@@ -60,7 +60,7 @@ export function RouteMap({ list }: { list: RouteList }): JSX.Element {
     const twoWay = links.some((l) => l.source === link.target && l.target === link.source);
     const curve = connect(boxes.get(link.source)!, boxes.get(link.target)!, twoWay ? (links.length > maxLabeled ? 10 : 20) : 0);
     const level = link.routes[0]!.level;
-    const label = level === "good" && links.length > maxLabeled ? undefined : placeLabel(curve, 16 + 7.4 * labelOf(link).length, taken, width);
+    const label = level === "good" && links.length > maxLabeled ? undefined : placeLabel(curve, 22 + 7.6 * labelOf(link).length, taken, width);
     if (label) taken.push(label);
     return { link, level, label, ...arrowPaths(curve) };
   });

@@ -1,7 +1,7 @@
 // The overview: current problems first, then the route's totals, charts and recent events.
 import type { JSX } from "preact";
 import { ActionButton } from "./dialog";
-import { type MirrorEvent, type List, type Partition, type Status, type Topic, type Worker } from "./api";
+import { type MirrorEvent, type List, type Partition, type RouteInfo, type Status, type Topic, type Worker } from "./api";
 import { Chart } from "./chart";
 import { capabilities, retryPartition } from "./actions";
 import { bytes, bytesPerSecond, count, duration, perSecond, plural, records, recoveryPoint } from "./format";
@@ -10,13 +10,20 @@ import { Badge, EventLine, Stat, Placeholder, Panel, StateBar, attentionStates }
 import { RouteDiagram } from "./diagram";
 import { RunbookLink, alertOfState } from "./runbook";
 
-export function Overview({ status, events, workers }: { status: Status; events: PollResult<MirrorEvent[]>; workers: Worker[] }): JSX.Element {
+interface Props {
+  status: Status;
+  info: RouteInfo | undefined;
+  events: PollResult<MirrorEvent[]>;
+  workers: Worker[];
+}
+
+export function Overview({ status, info, events, workers }: Props): JSX.Element {
   const { route } = status;
   return (
     <>
       <Problems status={status} />
       <Panel title="Route" id="route">
-        <RouteDiagram status={status} workers={workers} />
+        <RouteDiagram status={status} info={info} workers={workers} />
         <dl class="stats">
           <Stat name="Lag" value={records(route.lag_records)} />
           <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} note="age of the oldest missing record" />

@@ -1,0 +1,51 @@
+package ui_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/docs"
+	embedded "github.com/causeway-mirror/causeway/internal/cli/demo"
+)
+
+// severalRoutes runs a standalone mirror with two routes between three clusters, and returns its base URL. Its token is
+// s3cret. A route with the name "broken" fails to start, because a file is in place of its state directory.
+func severalRoutes(t *testing.T, program string) string {
+	t.Helper()
+	dir, text := t.TempDir(), "clusters:\n"
+	for name, topic := range map[string]string{"sjc1": "orders", "dca1": "replies", "fra1": "audit"} {
+		c, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.SeedTopics(2, topic))
+		require.NoError(t, err)
+		t.Cleanup(c.Close)
+		text += fmt.Sprintf("  %s: {bootstrap: [%q]}\n", name, c.ListenAddrs()[0])
+	}
+	text += `routes:
+  - {name: sjc1-dca1, source: sjc1, target: dca1, topics: {include: [orders]}}
+  - {name: dca1-sjc1, source: dca1, target: sjc1, topics: {include: [replies]}}
+offsets: {dir: state}
+server: {auth: {token_file: token}}
+`
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "state", "routes"), 0o700))
+	for name, content := range map[string]string{"causeway.yaml": text, "token": "s3cret", "state/routes/broken": ""} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	return run(t, dir, program, "standalone", "--config", "causeway.yaml")
+}
+
+func TestEveryRunbookLinkHasAnEntry(t *testing.T) {
+	t.Parallel()
+	bundle, err := os.ReadFile(filepath.Join("..", "..", "internal", "api", "web", "app.js"))
+	require.NoError(t, err)
+	alerts := regexp.MustCompile(`\bCauseway[A-Z]\w+`).FindAllString(string(bundle), -1)
+	require.NotEmpty(t, alerts)
+	entries := regexp.MustCompile(`(?m)^## \w+$`).FindAllString(docs.Runbook, -1)
+	for _, alert := range alerts {
+		require.Contains(t, entries, "## "+alert)
+	}
+}
