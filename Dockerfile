@@ -53,6 +53,6 @@ USER 65532:65532
 EXPOSE 8080
 # This checks liveness, not readiness: a mirror that is waiting for Kafka must not be restarted.
 # Set CAUSEWAY_API if the API uses another port or TLS.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/usr/local/bin/causeway", "status"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/usr/local/bin/causeway", "routes", "list"]
 ENTRYPOINT ["/usr/local/bin/causeway"]
 CMD ["demo", "--listen", ":8080"]

@@ -13,7 +13,7 @@ func (r *Route) Problem() string {
 	if r.Paused && r.State == StatePaused {
 		return "paused by an operator"
 	}
-	if r.State != StateMirroring && r.State != "promoted" {
+	if r.State != StateMirroring && r.State != StatePromoted {
 		return withReason(r.State, r.Reason)
 	}
 	var problems []string

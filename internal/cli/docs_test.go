@@ -23,6 +23,7 @@ import (
 var documents = []string{
 	"README.md", "docs/cli.md", "docs/events.md", "docs/api.md", "docs/cluster.md", "docs/gateway.md", "docs/migrate-from-ureplicator.md", "docs/migrate-from-mirrormaker2.md",
 	"docs/acl-sync.md", "docs/topic-configs.md", "docs/run.md", "docs/migrate-state.md",
+	"docs/routes.md",
 	"docs/operations.md", "docs/runbook.md", "docs/troubleshooting.md", "docs/comparison.md", "docs/concepts.md", "docs/deploy.md", "docs/guarantees.md",
 	"docs/metrics.md", "docs/performance.md", "docs/security.md", "docs/configuration.md", "docs/guarantee-tests.md", "CONTRIBUTING.md", "SECURITY.md",
 }

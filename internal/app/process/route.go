@@ -32,6 +32,8 @@ type Route struct {
 	// Overlaps returns, by source topic, another route of the deployment that selects the topic and gives it the same
 	// target topic. The argument maps source topics to target topics. Overlaps is nil if there are no other routes.
 	Overlaps func(targets map[string]string) map[string]string
+	// HideConfig keeps the API from showing the configuration, because it holds only a part of uReplicator's options.
+	HideConfig bool
 
 	process *Process
 	name    route.Route
@@ -76,7 +78,9 @@ func (r *Route) LoadHandler(f *config.File) (err error) {
 // Serve builds the route's API server. It adds the logger, the identity, the events and the registry to deps.
 func (r *Route) Serve(deps api.Deps) {
 	deps.Log, deps.Events, deps.Registry, deps.Identity = r.Log.Named("api"), r.History, r.Registry, r.process.identity(r.name)
-	deps.Config = func() any { return r.file.Load() }
+	if !r.HideConfig {
+		deps.Config = func() any { return r.file.Load() }
+	}
 	r.mirror, r.server = deps.Mirror, r.process.server.ForRoute(deps)
 	r.Go(r.server.Sample)
 }

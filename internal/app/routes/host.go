@@ -263,6 +263,7 @@ func (h *Host) buildLocked(ctx context.Context, entry control.RouteEntry) *slot 
 	var err error
 	if s.file, err = h.file.ForRoute(&entry.RouteSpec); err == nil {
 		s.scope, s.label = h.process.NewRoute(s.file), s.file.RouteName().String()
+		s.scope.HideConfig = h.cfg.Catalog == nil
 		s.scope.Overlaps = func(targets map[string]string) map[string]string { return h.overlaps(entry.Name, targets) }
 		if s.Instance, err = h.cfg.Build(context.WithoutCancel(ctx), s.scope, s.file); err != nil {
 			err = errors.Join(err, s.scope.Close())
