@@ -133,7 +133,7 @@ func (r release) helm(verb string, args ...string) string {
 // logState prints the pods, their logs and the warnings of the namespace.
 func (r release) logState() {
 	for _, args := range []string{
-		"get pods --output=wide", "get events --field-selector=type=Warning",
+		"get pods --output=wide", "get events --field-selector=type=Warning,reason!=MissingClusterDNS",
 		"logs --selector=app.kubernetes.io/instance=mirror --prefix --tail=40 --ignore-errors",
 	} {
 		out, err := try(context.WithoutCancel(r.t.Context()), "", r.line("kubectl", strings.Fields(args)...)...)

@@ -165,7 +165,11 @@ kind: PersistentVolume
 metadata: {name: state}
 spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: ` + volume + `}}`)
 	r.helm("install")
-	f.pauseDuring("the deletion of the pod", func() { r.kubectl("delete", "pod", "mirror-causeway-standalone-0") })
+	r.awaitPods(1)
+	f.pauseDuring("the upgrade", func() {
+		r.helm("upgrade", "--set=config.worker.streams=2")
+		r.awaitPods(1)
+	})
 	f.requireExactCopy()
 }
 

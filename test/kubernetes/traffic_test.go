@@ -31,6 +31,7 @@ type traffic struct {
 	mu      sync.Mutex
 	arrived [partitions]time.Time // when the last record of each partition arrived
 	longest time.Duration         // the longest time between two records of a partition since the last measurement began
+	ended   time.Time             // when that pause ended
 }
 
 func startTraffic(t *testing.T, source, target *kafkatest.Cluster, topic string) *traffic {
@@ -63,8 +64,8 @@ func (f *traffic) record(r *kgo.Record) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
-	if last := f.arrived[r.Partition]; !last.IsZero() {
-		f.longest = max(f.longest, now.Sub(last))
+	if last := f.arrived[r.Partition]; !last.IsZero() && now.Sub(last) > f.longest {
+		f.longest, f.ended = now.Sub(last), now
 	}
 	f.arrived[r.Partition] = now
 }
@@ -97,7 +98,8 @@ func (f *traffic) pauseDuring(name string, action func()) time.Duration {
 	f.awaitFlow()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.t.Logf("%s took %s; longest pause of a partition: %s", name, time.Since(began).Round(time.Second), f.longest.Round(time.Millisecond))
+	f.t.Logf("%s took %s; longest pause of a partition: %s, until %s",
+		name, time.Since(began).Round(time.Second), f.longest.Round(time.Millisecond), f.ended.UTC().Format("15:04:05.000"))
 	return f.longest
 }
 
