@@ -109,10 +109,12 @@ func TestChartCommandsMirrorRecords(t *testing.T) {
 	require.NotRegexp(t, `(?m)^(warning|error) `, single.localHost(t, alone, "check-0", only...).run(t, single.commands["check"]))
 	start(t, "standalone", single.localHost(t, alone, "standalone-0", only...).command(t, single.commands["standalone"])...)
 
-	deployment, onKafka := newRenderedChart(t, "run"), newLab(t, "charted-run")
-	deployment.localHost(t, onKafka, "check-0").run(t, deployment.commands["check"])
-	start(t, "run", deployment.localHost(t, onKafka, "run-0").command(t, deployment.commands["run"])...)
-	onKafka.requireMirrored(t)
+	for _, values := range []string{"run", "routes"} {
+		deployment, onKafka := newRenderedChart(t, values), newLab(t, "charted-"+values)
+		deployment.localHost(t, onKafka, "check-0").run(t, deployment.commands["check"])
+		start(t, values, deployment.localHost(t, onKafka, "run-0").command(t, deployment.commands["run"])...)
+		onKafka.requireMirrored(t)
+	}
 	together.requireMirrored(t)
 	alone.requireMirrored(t)
 }

@@ -76,7 +76,7 @@ func (r release) requireUnsafeUpgradesAreRejected() {
 	before := r.get("deployments", generation)
 	for setting, want := range map[string]string{
 		"config.route.topics.exlude={a}": "exlude",
-		"config.coordination.name=other": "from kafka/target/run-mirror to kafka/target/other",
+		"config.coordination.name=other": "from kafka/dca1/run-mirror to kafka/dca1/other",
 		"mode=standalone":                "stateMovedTo=volume/mirror-causeway",
 	} {
 		_, err := r.tryHelm("upgrade", "--no-hooks", "--set="+setting)

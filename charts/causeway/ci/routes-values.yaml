@@ -1,6 +1,15 @@
-# Several routes on one pool of pods.
+# Several routes on one pool of pods. See docs/routes.md.
 config:
-  route:
-    source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
-    target: {name: dca1, bootstrap: ["kafka-b:9092"]}
-    topics: {include: ["orders"]}
+  clusters:
+    sjc1: {bootstrap: ["kafka-a:9092"]}
+    dca1: {bootstrap: ["kafka-b:9092"]}
+  routes:
+    - name: sjc1-dca1
+      source: sjc1
+      target: dca1
+      topics:
+        include:
+          - orders
+      on: {oversized: dead-letter}
+    - {name: dca1-sjc1, source: dca1, target: sjc1, topics: {include: [returns]}}
+  coordination: {kafka: {cluster: dca1}} # the cluster that holds the state of all routes

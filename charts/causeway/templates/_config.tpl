@@ -58,6 +58,25 @@
 {{- fail "config.route.topics.include: must list the topics to mirror, because nothing is mirrored by default" -}}
 {{- end -}}
 {{- end -}}
+{{- $clusters := $config.clusters | default dict | keys -}}
+{{- with $config.route -}}
+{{- $clusters = concat $clusters (list (.source.name | default "source") (.target.name | default "target")) -}}
+{{- end -}}
+{{- $known := printf "must be the name of a cluster: %s" (sortAlpha $clusters | join ", ") -}}
+{{- range $i, $route := $config.routes -}}
+{{- range $side := list "source" "target" -}}
+{{- if not (has (get $route $side) $clusters) -}}
+{{- fail (printf "config.routes[%d].%s %q: %s" $i $side (get $route $side) $known) -}}
+{{- end -}}
+{{- end -}}
+{{- if and (not (.topics).include) (ne $.Values.mode "cluster") -}}
+{{- fail (printf "config.routes[%d].topics.include: must list the topics to mirror" $i) -}}
+{{- end -}}
+{{- end -}}
+{{- $state := (($config.coordination).kafka).cluster | default "" -}}
+{{- if and $clusters (not $config.route) (eq .Values.mode "run") (not (has $state $clusters)) -}}
+{{- fail (printf "config.coordination.kafka.cluster %q: %s; that cluster holds the state of all routes" $state $known) -}}
+{{- end -}}
 {{- $spill := (($config.worker).spill).max_bytes | default 0 | toString -}}
 {{- if not (or (regexMatch "^0+ *[A-Za-z]*$" $spill) .Values.worker.storage.size (eq .Values.mode "standalone")) -}}
 {{- fail "config.worker.spill.max_bytes: needs a volume, because the root file system is read-only; set worker.storage.size to more than max_bytes" -}}
@@ -122,7 +141,11 @@ volume/{{ include "causeway.fullname" . }}
 {{- else -}}
 {{- $config := include "causeway.config" . | fromYaml -}}
 {{- if eq .Values.mode "run" -}}
-kafka/{{ ($config.coordination.kafka).cluster | default "target" }}/{{ $config.coordination.name }}
+{{- $cluster := ($config.coordination.kafka).cluster | default "target" -}}
+{{- if has $cluster (list "source" "target") -}}
+{{- $cluster = dig "route" $cluster "name" $cluster $config -}}
+{{- end -}}
+kafka/{{ $cluster }}/{{ $config.coordination.name }}
 {{- else -}}
 zookeeper/{{ $config.coordination.cluster }}{{ with ($config.offsets).group }}/{{ . }}{{ end }}
 {{- end -}}

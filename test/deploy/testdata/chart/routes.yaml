@@ -50,23 +50,35 @@ spec:
         app.kubernetes.io/component: run
       annotations:
         causeway.io/config: |
+          clusters:
+            dca1:
+              bootstrap:
+              - kafka-b:9092
+            sjc1:
+              bootstrap:
+              - kafka-a:9092
           coordination:
             backend: kafka
+            kafka:
+              cluster: dca1
             name: mirrors-mirror
           log:
             format: json
-          route:
-            source:
-              bootstrap:
-              - kafka-a:9092
-              name: sjc1
-            target:
-              bootstrap:
-              - kafka-b:9092
-              name: dca1
+          routes:
+          - name: sjc1-dca1
+            "on":
+              oversized: dead-letter
+            source: sjc1
+            target: dca1
             topics:
               include:
               - orders
+          - name: dca1-sjc1
+            source: dca1
+            target: sjc1
+            topics:
+              include:
+              - returns
           server:
             advertise: ${POD_IP}
             auth:
@@ -202,7 +214,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 data:
-  location: "kafka/target/mirrors-mirror"
+  location: "kafka/dca1/mirrors-mirror"
 ---
 # Source: causeway/templates/tests/check.yaml
 apiVersion: v1
@@ -220,23 +232,35 @@ metadata:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
     causeway.io/config: |
+      clusters:
+        dca1:
+          bootstrap:
+          - kafka-b:9092
+        sjc1:
+          bootstrap:
+          - kafka-a:9092
       coordination:
         backend: kafka
+        kafka:
+          cluster: dca1
         name: mirrors-mirror
       log:
         format: json
-      route:
-        source:
-          bootstrap:
-          - kafka-a:9092
-          name: sjc1
-        target:
-          bootstrap:
-          - kafka-b:9092
-          name: dca1
+      routes:
+      - name: sjc1-dca1
+        "on":
+          oversized: dead-letter
+        source: sjc1
+        target: dca1
         topics:
           include:
           - orders
+      - name: dca1-sjc1
+        source: dca1
+        target: sjc1
+        topics:
+          include:
+          - returns
       server:
         advertise: ${POD_IP}
         auth:

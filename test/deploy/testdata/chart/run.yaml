@@ -202,7 +202,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 data:
-  location: "kafka/target/mirrors-mirror"
+  location: "kafka/dca1/mirrors-mirror"
 ---
 # Source: causeway/templates/tests/check.yaml
 apiVersion: v1
