@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -35,6 +36,7 @@ current-context: test
 `)
 	for name, value := range map[string]string{
 		"KUBECONFIG": kubeconfig, "KUBECACHEDIR": dir, "HELM_CACHE_HOME": dir, "HELM_CONFIG_HOME": dir, "HELM_DATA_HOME": dir,
+		"ETCD_UNSUPPORTED_ARCH": runtime.GOARCH, // without it, etcd 3.4 does not start on Arm
 	} {
 		require.NoError(t, os.Setenv(name, value)) //nolint:usetesting // t.Setenv forbids parallel subtests, and this binary runs only one test
 	}

@@ -8,6 +8,10 @@
 // and Debian's buildah, containerd, crun and containernetworking-plugins. If a tool or a privilege is missing, the test
 // is skipped with a warning. Set CAUSEWAY_REQUIRE_KUBERNETES=1 to make it fail instead.
 //
+// This command runs the long test, and prints the longest pause of a partition in each step:
+//
+//	CAUSEWAY_LONG=1 go test -v -count=1 -timeout 30m -run RealPods ./test/kubernetes
+//
 // There is no kube-proxy, no DNS and no cgroup, so Service addresses, network policies and resource limits have no
 // effect.
 package kubernetes
