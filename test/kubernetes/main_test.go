@@ -77,7 +77,7 @@ func inNamespaces(t *testing.T, body func()) {
 		skipOnError(t, fmt.Errorf("cannot create namespaces: %w: %s", err, strings.Join(strings.Fields(string(out)), " ")))
 	}
 	// This process removes the files, because the mounts on them exist until the namespaces end. The path is short,
-	// because it must have room for the names of sockets.
+	// because the path of a socket has a length limit.
 	dir, err := os.MkdirTemp("", "k8s") //nolint:usetesting // see above
 	require.NoError(t, err)
 	defer func() { require.NoError(t, os.RemoveAll(dir)) }()
