@@ -123,6 +123,10 @@ const (
 	maxLinger    = 500 * time.Millisecond // a fetcher treats a partition as idle after one second without data
 	gatherShare  = 10                     // the producer waits 1/gatherShare of Linger for the responses of all fetchers
 
+	// routeOverhead is the memory that each additional route needs besides its buffers: connections, goroutines, metrics
+	// and events.
+	routeOverhead = 1 << 20
+
 	atLeastOnceCommitInterval = 250 * time.Millisecond
 
 	minLaneBytes    = 2 << 20 // a partition's buffer must fit the data of one whole fetch
@@ -204,8 +208,16 @@ func ParseStart(start string) (int64, error) {
 	return max(t.UnixMilli(), 0), nil // negative timestamps have special meanings
 }
 
+// BufferBytes returns how much of a process's memory limit holds record batches if the process has a number of routes.
+func BufferBytes(memoryBytes int64, routes int) int64 {
+	return int64(float64(memoryBytes-int64(routes-1)*routeOverhead) * bufferShare)
+}
+
+// IdleBytes returns how much of a process's memory limit may hold idle buffers, which are kept for reuse.
+func IdleBytes(memoryBytes int64) int64 { return BufferBytes(memoryBytes, 1) / idleShare }
+
 func (c Config) readCommitted() bool { return c.Isolation == ReadCommitted }
-func (c Config) bufferBytes() int64  { return int64(float64(c.MemoryBytes) * bufferShare) }
+func (c Config) bufferBytes() int64  { return BufferBytes(c.MemoryBytes, 1) }
 func (c Config) spills() bool        { return c.Spill.MaxBytes > 0 && c.Spill.Limits.OverflowCapacity > 0 }
 
 func (c Config) ownership(topic string) takeover.Ownership {

@@ -44,6 +44,10 @@ type Deps struct {
 	Events         *events.Log
 	Handler        *handler.Handler
 	Admit          AdmitFunc // nil admits every topic
+	// Buffers and SpillSpace are the route's shares of the limits of a process with several routes. If they are nil, the
+	// route has Config.MemoryBytes and Config.Spill.MaxBytes to itself.
+	Buffers    *slab.Pool
+	SpillSpace *slab.Budget
 }
 
 // AdmitFunc decides which topics may start, before their target topics are created or written to. Its arguments are the
@@ -130,7 +134,9 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 
 func (c *Connector) buildDataPath() {
 	log, registerer, label := c.deps.Log, c.deps.Registerer, c.deps.Route.String()
-	c.pool = slab.NewPool(slab.NewBudget(c.cfg.bufferBytes()), c.cfg.bufferBytes()/idleShare)
+	if c.pool = c.deps.Buffers; c.pool == nil {
+		c.pool = slab.NewPool(slab.NewBudget(c.cfg.bufferBytes()), IdleBytes(c.cfg.MemoryBytes))
+	}
 	c.waits = purgatory.New[string]("positions", label, registerer)
 	c.mirror = mirror.New(c.cfg.mirror(), mirror.Deps{
 		Saver: c.deps.Store, Events: c.deps.Events, Pool: c.pool, Log: log.Named("mirror"), Registerer: registerer, Route: label,

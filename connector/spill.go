@@ -18,7 +18,8 @@ func (c *Connector) openSpill() error {
 		return nil
 	}
 	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: c.cfg.Timers.SpillRetryInterval}, spill.Deps{
-		Events: c.deps.Events, Pool: c.pool, Log: c.deps.Log.Named("spool"), Registerer: c.deps.Registerer, Route: c.deps.Route.String(),
+		Events: c.deps.Events, Pool: c.pool, Space: c.deps.SpillSpace, Log: c.deps.Log.Named("spool"),
+		Registerer: c.deps.Registerer, Route: c.deps.Route.String(),
 	})
 	c.mu.Lock() // Status may be called before Run
 	defer c.mu.Unlock()

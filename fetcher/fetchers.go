@@ -3,6 +3,7 @@ package fetcher
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -31,6 +32,7 @@ type Fetchers struct {
 	health  health
 	created time.Time      // the Linger intervals of all fetchers are counted from this time
 	wg      sync.WaitGroup // all goroutines that Run starts
+	running atomic.Int64   // number of fetchers, over all brokers
 
 	mu      sync.RWMutex
 	members map[route.Partition]*member

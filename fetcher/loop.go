@@ -43,6 +43,9 @@ type loop struct {
 	gone     []*slot // partitions to remove from the fetch session
 	session  session
 	hotLimit int64 // size limit of the next fetch in bytes; for idle partitions, it is below ColdBytes only while a quota applies
+	// batchBytes is the mean size of the batches in the last response with data. The next fetch reserves that much even if
+	// memory is short, because a broker returns the first batch whatever its size (KIP-74).
+	batchBytes int64
 
 	lastData time.Time // time of the last response with data for any partition
 	progress progress  // of the last response
@@ -61,7 +64,7 @@ func newLoop(p *pair, hot bool) *loop {
 		backoff:  newBackoff(p.f.cfg.RetryMax),
 		slots:    make(map[route.Partition]*slot),
 		session:  newSession(),
-		hotLimit: initialHotBytes,
+		hotLimit: min(initialHotBytes, p.f.pollBytes()),
 	}
 }
 
@@ -332,16 +335,15 @@ func (l *loop) limit(x route.LogOffsets) route.Offset {
 
 // fetch sends one request and handles its response.
 func (l *loop) fetch(ctx context.Context) {
-	budget := l.f.deps.Pool.Budget()
-	maxBytes, wait := min(int64(l.f.cfg.ColdBytes), l.hotLimit), l.f.cfg.ColdWait
+	maxBytes, wait := min(int64(l.f.cfg.ColdBytes), l.hotLimit, l.f.pollBytes()), l.f.cfg.ColdWait
 	if l.hot {
 		maxBytes, wait = l.hotBytes(), l.f.cfg.HotIdleWait
 		if l.active < len(l.slots) {
 			wait = l.f.cfg.HotWait
 		}
 	}
-	maxBytes = min(maxBytes, budget.Max()/4) // one pending fetch must not reserve the whole memory budget
-	if budget.Reserve(ctx, maxBytes) != nil {
+	maxBytes, err := l.f.deps.Pool.Budget().ReserveUpTo(ctx, maxBytes, l.batchBytes)
+	if err != nil {
 		return // ctx has ended
 	}
 	req := l.request(int32(maxBytes), wait)
@@ -385,6 +387,9 @@ func (l *loop) resize(s *slab.Slab, throttled bool) {
 	if s == nil {
 		return
 	}
+	if l.progress.batches > 0 {
+		l.batchBytes = int64(len(s.Bytes()) / l.progress.batches)
+	}
 	most := max(l.f.deps.Pool.Budget().Max()/budgetPerBatch, 1)
 	switch n, batches := int64(len(s.Bytes())), int64(l.progress.batches); {
 	case throttled:
@@ -394,6 +399,6 @@ func (l *loop) resize(s *slab.Slab, throttled bool) {
 	case n >= l.hotLimit/2:
 		l.hotLimit = min(2*l.hotLimit, int64(l.f.cfg.MaxBytes))
 	case n < l.hotLimit/8:
-		l.hotLimit = max(l.hotLimit/2, min(minHotBytes, l.hotLimit))
+		l.hotLimit = max(l.hotLimit/2, min(minHotBytes, l.f.pollBytes(), l.hotLimit))
 	}
 }

@@ -27,7 +27,11 @@ func newPair(f *Fetchers, broker int32) *pair {
 // start runs both fetch loops until ctx ends or p.cancel is called. Fetchers.Run waits for them.
 func (p *pair) start(ctx context.Context) {
 	ctx, p.cancel = context.WithCancel(ctx)
-	p.f.wg.Go(func() { p.hot.run(ctx) })
+	p.f.running.Add(1)
+	p.f.wg.Go(func() {
+		defer p.f.running.Add(-1)
+		p.hot.run(ctx)
+	})
 	p.f.wg.Go(func() { p.cold.run(ctx) })
 }
 

@@ -132,6 +132,7 @@ func (l *Lane) countOverGapLocked(lost int64) {
 	l.checkpointMovedLocked()
 	l.resetLocked()
 	l.stream.urgent.Store(true)
+	l.stream.startTicking()
 }
 
 // checkEpochStartLocked warns about possible duplicates after an epoch bump. It emits an event if the first batch of

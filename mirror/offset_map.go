@@ -159,7 +159,8 @@ func (l *Lane) thinMapLocked(slack int) {
 		t.large = true
 		l.stream.largeMaps.Add(1)
 	}
-	share := mapBudget / max(1, int(l.stream.largeMaps.Load()))
+	total := min(mapBudget, int(l.stream.deps.Pool.Budget().Guaranteed())) // less in a process with many routes
+	share := total / max(1, int(l.stream.largeMaps.Load()))
 	t.placed.Thin(slack * min(max(share, offsets.MinMapBytes), offsets.MaxMapBytes))
 }
 

@@ -189,6 +189,7 @@ func (l *Lane) updateLimiters(limits *limits) {
 	l.mu.Lock()
 	l.limiters = all
 	l.mu.Unlock()
+	l.stream.startTicking()
 	l.recheckCapacity()
 }
 

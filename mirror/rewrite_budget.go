@@ -20,14 +20,14 @@ const (
 )
 
 // outputBudget tracks the memory of the re-encoded batches of all partitions. That memory is also charged to the
-// worker's memory budget, so fetching pauses while those batches fill it.
+// route's memory budget, so fetching pauses while those batches fill it.
 type outputBudget struct {
 	buffers, rewritten *slab.Budget
 	streams            int64
 }
 
 func newOutputBudget(buffers *slab.Budget, streams int) outputBudget {
-	return outputBudget{buffers: buffers, rewritten: buffers.Part(buffers.Max() / overdraftDivisor), streams: int64(streams)}
+	return outputBudget{buffers: buffers, rewritten: buffers.Part(), streams: int64(streams)}
 }
 
 // allowance returns how many bytes of output may be re-encoded next for a partition whose prepared batches use
@@ -36,8 +36,9 @@ func newOutputBudget(buffers *slab.Budget, streams int) outputBudget {
 // To avoid a deadlock, a partition waits only for the memory of prepared batches, which is freed when the target
 // acknowledges them. It never waits for the memory of fetched input, because only re-encoding frees that input.
 func (o outputBudget) allowance(laneBytes int64) int {
-	overdraft := o.rewritten.Max()
-	if laneBytes >= o.buffers.Max()/laneOutputDivisor || o.rewritten.Used() > overdraft && o.buffers.Used() > o.buffers.Max()+overdraft {
+	size := o.buffers.Max()
+	overdraft := size / overdraftDivisor
+	if laneBytes >= size/laneOutputDivisor || o.rewritten.Used() > overdraft && o.buffers.Used() > size+overdraft {
 		return 0
 	}
 	// Each stream gets an equal share of the memory, because all streams may be re-encoding at the same time.
@@ -56,6 +57,7 @@ func (l *Lane) postponeLocked(rest []entry) {
 	l.in.entries = slices.Insert(l.in.entries, 0, rest...)
 	l.activateLocked()
 	l.stream.postponed.Store(true)
+	l.stream.startTicking()
 }
 
 // resumeRewrite schedules the batches whose re-encoding was postponed for lack of memory.

@@ -71,7 +71,7 @@ func New(cfg Config, deps Deps) *Mirror {
 		s := &Stream{
 			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
 			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{}, commitNow: make(chan chan<- struct{}), largeMaps: largeMaps,
-			leaseDue: make(chan struct{}, 1),
+			leaseDue: make(chan struct{}, 1), tickDue: make(chan struct{}, 1),
 		}
 		s.preparer.output = output
 		m.streams = append(m.streams, s)
@@ -196,6 +196,8 @@ type Stream struct {
 	largeMaps *atomic.Int32
 	// leaseDue starts a commit before the next tick, to renew the lease of a lane.
 	leaseDue chan struct{}
+	// tickDue ends the long sleep of a stream that had no periodic work (see startTicking).
+	tickDue chan struct{}
 	// postponed is set when a partition has stopped re-encoding batches until memory is free.
 	postponed atomic.Bool
 	// commitNow receives requests for an immediate commit. Each is a buffered channel that gets a value afterwards.
@@ -259,21 +261,49 @@ func (s *Stream) loop(ctx context.Context) {
 // and resending an idle partition's last batch with acks=all.
 const tickInterval = 50 * time.Millisecond
 
+// startTicking makes the periodic work run within tickInterval. Call it after changing a condition of needsTicks.
+func (s *Stream) startTicking() {
+	select {
+	case s.tickDue <- struct{}{}:
+	default:
+	}
+}
+
+// needsTicks reports whether the stream has periodic work besides commits and retries. Without such work the stream
+// sleeps, because the ticks of many idle routes would add up to a noticeable part of a core.
+func (s *Stream) needsTicks() bool {
+	return s.cfg.AckWindow > 1 || s.postponed.Load() || s.urgent.Load() || s.limits.any.Load()
+}
+
+// sleep waits for the next tick, or for the time due if the stream needs no ticks. If a caller has requested a commit,
+// sleep returns the channel on which that caller waits.
+func (s *Stream) sleep(ctx context.Context, due time.Duration) (requester chan<- struct{}) {
+	wait, tickDue := due, s.tickDue
+	if due <= tickInterval || s.needsTicks() {
+		wait, tickDue = tickInterval, nil
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	case <-tickDue:
+		return s.sleep(ctx, 0) // lanes that need a commit at about the same time then share it
+	case requester = <-s.commitNow:
+		s.urgent.Store(true)
+	case <-s.leaseDue:
+		s.urgent.Store(true)
+	}
+	return requester
+}
+
 func (s *Stream) commitLoop(ctx context.Context) error {
-	tick := time.NewTicker(tickInterval)
-	defer tick.Stop()
 	next, retry := s.now().Add(s.cfg.CommitInterval), s.now().Add(s.cfg.RetryInterval)
 	unavailable := false
 	for {
-		var requester chan<- struct{}
-		select {
-		case <-ctx.Done():
+		requester := s.sleep(ctx, min(next.Sub(s.now()), retry.Sub(s.now())))
+		if requester == nil && ctx.Err() != nil {
 			return nil
-		case requester = <-s.commitNow:
-			s.urgent.Store(true)
-		case <-tick.C:
-		case <-s.leaseDue:
-			s.urgent.Store(true)
 		}
 		now := s.now()
 		if s.cfg.AckWindow > 1 {
@@ -285,7 +315,7 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 		if s.limits.any.Load() {
 			each(s.listActive(), (*Lane).recheckCapacity)
 		}
-		if now.After(retry) {
+		if !now.Before(retry) {
 			retry = now.Add(s.cfg.RetryInterval)
 			each(s.listActive(), (*Lane).retryOnTimer)
 		}

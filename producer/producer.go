@@ -281,9 +281,20 @@ func (p *Producer) inFlightRequests() map[int32]int {
 // watchEvery is the interval of the check for slow responses.
 const watchEvery = 100 * time.Millisecond
 
+// nextWatch returns the time until the next check for slow responses. An idle producer sleeps longer, because a request
+// that is sent in the meantime cannot be overdue before then.
+func (p *Producer) nextWatch() time.Duration {
+	for _, n := range p.inFlightRequests() {
+		if n > 0 {
+			return watchEvery
+		}
+	}
+	return max(watchEvery, min(p.cfg.Late, p.cfg.UnresponsiveAfter))
+}
+
 // control starts the senders of new connections, runs the lanes' producer state queries and checks for slow responses.
 func (p *Producer) control(ctx context.Context) {
-	watch := time.NewTicker(watchEvery)
+	watch := time.NewTimer(0)
 	defer watch.Stop()
 	due := time.NewTimer(time.Hour)
 	defer due.Stop()
@@ -294,6 +305,7 @@ func (p *Producer) control(ctx context.Context) {
 		case <-due.C:
 		case <-watch.C:
 			p.watch()
+			watch.Reset(p.nextWatch())
 			continue
 		case <-ctx.Done():
 			return

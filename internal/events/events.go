@@ -240,7 +240,7 @@ func (l *Log) appendLocked(e Event) Event {
 	l.nextID++
 	l.events = append(l.events, e)
 	if len(l.events) > l.keep {
-		l.events = append(l.events[:0:0], l.events[len(l.events)-l.keep:]...)
+		l.events = l.events[len(l.events)-l.keep:] // the dropped events are freed when append moves the slice
 	}
 	l.waits.Signal(e.Type)
 	l.waits.Signal(anyType)

@@ -2,38 +2,66 @@ package slab
 
 import (
 	"context"
-	"sync"
+	"slices"
 )
+
+// reservationDivisor: ReserveUpTo reserves at most 1/reservationDivisor of a budget, so that one pending request does
+// not block all others.
+const reservationDivisor = 4
 
 // Budget limits the total size of buffers. A caller reserves memory before it uses it, and waits if none is free. It is
 // safe for concurrent use.
 type Budget struct {
-	whole   *Budget // the parent budget, if this budget was created by Part
-	mu      sync.Mutex
-	max     int64
+	whole *Budget // the parent budget, if this budget was created by Part
+	limit *Limit  // its mutex guards the fields below
+
 	used    int64
-	waiters []waiter // in order of arrival, so that small reservations cannot starve a large one
+	left    bool
+	waiters []*reservation // in order of arrival, so that small reservations cannot starve a large one
 }
 
-type waiter struct {
-	n     int64
-	ready chan struct{}
+// reservation is a request for between least and most bytes.
+type reservation struct {
+	least, most int64
+	overdraw    bool  // the reservation is granted as soon as its first part fits
+	granted     int64 // set before ready is closed
+	ready       chan struct{}
 }
 
-// NewBudget returns a budget of maxBytes.
-func NewBudget(maxBytes int64) *Budget { return &Budget{max: maxBytes} }
+// NewBudget returns a budget of maxBytes that shares nothing with other budgets.
+func NewBudget(maxBytes int64) *Budget { return NewLimit(func(int) int64 { return maxBytes }).Join() }
 
-// Part returns a child budget that tracks a subset of the memory of b. Force and Return on the child also apply to b.
-// Reserve must not be called on the child.
-func (b *Budget) Part(maxBytes int64) *Budget { return &Budget{whole: b, max: maxBytes} }
+// Part returns a child budget that counts a subset of the memory of b. Force and Return on the child also apply to b.
+// The child has no size of its own, so only Force, Return and Used may be called on it.
+func (b *Budget) Part() *Budget {
+	part := NewBudget(0)
+	part.whole = b
+	return part
+}
 
-// Max returns the size of the budget in bytes.
-func (b *Budget) Max() int64 { return b.max }
+// Limit returns the Limit that the budget belongs to.
+func (b *Budget) Limit() *Limit { return b.limit }
 
-// Used returns the number of reserved bytes. It can exceed Max after Force or an oversized reservation.
+// Max returns the size of the budget in bytes. If the budget shares a Limit, the size depends on what the other budgets
+// use at the moment. It is never less than Guaranteed.
+func (b *Budget) Max() int64 {
+	b.limit.mu.Lock()
+	defer b.limit.mu.Unlock()
+	return b.maxLocked()
+}
+
+// Guaranteed returns the number of bytes that no other budget can borrow.
+func (b *Budget) Guaranteed() int64 {
+	b.limit.mu.Lock()
+	defer b.limit.mu.Unlock()
+	return b.limit.guaranteed
+}
+
+// Used returns the number of reserved bytes. It can exceed Max after Force or an oversized reservation, and after Max
+// has decreased.
 func (b *Budget) Used() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.limit.mu.Lock()
+	defer b.limit.mu.Unlock()
 	return b.used
 }
 
@@ -43,32 +71,74 @@ func (b *Budget) Used() int64 {
 // A reservation larger than the whole budget is granted when nothing else is reserved. Otherwise one huge batch would
 // block its partition forever.
 func (b *Budget) Reserve(ctx context.Context, n int64) error {
-	b.mu.Lock()
-	if len(b.waiters) == 0 && b.fitsLocked(n) {
-		b.used += n
-		b.mu.Unlock()
-		return nil
+	_, err := b.reserve(ctx, reservation{least: n, most: n})
+	return err
+}
+
+// ReserveUpTo is like Reserve, for a caller that can work with fewer than most bytes. It reserves at most a quarter of
+// the size that the budget has when the reservation is granted, and returns the number of reserved bytes.
+//
+// indivisible is the size of a unit that the caller expects to receive even if it asks for less, such as a record batch.
+// If that is more than a quarter of the budget, ReserveUpTo waits for the quarter and reserves the whole unit. The next
+// caller then waits, so the budget is exceeded by one unit and not by one unit for each caller.
+func (b *Budget) ReserveUpTo(ctx context.Context, most, indivisible int64) (int64, error) {
+	return b.reserve(ctx, reservation{least: min(indivisible, most), most: most, overdraw: true})
+}
+
+func (b *Budget) reserve(ctx context.Context, r reservation) (int64, error) {
+	l := b.limit
+	l.mu.Lock()
+	if len(b.waiters) == 0 && b.grantLocked(&r) {
+		l.mu.Unlock()
+		return r.granted, nil
 	}
-	w := waiter{n: n, ready: make(chan struct{})}
+	w := new(r) // a copy, so that only a caller that waits allocates
+	w.ready = make(chan struct{})
 	b.waiters = append(b.waiters, w)
-	b.mu.Unlock()
+	l.waiters++
+	l.mu.Unlock()
 	select {
 	case <-w.ready:
-		return nil
+		return w.granted, nil
 	case <-ctx.Done():
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for i := range b.waiters {
-		if b.waiters[i].ready == w.ready {
-			b.waiters = append(b.waiters[:i], b.waiters[i+1:]...)
-			b.wakeLocked()
-			return ctx.Err()
-		}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.Index(b.waiters, w); i >= 0 {
+		b.waiters = slices.Delete(b.waiters, i, i+1)
+		l.waiters--
+	} else {
+		b.addLocked(-w.granted) // the reservation was granted just as ctx ended
 	}
-	b.used -= n // the reservation was granted just as ctx ended
-	b.wakeLocked()
-	return ctx.Err()
+	l.wakeLocked()
+	return 0, ctx.Err()
+}
+
+// grantLocked reserves the bytes of r if they fit.
+func (b *Budget) grantLocked(r *reservation) bool {
+	size := b.maxLocked()
+	needed := r.most
+	if r.overdraw {
+		needed = min(r.most, max(size/reservationDivisor, 1))
+	}
+	if b.used+needed > size && b.used > 0 {
+		return false
+	}
+	r.granted = max(needed, r.least)
+	b.addLocked(r.granted)
+	return true
+}
+
+// TryReserve reserves n bytes if they are free now. Unlike Reserve, it never exceeds the budget or its Limit.
+func (b *Budget) TryReserve(n int64) bool {
+	l := b.limit
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if b.used+n > b.maxLocked() || l.used+n > l.size {
+		return false
+	}
+	b.addLocked(n)
+	return true
 }
 
 // Force reserves n bytes even if that exceeds the budget. This is needed, for example, when a broker returns a batch
@@ -77,9 +147,9 @@ func (b *Budget) Force(n int64) {
 	if b.whole != nil {
 		b.whole.Force(n)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.used += n
+	b.limit.mu.Lock()
+	defer b.limit.mu.Unlock()
+	b.addLocked(n)
 }
 
 // Return frees n reserved bytes. It panics if fewer are reserved.
@@ -87,21 +157,10 @@ func (b *Budget) Return(n int64) {
 	if b.whole != nil {
 		b.whole.Return(n)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.used -= n
-	if b.used < 0 {
+	b.limit.mu.Lock()
+	defer b.limit.mu.Unlock()
+	if b.addLocked(-n); b.used < 0 {
 		panic("BUG: more memory returned than reserved")
 	}
-	b.wakeLocked()
-}
-
-func (b *Budget) fitsLocked(n int64) bool { return b.used+n <= b.max || b.used == 0 }
-
-func (b *Budget) wakeLocked() {
-	for len(b.waiters) > 0 && b.fitsLocked(b.waiters[0].n) {
-		b.used += b.waiters[0].n
-		close(b.waiters[0].ready)
-		b.waiters = b.waiters[1:]
-	}
+	b.limit.wakeLocked()
 }

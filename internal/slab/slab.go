@@ -77,9 +77,15 @@ func (s *Slab) Release() {
 // Pool allocates slabs. It keeps a limited amount of idle buffers for reuse, and leaves the rest to the garbage
 // collector.
 type Pool struct {
-	budget  *Budget
+	*freeList
+
+	budget *Budget
+	poison bool
+}
+
+// freeList holds the idle buffers of one or more pools.
+type freeList struct {
 	maxIdle int64
-	poison  bool
 
 	mu        sync.Mutex
 	idleBytes int64
@@ -87,7 +93,15 @@ type Pool struct {
 }
 
 // NewPool returns a pool whose slabs are charged to budget. It keeps at most maxIdle bytes of idle buffers.
-func NewPool(budget *Budget, maxIdle int64) *Pool { return &Pool{budget: budget, maxIdle: maxIdle} }
+func NewPool(budget *Budget, maxIdle int64) *Pool {
+	return &Pool{budget: budget, freeList: &freeList{maxIdle: maxIdle}}
+}
+
+// For returns a pool whose slabs are charged to another budget. Both pools share their idle buffers, and the limit on
+// them.
+func (p *Pool) For(budget *Budget) *Pool {
+	return &Pool{budget: budget, freeList: p.freeList, poison: p.poison}
+}
 
 // Poison makes the pool overwrite released buffers, so that tests detect a use after release. Call it before the pool
 // is used.
@@ -120,9 +134,9 @@ func (p *Pool) Get(n int, reserved int64) *Slab {
 	}
 	p.mu.Unlock()
 	if s == nil {
-		s = &Slab{pool: p, class: c, full: make([]byte, size(c))}
+		s = &Slab{class: c, full: make([]byte, size(c))}
 	}
-	s.n = n
+	s.pool, s.n = p, n
 	s.reserved.Store(int64(n))
 	s.refs.Store(1)
 	return s

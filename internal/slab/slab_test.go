@@ -52,8 +52,8 @@ func TestReserveIsOrderedAndCancellable(t *testing.T) {
 	got := make(chan error, 1)
 	go func() { got <- b.Reserve(ctx, 90) }()
 	waiting := func() bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
+		b.limit.mu.Lock()
+		defer b.limit.mu.Unlock()
 		return len(b.waiters) == 1
 	}
 	require.Eventually(t, waiting, 5*time.Second, time.Millisecond)

@@ -28,6 +28,7 @@ type Config struct {
 type Deps struct {
 	Events     *events.Log
 	Pool       *slab.Pool // batches read from disk count against this pool's memory budget
+	Space      *slab.Budget // see queue.Deps
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
 	Route      string // value of the route label on all metrics
@@ -68,7 +69,7 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 	}
 	var err error
 	s.store, err = queue.Open(disk, queue.Deps{
-		Registerer: d.Registerer, Route: d.Route, Notify: s.notify, CommitCheckpoint: s.commitCheckpoint,
+		Registerer: d.Registerer, Route: d.Route, Space: d.Space, Notify: s.notify, CommitCheckpoint: s.commitCheckpoint,
 		MemoryFull: func() bool { return d.Pool.Budget().Used() > d.Pool.Budget().Max()/memoryShare },
 		Alloc: func(n int) ([]byte, queue.Holder) {
 			held := d.Pool.Get(n, 0)
@@ -83,7 +84,7 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 }
 
 // memoryShare limits the memory of the spill queues: they keep new batches in memory only while at most 1/memoryShare
-// of the worker's memory budget is in use. The queues free no memory during a target outage. The rest of the budget is
+// of the route's memory budget is in use. The queues free no memory during a target outage. The rest of the budget is
 // needed by healthy partitions, and for reading the spilled batches after the outage.
 const memoryShare = 4
 
@@ -225,16 +226,18 @@ func (s *Manager) setFull(full bool, why string) {
 // only when this same goroutine writes batches to disk.
 const admitWait = 20 * time.Millisecond
 
-// admit reports whether there is enough memory to read this many bytes from disk. If not, the caller retries later.
-func (s *Manager) admit(ctx context.Context, bytes int64) bool {
+// admit returns for how many of the given bytes there is memory to read them from disk. If it returns 0, the caller
+// retries later.
+func (s *Manager) admit(ctx context.Context, bytes int64) int64 {
 	ctx, cancel := context.WithTimeout(ctx, admitWait)
 	defer cancel()
 	budget := s.deps.Pool.Budget()
-	if budget.Reserve(ctx, bytes) != nil {
-		return false
+	bytes, err := budget.ReserveUpTo(ctx, bytes, 0)
+	if err != nil {
+		return 0
 	}
 	budget.Return(bytes) // the disk read reserves this memory again when it allocates its buffers
-	return true
+	return bytes
 }
 
 // notify converts a notice from a queue into an event.

@@ -277,11 +277,14 @@ func (l *Partition) serve(ctx context.Context, lane Lane) error {
 		}
 		hole := l.hole > 0
 		l.mu.Unlock()
-		capacity = min(capacity, maxFeedBytes)
-		if hole || capacity == 0 || !l.manager.admit(ctx, int64(capacity)) {
+		if hole || capacity == 0 {
 			return nil
 		}
-		more, err := l.feed(lane, at.Offset, generation, int(capacity))
+		admitted := l.manager.admit(ctx, int64(min(capacity, maxFeedBytes)))
+		if admitted == 0 {
+			return nil
+		}
+		more, err := l.feed(lane, at.Offset, generation, int(admitted))
 		if err != nil || !more {
 			return err
 		}

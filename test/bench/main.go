@@ -23,6 +23,8 @@ type options struct {
 	matrix  bool
 	limit   time.Duration // timeout of one run
 	out     string        // document to write the results to; if empty, none is written
+
+	partitions int // of all routes together, in part routes
 }
 
 // part is one benchmark. Its report is written even if it also returns an error.
@@ -49,6 +51,7 @@ func parts() []part {
 		{"gateway-latency", (*testEnv).gatewayLatency},
 		{"spill", (*testEnv).spill},
 		{"purgatory", (*testEnv).purgatory},
+		{"routes", (*testEnv).routes},
 		{"handover", (*testEnv).handover},
 		{"cluster", (*testEnv).cluster}, // runs last, because its partitions keep the brokers busy even after deletion
 	}
@@ -121,6 +124,7 @@ func parse(args []string) (options, error) {
 	flags.IntVar(&o.pairs, "pairs", 5, "number of runs per mirror, alternating with the other mirrors")
 	flags.Int64Var(&o.records, "records", 0, "records per run; 0 uses each part's default")
 	flags.BoolVar(&o.quick, "quick", false, "smoke test with tiny loads and one run each; writes results only if -out is given")
+	flags.IntVar(&o.partitions, "route-partitions", 0, "in part routes, the partitions of all 50 routes; 0 means 20,000, or 500 with -quick")
 	flags.BoolVar(&o.mm2, "mm2", true, "also run MirrorMaker 2")
 	flags.BoolVar(&o.matrix, "matrix", true, "in part volume, also run the ten other combinations of partitions, codec and batch size")
 	flags.DurationVar(&o.limit, "limit", 5*time.Minute, "maximum duration of a run; progress up to this limit is measured")

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -37,6 +38,8 @@ type Deps struct {
 	Handler    *handler.Handler
 	Admit      connector.AdmitFunc
 	Shared     bool // true if the route's partitions may be spread over several workers
+	// Resources is the route's share of the process's memory and spill limits. If it is nil, the route has them to itself.
+	Resources *Share
 }
 
 // Engine is the data path of a route on one worker. It adapts connector.Connector to the interfaces of the API.
@@ -56,9 +59,10 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 		return nil, err
 	}
 	cfg.Share = deps.Shared
+	share := cmp.Or(deps.Resources, &Share{})
 	c, err := connector.New(cfg, connector.Deps{
 		Log: deps.Log, Registerer: deps.Registerer, Route: f.RouteName(), Worker: worker, Source: f.Route.Source, Target: f.Route.Target,
-		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit,
+		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Buffers: share.buffers, SpillSpace: share.spill,
 	})
 	if err != nil {
 		return nil, err

@@ -7,23 +7,23 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
+
+	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
 // disk is the state that the queues of a Store share: the size limit, write buffers, the set-aside directory, and two
 // system calls that tests replace to inject errors.
 type disk struct {
-	max     int64
-	used    atomic.Int64
+	space   *slab.Budget
 	aside   string
 	scratch sync.Pool // *[]byte buffers in which frames are assembled
 	writeAt func(f *os.File, b []byte, at int64) (int, error)
 	sync    func(f *os.File) error
 }
 
-func newDisk(dir string, maxBytes int64) *disk {
+func newDisk(dir string, space *slab.Budget) *disk {
 	return &disk{
-		max: maxBytes, aside: filepath.Join(dir, asideDir), scratch: sync.Pool{New: func() any { return new([]byte) }},
+		space: space, aside: filepath.Join(dir, asideDir), scratch: sync.Pool{New: func() any { return new([]byte) }},
 		writeAt: (*os.File).WriteAt, sync: (*os.File).Sync,
 	}
 }
@@ -32,15 +32,9 @@ func newDisk(dir string, maxBytes int64) *disk {
 // number, so it cannot collide with the name of a partition's directory.
 const asideDir = "set-aside"
 
-func (d *disk) reserve(n int64) bool {
-	if d.used.Add(n) > d.max {
-		d.used.Add(-n)
-		return false
-	}
-	return true
-}
-
-func (d *disk) free(n int64) { d.used.Add(-n) }
+// free returns the space of deleted data. The data was not counted if an operator has copied its file into the directory
+// after Open.
+func (d *disk) free(n int64) { d.space.Return(min(n, d.space.Used())) }
 
 // moveAside moves a segment or a partition's directory to the set-aside directory. The moved data still counts towards
 // MaxBytes.
@@ -71,7 +65,7 @@ func (d *disk) copyAside(path string) error {
 		return err
 	}
 	n, err := io.Copy(to, from)
-	d.used.Add(n)
+	d.space.Force(n)
 	return errors.Join(err, d.sync(to), to.Close(), d.syncPath(d.aside))
 }
 
@@ -102,4 +96,12 @@ func (d *disk) syncPath(path string) error {
 		return err
 	}
 	return errors.Join(d.sync(f), f.Close())
+}
+
+// full returns the error for a write that exceeds the size limit.
+func (d *disk) full() error {
+	if routes := d.space.Limit().Budgets(); routes > 1 {
+		return fmt.Errorf("%w: the route has used its share of the max_bytes limit, which %d routes share", ErrFull, routes)
+	}
+	return fmt.Errorf("%w: the max_bytes limit was reached", ErrFull)
 }

@@ -212,8 +212,8 @@ func (l *log) dirtyLocked(f *os.File) {
 
 // write writes b at a byte position of a file. After an error it truncates the file to its previous size.
 func (l *log) write(f *os.File, b []byte, at int64) error {
-	if !l.disk.reserve(int64(len(b))) {
-		return fmt.Errorf("%w: the max_bytes limit was reached", ErrFull)
+	if !l.disk.space.TryReserve(int64(len(b))) {
+		return l.disk.full()
 	}
 	_, err := l.disk.writeAt(f, b, at)
 	if err == nil {

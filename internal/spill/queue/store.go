@@ -16,12 +16,17 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
 // Deps holds the dependencies of a Store. All fields are optional.
 type Deps struct {
 	Registerer prometheus.Registerer
 	Route      string // label of the metrics
+
+	// Space is charged for the files, and replaces Config.MaxBytes. It lets the directories of several routes share one
+	// limit. The bytes are not returned at Close, because the files stay.
+	Space *slab.Budget
 
 	// Notify receives the notices. It is called on the goroutine that detects the condition, without Queue.mu or
 	// Store.mu held.
@@ -39,7 +44,7 @@ type Deps struct {
 	MemoryFull func() bool
 }
 
-// Store is the directory that holds all queues of one process. Run must be running for writes to be synced
+// Store is the directory that holds all queues of one route. Run must be running for writes to be synced
 // periodically.
 type Store struct {
 	cfg     Config
@@ -75,8 +80,11 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	if d.Alloc == nil {
 		d.Alloc = func(n int) ([]byte, Holder) { return make([]byte, n), nil }
 	}
-	s := &Store{cfg: cfg, deps: d, disk: newDisk(cfg.Dir, cfg.MaxBytes), lock: lock, queues: map[route.Partition]*Queue{}, closed: map[route.Partition]int64{}}
-	s.disk.used.Store(used)
+	if d.Space == nil {
+		d.Space = slab.NewBudget(cfg.MaxBytes)
+	}
+	s := &Store{cfg: cfg, deps: d, disk: newDisk(cfg.Dir, d.Space), lock: lock, queues: map[route.Partition]*Queue{}, closed: map[route.Partition]int64{}}
+	d.Space.Force(used)
 	held, err := s.Partitions()
 	if err != nil {
 		return nil, errors.Join(err, unlockDir(lock))
@@ -326,7 +334,7 @@ func (s *Store) all() []*Queue {
 func (s *Store) notify(n Notice) { s.deps.Notify(n) }
 
 // Bytes returns the total size of all files, including those that were set aside.
-func (s *Store) Bytes() int64 { return s.disk.used.Load() }
+func (s *Store) Bytes() int64 { return s.disk.space.Used() }
 
 // Close closes all queues and unlocks the directory.
 func (s *Store) Close() error {
