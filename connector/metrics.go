@@ -9,6 +9,9 @@ func (c *Connector) registerMetrics() {
 	buffers := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "causeway_buffer_bytes", Help: "Bytes reserved for batches in memory.", ConstLabels: labels,
 	}, func() float64 { return float64(c.pool.Budget().Used()) })
+	bufferLimit := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "causeway_buffer_limit_bytes", Help: "Bytes that the route may reserve for batches, given what other routes use.", ConstLabels: labels,
+	}, func() float64 { return float64(c.pool.Budget().Max()) })
 	atRisk := scrapedGauge{values: c.countRisks, desc: prometheus.NewDesc("causeway_partitions_at_risk",
 		"Partitions whose data is not safe on the target, by the kind of risk.", []string{"topic", "kind"}, labels)}
 	heldBack := scrapedGauge{values: c.transactions.countHeldBack, desc: prometheus.NewDesc("causeway_held_back_records",
@@ -19,7 +22,7 @@ func (c *Connector) registerMetrics() {
 		[]string{"topic", "offsets"}, labels)}
 	fillers := scrapedGauge{values: c.countRemainingFillers, desc: prometheus.NewDesc("causeway_padding_remaining_offsets",
 		"Offsets that are still to be padded on the target before the partition is copied.", []string{"topic", "partition"}, labels)}
-	c.deps.Registerer.MustRegister(buffers, atRisk, heldBack, aligned, fillers)
+	c.deps.Registerer.MustRegister(buffers, bufferLimit, atRisk, heldBack, aligned, fillers)
 	c.registerThrottleMetrics()
 }
 

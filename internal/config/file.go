@@ -127,7 +127,7 @@ type Worker struct {
 	ID              string        `yaml:"id"`       // the worker's ID; defaults to the host name, plus a random suffix with the kafka backend
 	Streams         int           `yaml:"streams"`  // number of streams that mirror partitions in parallel
 	Fetchers        int           `yaml:"fetchers"` // number of fetchers per source broker
-	Memory          conf.Bytes    `yaml:"memory"`   // memory limit for the process; at least 64MiB
+	Memory          conf.Bytes    `yaml:"memory"`   // memory limit for the process; at least 64MiB, and 4MiB for each route
 	Spill           Spill         `yaml:"spill"`
 	InFlight        string        `yaml:"in_flight"`        // maximum in-flight bytes per target broker, or auto to tune it automatically
 	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // maximum size of a Produce request, including all headers; larger batches are split; 0 uses only the broker's limit
@@ -141,7 +141,7 @@ type Worker struct {
 // Spill configures the buffering of batches on disk while the target is unavailable.
 type Spill struct {
 	Dir      string     `yaml:"dir"`       // the spill directory; with offsets.store file, it defaults to the subdirectory spill of offsets.dir
-	MaxBytes conf.Bytes `yaml:"max_bytes"` // maximum total size of the spill files, at least 64MiB; 0 disables spilling
+	MaxBytes conf.Bytes `yaml:"max_bytes"` // maximum total size of the spill files of all routes, at least 64MiB; 0 disables spilling
 
 	MemoryFirst                   bool          `yaml:"memory_first"`                    // a stalled partition refills memory_capacity before it writes to disk; a restart refetches those batches
 	MemoryCapacity                int           `yaml:"memory_capacity"`                 // maximum batches in memory per partition; 0 sends every batch through the disk

@@ -42,6 +42,7 @@ func parts() []part {
 		{"wan", (*testEnv).wan},
 		{"replicas", (*testEnv).replicas},
 		{"hot", (*testEnv).hot},
+		{"busy-route", (*testEnv).busyRoute},
 		{"filter", (*testEnv).filter},
 		{"padding", (*testEnv).padding},
 		{"groups", (*testEnv).groups},

@@ -1,0 +1,166 @@
+package cluster_test
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// isolation is one `causeway run` process with the smallest memory and spill limits. All routes copy the same topic.
+// The target of each route, and the coordinating cluster, is the same broker behind a proxy of its own.
+type isolation struct {
+	kafka   *kafkatest.Cluster
+	links   map[string]*kafkatest.Proxy // by route name, and "state"
+	topic   string
+	base    string
+	written int
+}
+
+const isolationSpillBytes = 64 << 20
+
+// startIsolation starts the routes, plus the route "denied", whose target rejects its password.
+func startIsolation(t *testing.T, routes ...string) *isolation {
+	t.Helper()
+	s := &isolation{kafka: kafkatest.Shared(t, kafkatest.Kafka4), links: map[string]*kafkatest.Proxy{}, topic: kafkatest.Name(t, "orders")}
+	s.kafka.CreateTopic(t, s.topic, 8, nil)
+	secured, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "mirror", "right"))
+	require.NoError(t, err)
+	t.Cleanup(secured.Close)
+	file := fmt.Sprintf(`worker: {memory: 64MiB, spill: {dir: %q, max_bytes: %d, overflow_timeout: 200ms}}
+coordination: {backend: kafka, kafka: {cluster: state}, name: %s, session_timeout: 6s}
+server: {listen: "127.0.0.1:0"}
+clusters:
+  source: {bootstrap: [%s]}
+  denied: {bootstrap: [%s], sasl: {mechanism: PLAIN, username: mirror, password: wrong}}
+`, t.TempDir(), isolationSpillBytes, kafkatest.Name(t, "mirror"), s.kafka.Bootstrap()[0], secured.ListenAddrs()[0])
+	for _, name := range append([]string{"state"}, routes...) {
+		s.links[name] = kafkatest.Shared(t, kafkatest.Kafka4).Broker(0).Proxy()
+		file += fmt.Sprintf("  %s: {bootstrap: [%s]}\n", name, s.links[name].Addr())
+	}
+	file += "routes:\n"
+	for _, name := range append([]string{"denied"}, routes...) {
+		file += fmt.Sprintf("  - {name: %s, source: source, target: %[1]s, topics: {include: [%s], rename: \"{topic}.%[1]s\"}}\n", name, s.topic)
+	}
+	w := newWorker(t, "causeway", file)
+	w.run = kafkatest.NewProgram(w.id, w.dir, append([]string{filepath.Join(programs, "causeway"), "run"}, w.args...)...)
+	require.NoError(t, w.run.Start())
+	s.base = w.api(t)
+	s.write(t, 0)
+	for _, name := range routes {
+		s.awaitCopy(t, name)
+		awaitNoError(t, func() error { // an idle partition may not have started yet
+			if code, body := get(t, s.base+"/api/v1/wait?lag=0&timeout=10s&route="+name); code != http.StatusOK {
+				return fmt.Errorf("route %s has not caught up: %s", name, body)
+			}
+			return nil
+		})
+	}
+	return s
+}
+
+// write adds a few records plus the given number of megabytes to the source topic.
+func (s *isolation) write(t *testing.T, megabytes int) {
+	t.Helper()
+	records := 100 + 100*megabytes
+	kafkatest.Load(t, s.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: s.topic, First: s.written, Records: records, ValueBytes: 10_000, Codec: "none"})
+	s.written += records
+}
+
+// awaitCopy waits until the route's target topic has as many records as the source.
+func (s *isolation) awaitCopy(t *testing.T, route string) {
+	t.Helper()
+	admin := kadm.NewClient(s.kafka.Client(t))
+	awaitNoError(t, func() error {
+		ends, err := admin.ListEndOffsets(t.Context(), s.topic+"."+route)
+		copied := 0
+		ends.Each(func(end kadm.ListedOffset) { copied += int(max(end.Offset, 0)) })
+		if err == nil && copied < s.written {
+			return fmt.Errorf("route %s has copied %d of %d records", route, copied, s.written)
+		}
+		return err
+	})
+}
+
+func (s *isolation) requireCopy(t *testing.T, route string) {
+	t.Helper()
+	s.awaitCopy(t, route)
+	d := kafkatest.Compare(t, s.kafka.Bootstrap(), s.kafka.Bootstrap(), s.topic, s.topic+"."+route)
+	require.True(t, d.Equal(), "route %s: %s", route, d)
+}
+
+// await waits until the response of a GET request contains a text.
+func (s *isolation) await(t *testing.T, path, text string) {
+	t.Helper()
+	awaitNoError(t, func() error {
+		if _, body := get(t, s.base+path); !strings.Contains(body, text) {
+			return fmt.Errorf("%s has no %s: %s", path, text, body)
+		}
+		return nil
+	})
+}
+
+func (s *isolation) spilled(t *testing.T, route string) float64 {
+	t.Helper()
+	_, body := get(t, s.base+"/metrics")
+	found := regexp.MustCompile(`(?m)^causeway_spill_bytes\{route="` + route + `"\} (.+)$`).FindStringSubmatch(body)
+	require.NotNil(t, found)
+	bytes, err := strconv.ParseFloat(found[1], 64)
+	require.NoError(t, err)
+	return bytes
+}
+
+func TestDeadTargetFullSpillAndWrongPasswordLeaveOtherRoutesRunning(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	s := startIsolation(t, "healthy", "dead", "later")
+	s.links["dead"].Blackhole()
+	s.write(t, 70) // more than the memory limit and the spill limit
+	s.awaitCopy(t, "healthy")
+	s.awaitCopy(t, "later")
+	s.await(t, "/api/v1/events?route=dead", string(events.DiskFull))
+	s.await(t, "/api/v1/routes/denied", "authenticat")
+	require.Greater(t, s.spilled(t, "dead"), 0.6*isolationSpillBytes, "one route can use most of the limit")
+
+	s.links["later"].Refuse()
+	s.write(t, 25)
+	s.requireCopy(t, "healthy")
+	s.await(t, "/api/v1/events?route=later", string(events.DiskFull))
+	require.Greater(t, s.spilled(t, "later"), 0.05*isolationSpillBytes, "the second outage still finds space")
+	require.LessOrEqual(t, s.spilled(t, "dead")+s.spilled(t, "later"), float64(isolationSpillBytes))
+
+	for _, route := range []string{"dead", "later"} {
+		s.links[route].Cut()
+		require.NoError(t, s.links[route].Heal())
+	}
+	s.requireCopy(t, "dead")
+	s.requireCopy(t, "later")
+}
+
+func TestOtherRoutesContinueWhileTheCoordinatingClusterIsDown(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	s := startIsolation(t, "healthy", "dead")
+	s.links["state"].Refuse()
+	s.links["dead"].Refuse()                                               // by default, the coordinating cluster is also a target
+	s.await(t, "/api/v1/status?route=healthy", `"state":"suspended"`) // the session has expired
+	s.write(t, 5)
+	s.requireCopy(t, "healthy")
+
+	require.NoError(t, s.links["state"].Heal())
+	require.NoError(t, s.links["dead"].Heal())
+	s.write(t, 1)
+	s.requireCopy(t, "healthy")
+	s.requireCopy(t, "dead")
+}
