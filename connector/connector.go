@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -65,7 +67,7 @@ type Connector struct {
 	source, target *wire.Client
 	fillerTarget   *wire.Client // only for padding, whose DeleteRecords requests would delay others on a shared connection
 	sourceAdmin    *cluster.Admin
-	admins         []*cluster.Admin // all admin clients, so that Run can close them
+	admins         map[*wire.Client][]*cluster.Admin // all admin clients, by source and target
 	pool           *slab.Pool
 	fetchers       *fetcher.Fetchers
 	spill          *spill.Manager // nil if spill is off; Run sets it with mu held
@@ -154,16 +156,18 @@ func (c *Connector) buildDataPath() {
 
 func (c *Connector) buildComponents() {
 	cfg, deps := c.cfg, c.deps
-	newAdmin := func(of cluster.Config, name string) *cluster.Admin {
-		c.admins = append(c.admins, cluster.NewAdmin(of, deps.Log.Named(name)))
-		return c.admins[len(c.admins)-1]
+	c.admins = map[*wire.Client][]*cluster.Admin{}
+	newAdmin := func(side *wire.Client, of cluster.Config, name string) *cluster.Admin {
+		admin := cluster.NewAdmin(of, deps.Log.Named(name))
+		c.admins[side] = append(c.admins[side], admin)
+		return admin
 	}
-	targetAdmin := newAdmin(deps.Target, "admin")
-	c.sourceAdmin = newAdmin(deps.Source, "source-admin")
+	targetAdmin := newAdmin(c.target, deps.Target, "admin")
+	c.sourceAdmin = newAdmin(c.source, deps.Source, "source-admin")
 	// Loop detection has its own clients. An Admin runs one call at a time, and loop detection may wait a long time for
 	// a group coordinator. With a shared client, that wait would delay the start of partitions.
 	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Standalone: !cfg.Share, Drop: cfg.DropLoops},
-		newAdmin(deps.Source, "loops"), newAdmin(deps.Target, "loops"), deps.Log.Named("loops"), deps.Events)
+		newAdmin(c.source, deps.Source, "loops"), newAdmin(c.target, deps.Target, "loops"), deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
 		Log: deps.Log, Events: deps.Events, Handler: deps.Handler, Store: deps.Store,
@@ -230,7 +234,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	c.source.Close()
 	c.target.Close()
 	c.fillerTarget.Close()
-	for _, admin := range c.admins {
+	for _, admin := range slices.Concat(c.admins[c.source], c.admins[c.target]) {
 		err = errors.Join(err, admin.Close())
 	}
 	return c.reportStoreFailure(err)
@@ -257,6 +261,9 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 	var monitors sync.WaitGroup
 	every := func(interval time.Duration, check func(context.Context)) {
 		monitors.Go(func() {
+			// The checks of all routes tick at the same instants, so that an idle process wakes up only a few times a second.
+			grid := min(interval, reloadTick)
+			backoff.Sleep(ctx, grid-time.Duration(time.Now().UnixNano())%grid)
 			tick := time.NewTicker(interval)
 			defer tick.Stop()
 			for {

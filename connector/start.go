@@ -121,7 +121,7 @@ func (a *startAttempt) run(ctx context.Context) error {
 	if len(a.parts) == 0 {
 		return nil
 	}
-	source, err := supportedMetadata(ctx, a.c.source, a.names(), (*wire.Metadata).CheckSource)
+	source, err := a.c.supportedMetadata(ctx, a.c.source, a.names(), (*wire.Metadata).CheckSource)
 	if err != nil {
 		a.c.markFailed(a.parts, fmt.Errorf("source: %w", err))
 		return err
@@ -148,11 +148,15 @@ func (a *startAttempt) run(ctx context.Context) error {
 	return errors.Join(group.Wait(), errors.Join(errs...))
 }
 
-// supportedMetadata returns metadata, or an error if the cluster is too old.
-func supportedMetadata(ctx context.Context, client *wire.Client, names []string, check func(*wire.Metadata) error) (*wire.Metadata, error) {
+// supportedMetadata returns metadata, or an error if the cluster is too old. It also names a topic with which the
+// admin clients of that cluster can connect.
+func (c *Connector) supportedMetadata(ctx context.Context, client *wire.Client, names []string, check func(*wire.Metadata) error) (*wire.Metadata, error) {
 	meta, err := client.Metadata(ctx, names...)
 	if err != nil {
 		return nil, err
+	}
+	for _, admin := range c.admins[client] {
+		admin.SetBootstrapTopic(meta.BootstrapTopic())
 	}
 	return meta, check(meta)
 }
@@ -197,7 +201,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	target, err := supportedMetadata(ctx, a.c.target, names, (*wire.Metadata).CheckTarget)
+	target, err := a.c.supportedMetadata(ctx, a.c.target, names, (*wire.Metadata).CheckTarget)
 	if err != nil {
 		return err
 	}

@@ -335,7 +335,7 @@ func (l *loop) limit(x route.LogOffsets) route.Offset {
 
 // fetch sends one request and handles its response.
 func (l *loop) fetch(ctx context.Context) {
-	maxBytes, wait := min(int64(l.f.cfg.ColdBytes), l.hotLimit, l.f.pollBytes()), l.f.cfg.ColdWait
+	maxBytes, wait := min(int64(l.f.cfg.ColdBytes), l.hotLimit, l.f.pollBytes()), l.f.coldWait()
 	if l.hot {
 		maxBytes, wait = l.hotBytes(), l.f.cfg.HotIdleWait
 		if l.active < len(l.slots) {

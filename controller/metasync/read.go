@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -32,7 +34,7 @@ func (m *mirrored) promoted() bool {
 type snapshot struct {
 	topics         []*mirrored // sorted
 	records        map[string]topicconfig.Record
-	source, target *wire.Metadata // with all topics that the principal may describe
+	source, target *wire.Metadata // see metadata
 }
 
 // read returns the state of the route and the metadata of both clusters. promoted is added to the mirrored topics.
@@ -47,16 +49,56 @@ func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) 
 		}
 	}
 	now.topics = groupByTarget(slices.Concat(s.deps.Topics(), promoted))
-	if now.source, err = s.deps.Source.Client.Metadata(ctx); err != nil {
+	if now.source, err = s.deps.Source.metadata(ctx, now.sourceNames()); err != nil {
 		return nil, err
 	}
-	if now.target, err = s.deps.Target.Client.Metadata(ctx); err != nil {
+	targets := now.targetNames()
+	if s.cfg.ACLs { // a prefixed ACL also applies to the topics of others
+		targets = nil
+	}
+	if now.target, err = s.deps.Target.metadata(ctx, targets); err != nil {
 		return nil, err
 	}
 	if s.deps.Store == nil {
 		return now, nil
 	}
 	return now, s.readCheckpoints(ctx, now)
+}
+
+// metadata returns those of the named topics that exist and that the principal may describe. nil names all topics. A
+// route requests only its own topics if possible, because many routes may share a large cluster.
+func (c Cluster) metadata(ctx context.Context, names []string) (*wire.Metadata, error) {
+	m, err := c.Client.Metadata(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	c.Admin.SetBootstrapTopic(m.BootstrapTopic())
+	maps.DeleteFunc(m.Topics, func(_ string, t wire.TopicMetadata) bool {
+		return errors.Is(t.Err, kerr.UnknownTopicOrPartition) || errors.Is(t.Err, kerr.TopicAuthorizationFailed)
+	})
+	return m, nil
+}
+
+// sourceNames lists the mirrored source topics. The result is not nil.
+func (now *snapshot) sourceNames() []string {
+	names := []string{}
+	for _, m := range now.topics {
+		for _, t := range m.sources {
+			names = append(names, t.Source)
+		}
+	}
+	return names
+}
+
+// targetNames lists the target topics that are mirrored or have a record. The result is not nil.
+func (now *snapshot) targetNames() []string {
+	names := slices.AppendSeq([]string{}, maps.Keys(now.records))
+	for _, m := range now.topics {
+		if _, listed := now.records[m.name]; !listed {
+			names = append(names, m.name)
+		}
+	}
+	return names
 }
 
 func groupByTarget(topics []Topic) []*mirrored {

@@ -27,7 +27,7 @@ type Config struct {
 // Deps holds the dependencies of a Manager.
 type Deps struct {
 	Events     *events.Log
-	Pool       *slab.Pool // batches read from disk count against this pool's memory budget
+	Pool       *slab.Pool   // batches read from disk count against this pool's memory budget
 	Space      *slab.Budget // see queue.Deps
 	Log        hclog.Logger
 	Registerer prometheus.Registerer

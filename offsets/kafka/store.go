@@ -274,10 +274,15 @@ func (s *Store) Events(ctx context.Context) ([][]byte, error) {
 }
 
 // EventsAfter returns the events that were stored after a cursor, oldest first, and the cursor for the next call. An
-// empty cursor returns all events.
+// empty cursor returns all events. With another cursor, the latest events may be left for the next call, because every
+// process polls every route, and a read that is certain to be current writes a record to the state topic.
 func (s *Store) EventsAfter(ctx context.Context, cursor string) (events [][]byte, next string, err error) {
 	after, _ := strconv.ParseInt(cursor, 10, 64) // an empty cursor is offset 0, which never holds an event
-	entries, err := s.log.Get(ctx, s.eventKeys()...)
+	get := s.log.Peek
+	if cursor == "" {
+		get = s.log.Get
+	}
+	entries, err := get(ctx, s.eventKeys()...)
 	if err != nil {
 		return nil, "", classify(err)
 	}

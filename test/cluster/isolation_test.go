@@ -153,7 +153,7 @@ func TestOtherRoutesContinueWhileTheCoordinatingClusterIsDown(t *testing.T) {
 	t.Parallel()
 	s := startIsolation(t, "healthy", "dead")
 	s.links["state"].Refuse()
-	s.links["dead"].Refuse()                                               // by default, the coordinating cluster is also a target
+	s.links["dead"].Refuse()                                          // by default, the coordinating cluster is also a target
 	s.await(t, "/api/v1/status?route=healthy", `"state":"suspended"`) // the session has expired
 	s.write(t, 5)
 	s.requireCopy(t, "healthy")

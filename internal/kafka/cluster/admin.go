@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,11 +52,23 @@ type Admin struct {
 	mu      sync.Mutex // guards the fields below
 	current *session
 	closed  bool
+	topic   string // see SetBootstrapTopic
 }
 
 // NewAdmin returns an Admin without connecting. An invalid configuration is reported by the first call.
 func NewAdmin(cfg Config, log hclog.Logger) *Admin {
 	return &Admin{cfg: cfg.withSharedLogin(), log: log, semaphore: make(chan struct{}, 1), metadataDelay: 5 * time.Second}
+}
+
+// SetBootstrapTopic names the topic whose metadata the Admin requests to find the brokers when it connects. Without such
+// a topic, the Admin requests all topics and keeps their metadata in memory, which is expensive on a large cluster.
+//
+// The topic need not exist, but the principal should be allowed to describe it. A broker before Kafka 0.11 may create
+// the topic, so take the name from wire.Metadata.BootstrapTopic. An empty name is ignored.
+func (a *Admin) SetBootstrapTopic(name string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.topic = cmp.Or(name, a.topic)
 }
 
 // Topics lists all topics that the principal may describe.
@@ -299,10 +312,11 @@ func (a *Admin) open(ctx context.Context) (*session, error) {
 		return nil, ErrClosed
 	}
 	a.current = s
+	topic := a.topic
 	a.mu.Unlock()
 	stop := context.AfterFunc(ctx, s.dialer.abort)
 	defer stop()
-	if err := s.connect(a.cfg); err != nil {
+	if err := s.connect(a.cfg, topic); err != nil {
 		ReportLoginFailure(s.dialer.mechanism, err)
 		a.drop(s)
 		return nil, err

@@ -24,13 +24,13 @@ type session struct {
 	dialer *sessionDialer
 }
 
-// connect creates the sarama client. If it fails, no client remains open.
-func (s *session) connect(cfg Config) error {
+// connect creates the sarama client. If it fails, no client remains open. See Admin.SetBootstrapTopic for topic.
+func (s *session) connect(cfg Config, topic string) error {
 	settings, err := saramaConfig(cfg, s.dialer)
 	if err != nil {
 		return err
 	}
-	client, err := sarama.NewClient(cfg.Bootstrap, settings)
+	client, err := newSaramaClient(cfg.Bootstrap, settings, topic)
 	if err != nil {
 		return cfg.explainConnect(err)
 	}
@@ -40,6 +40,27 @@ func (s *session) connect(cfg Config) error {
 	}
 	s.client = client
 	return nil
+}
+
+// newSaramaClient returns a client that knows the brokers. sarama cannot send a Metadata request without topics. It
+// requests the given topic, or all topics if the name is empty.
+func newSaramaClient(bootstrap []string, settings *sarama.Config, topic string) (sarama.Client, error) {
+	if topic == "" {
+		return sarama.NewClient(bootstrap, settings)
+	}
+	normal := settings.Metadata
+	// The topic may have been deleted or denied when sarama looks for a new controller, so that lookup lists all topics.
+	defer func() { settings.Metadata.Full, settings.Metadata.Retry.Max = normal.Full, normal.Retry.Max }()
+	settings.Metadata.Full, settings.Metadata.Retry.Max = false, 0 // a missing topic is no reason to wait and retry
+	client, err := sarama.NewClient(bootstrap, settings)
+	if err != nil {
+		return nil, err
+	}
+	if err := client.RefreshMetadata(topic); err != nil && len(client.Brokers()) == 0 {
+		_ = client.Close() // nothing is buffered
+		return nil, err
+	}
+	return client, nil
 }
 
 // close closes the client. It aborts the connections first, because sarama would otherwise wait for in-flight requests.
@@ -126,6 +147,7 @@ func settingsOf(result *sarama.ConfigResourceResult) (map[string]string, error) 
 func saramaConfig(cfg Config, dialer *sessionDialer) (*sarama.Config, error) {
 	out := sarama.NewConfig()
 	out.ClientID = cfg.clientID()
+	out.MetricRegistry = noHistograms{out.MetricRegistry}
 	out.RackID = cfg.ClientRack
 	out.Net.Proxy.Enable = true
 	out.Net.Proxy.Dialer = dialer

@@ -112,6 +112,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 		writer:  writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
 		pending: map[proposal]bool{}, watches: map[*Watch]bool{}, foreign: map[string]error{}, progress: make(chan struct{}),
 	}
+	l.admin.SetBootstrapTopic(cfg.Topic)
 	l.running.Go(func() { l.read(ctx) })
 	return l, nil
 }

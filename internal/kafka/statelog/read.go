@@ -109,7 +109,12 @@ func (l *Log) Get(ctx context.Context, keys ...string) (map[string]Entry, error)
 	if err := l.Sync(ctx); err != nil {
 		return nil, err
 	}
-	found := make(map[string]Entry, len(keys))
+	return l.Peek(ctx, keys...)
+}
+
+// Peek is like Get, without a round trip to the topic. It can therefore miss the latest writes of other processes.
+func (l *Log) Peek(ctx context.Context, keys ...string) (map[string]Entry, error) {
+	found := map[string]Entry{}
 	err := l.await(ctx, func() bool {
 		if !l.complete {
 			return false

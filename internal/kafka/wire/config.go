@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	readBufferBytes = 64 << 10 // larger reads bypass this buffer and go directly into the response buffer
+	readBufferBytes = 16 << 10 // larger reads bypass this buffer and go directly into the response buffer
 	keepBufferBytes = 1 << 20  // a larger request buffer is not reused
 	readChunkBytes  = 1 << 20  // the read deadline is extended after each chunk of this size
 )

@@ -38,6 +38,17 @@ func (m *Metadata) CheckTarget() error {
 	return nil
 }
 
+// BootstrapTopic returns one of the topics, for cluster.Admin.SetBootstrapTopic. It returns "" if the principal may
+// describe none of them, or if the broker would create a missing topic (see withoutAutoCreation).
+func (m *Metadata) BootstrapTopic() string {
+	for name, t := range m.Topics {
+		if m.version >= metadataVersion011 && (t.Err == nil || errors.Is(t.Err, kerr.UnknownTopicOrPartition)) {
+			return name
+		}
+	}
+	return ""
+}
+
 var errNoBrokers = errors.New("the response lists no brokers; the broker has not joined its cluster yet")
 
 // Metadata returns the brokers and the partition leaders of the given topics, or of all topics if none is given. It

@@ -113,7 +113,7 @@ func (p *peer) serve(fill func(kmsg.Response)) {
 
 func newReader(r io.Reader) *bufio.Reader { return bufio.NewReaderSize(r, 1<<16) }
 
-func newCork(w io.Writer) *bufio.Writer { return bufio.NewWriterSize(w, readBufferBytes) }
+func newCork(w io.Writer) *bufio.Writer { return bufio.NewWriterSize(w, corkBytes) }
 
 // offlineClient returns a client for connections that a test opens itself.
 func offlineClient(cfg Config) *Client {

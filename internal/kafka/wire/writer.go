@@ -15,20 +15,17 @@ import (
 type writer struct {
 	nc       net.Conn
 	clientID string
-	cork     *bufio.Writer // combines small writes into fewer TLS records; nil for plain TCP, which uses writev
+	cork     *bufio.Writer // combines small writes into fewer TLS records; nil until a request needs it
 	head     []byte
 	cuts     []int    // byte offsets in the head buffer at which the batches are inserted
 	pieces   [][]byte // backing array of the out field; kept for reuse, because WriteTo consumes that field
 	out      net.Buffers
 }
 
-func newWriter(nc net.Conn, clientID string) writer {
-	w := writer{nc: nc, clientID: clientID}
-	if _, plain := nc.(*net.TCPConn); !plain {
-		w.cork = bufio.NewWriterSize(nc, readBufferBytes)
-	}
-	return w
-}
+// corkBytes is the size of writer.cork.
+const corkBytes = 64 << 10
+
+func newWriter(nc net.Conn, clientID string) writer { return writer{nc: nc, clientID: clientID} }
 
 // request encodes req for the next flush and returns its size in bytes.
 func (w *writer) request(f *kmsg.RequestFormatter, req kmsg.Request, corr int32) int64 {
@@ -131,10 +128,13 @@ func appendString(b []byte, s string, flexible bool) []byte {
 // timeout closes the socket.
 func (w *writer) flush() error {
 	defer w.reset()
-	if w.cork == nil {
+	if _, plain := w.nc.(*net.TCPConn); plain || len(w.pieces) == 1 { // plain TCP uses writev
 		w.out = w.pieces
 		_, err := w.out.WriteTo(w.nc)
 		return err
+	}
+	if w.cork == nil {
+		w.cork = bufio.NewWriterSize(w.nc, corkBytes)
 	}
 	for _, p := range w.pieces {
 		if _, err := w.cork.Write(p); err != nil {

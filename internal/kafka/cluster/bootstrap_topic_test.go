@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestAdminWithABootstrapTopicDoesNotListAllTopics(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"orders", "missing"} {
+		t.Run(topic, func(t *testing.T) {
+			t.Parallel()
+			fake, admin := newCluster(t, nil, kfake.AllowAutoTopicCreation())
+			var listings atomic.Int32
+			fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				if metadata, ok := req.(*kmsg.MetadataRequest); ok && metadata.Topics == nil {
+					listings.Add(1)
+				}
+				return nil, nil, false
+			})
+			admin.SetBootstrapTopic(topic)
+			require.NoError(t, admin.CreateTopic(t.Context(), TopicSpec{Name: "payments", Partitions: 1, ReplicationFactor: 1}))
+			require.Zero(t, listings.Load())
+			topics, err := admin.Topics(t.Context())
+			require.NoError(t, err)
+			require.Contains(t, topics, "payments")
+			require.NotContains(t, topics, "missing")
+		})
+	}
+}
