@@ -135,7 +135,13 @@ func (s *Server) partitions(w http.ResponseWriter, r *http.Request) {
 	if commit && s.deps.CommitCheckpoints != nil {
 		s.deps.CommitCheckpoints(r.Context())
 	}
-	respondList(w, r, partitionLister(), s.partitionsOf(r.URL.Query().Get("topic")))
+	switch page, ok := pageOf(w, r, partitionLister(), s.partitionsOf(r.URL.Query().Get("topic"))); {
+	case !ok:
+	case r.Header.Get(WorkerHeader) != "":
+		respondIfChanged(w, r, page)
+	default:
+		respond(w, http.StatusOK, page)
+	}
 }
 
 func (s *Server) excluded(w http.ResponseWriter, r *http.Request) {
@@ -277,6 +283,10 @@ func respond(w http.ResponseWriter, code int, body any) {
 	if err != nil { // not expected: body is always one of this program's types
 		code, text = http.StatusInternalServerError, []byte(`{"code":"internal","message":"failed to encode the response as JSON"}`)
 	}
+	writeJSON(w, code, text)
+}
+
+func writeJSON(w http.ResponseWriter, code int, text []byte) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(code)

@@ -14,7 +14,8 @@ import (
 )
 
 // Limits of the metric history. Each topic has a ring buffer of historySamples × 4 float64 values, so the maximum
-// number of topics (historyTopics) uses less than 13 MB. Ring buffers are allocated on demand.
+// number of topics (historyTopics) uses less than 13 MB. The routes of a process divide that number equally. Ring
+// buffers are allocated on demand.
 const (
 	historyInterval = 10 * time.Second
 	historySpan     = time.Hour
@@ -84,10 +85,21 @@ type history struct {
 	tick   int // number of the sampling interval of the newest sample
 	times  [historySamples]time.Time
 	total  *ring
-	topics map[string]*ring // at most historyTopics entries
+	topics map[string]*ring
+	limit  int // the most entries of topics
 }
 
-func newHistory() *history { return &history{total: newRing(), topics: map[string]*ring{}} }
+func newHistory() *history {
+	return &history{total: newRing(), topics: map[string]*ring{}, limit: historyTopics}
+}
+
+// share limits the history to the part of one of several routes, and evicts topics if there are too many.
+func (h *history) share(routes int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.limit = max(historyTopics/max(routes, 1), 1)
+	maps.DeleteFunc(h.topics, func(string, *ring) bool { return len(h.topics) > h.limit })
+}
 
 // add records a sample for each topic and for the whole route. A topic that is no longer mirrored is evicted after an
 // hour, or earlier if the history is full.
@@ -96,7 +108,7 @@ func (h *history) add(at time.Time, topics []Topic) {
 	defer h.mu.Unlock()
 	h.tick++
 	h.times[h.tick%historySamples] = at
-	full := len(h.topics) >= historyTopics
+	full := len(h.topics) >= h.limit
 	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool { return r.last <= h.tick-historySamples || full && r.last < h.tick-1 })
 	var total sampleValues
 	lag := lagSum{known: len(topics) == 0} // an empty route has no lag
@@ -110,7 +122,7 @@ func (h *history) add(at time.Time, topics []Topic) {
 		m.setLagKnown(t.LagRecords >= 0)
 		lag.add(t.LagRecords, t.States[StateDegraded] > 0)
 		r := h.topics[t.Topic]
-		if r == nil && len(h.topics) < historyTopics {
+		if r == nil && len(h.topics) < h.limit {
 			r = newRing()
 			h.topics[t.Topic] = r
 		}
@@ -196,6 +208,7 @@ func (s *Server) Sample(ctx context.Context) {
 			return
 		case now := <-ticker.C:
 			if s.leads() {
+				s.history.share(len(s.deps.Routes.Hosted()))
 				s.history.add(now, totalsOfTopics(s.deps.Mirror.Snapshot().Partitions))
 			}
 		}
@@ -222,7 +235,7 @@ func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
 	case len(partitionsOf(s.deps.Mirror.Snapshot().Partitions, topic)) == 0:
 		writeError(w, http.StatusNotFound, "not_found", fmt.Sprintf("topic %q is not mirrored", topic))
 	default:
-		message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it (the limit is %d topics)",
+		message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it (the limit is %d topics for all routes together)",
 			topic, historyTopics)
 		writeError(w, http.StatusNotFound, "not_kept", message)
 	}

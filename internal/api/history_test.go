@@ -246,3 +246,12 @@ func TestTopicListIncludesTrend(t *testing.T) {
 	require.Equal(t, http.StatusUnprocessableEntity, code)
 	require.Contains(t, body, "colour")
 }
+
+func TestRoutesDivideTheHistory(t *testing.T) {
+	t.Parallel()
+	h := newHistory()
+	h.add(time.Unix(0, 0), namedTopics(0, historyTopics))
+	h.share(50)
+	h.add(time.Unix(1, 0), namedTopics(0, historyTopics))
+	require.Len(t, h.topics, historyTopics/50)
+}

@@ -147,13 +147,13 @@ type Store interface {
 type Log struct {
 	route  string
 	worker string
-	keep   int
 	log    hclog.Logger
 	total  *prometheus.CounterVec
 	errors *prometheus.CounterVec     // counted separately, because alerts fire only for errors
 	waits  *purgatory.Purgatory[Type] // keyed by event type; "" matches any type
 
 	mu        sync.Mutex
+	keep      func() int
 	events    []Event
 	nextID    int64
 	store     Store   // nil if events are not persisted
@@ -169,7 +169,7 @@ type Log struct {
 // memory.
 func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg prometheus.Registerer) *Log {
 	l := &Log{
-		route: r.String(), worker: worker, keep: keep, log: log,
+		route: r.String(), worker: worker, keep: func() int { return keep }, log: log,
 		total: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_events_total", Help: "Events by type.", ConstLabels: prometheus.Labels{"route": r.String()},
 		}, []string{"type"}),
@@ -184,6 +184,13 @@ func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg promet
 		l.errors.WithLabelValues(string(t))
 	}
 	return l
+}
+
+// KeepUpTo replaces the number of events that stay in memory with a number that may change. keep must not block.
+func (l *Log) KeepUpTo(keep func() int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.keep = keep
 }
 
 // After makes all new event IDs greater than id, the last event ID of an earlier process. IDs then increase even if the
@@ -239,8 +246,8 @@ func (l *Log) appendLocked(e Event) Event {
 	e.ID = l.nextID
 	l.nextID++
 	l.events = append(l.events, e)
-	if len(l.events) > l.keep {
-		l.events = l.events[len(l.events)-l.keep:] // the dropped events are freed when append moves the slice
+	if keep := l.keep(); len(l.events) > keep {
+		l.events = l.events[len(l.events)-keep:] // the dropped events are freed when append moves the slice
 	}
 	l.waits.Signal(e.Type)
 	l.waits.Signal(anyType)

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -19,11 +20,13 @@ type Deployment struct {
 
 	Host  *routes.Host
 	Kafka *Kafka // nil on the other backends
+	// Resources are the memory and spill limits that the workers of all routes share. It is nil without workers.
+	Resources *engine.Resources
 }
 
 // Config describes the routes of a process.
 type Config struct {
-	routes.Config // Open sets Catalog and ElsewhereOnly
+	routes.Config // Open sets Catalog, ElsewhereOnly and CheckCount
 
 	Roles Roles
 	// Fixed means that the process has no catalog, because it is configured with uReplicator's options for one route.
@@ -57,6 +60,9 @@ func (d *Deployment) Open(ctx context.Context, cfg Config) error {
 	}
 	if d.Kafka != nil {
 		cfg.ElsewhereOnly = d.Kafka.differingRoutes
+	}
+	if cfg.Roles.Worker || cfg.Roles.Standalone {
+		d.Resources, cfg.CheckCount = engine.NewResources(cfg.File), cfg.File.CheckMemory
 	}
 	d.Host = routes.New(d.Process, cfg.Config)
 	if d.Kafka != nil {

@@ -46,7 +46,7 @@ func (c *chaperone) Rates(ctx context.Context) (map[route.Partition]controller.R
 			"tier": {c.tier}, "topicList": {strings.Join(names, ",")},
 		}
 		var response map[string][]window
-		if _, err := getJSON(ctx, c.client, "http://"+c.address+"/chaperone3/rawmetrics?"+q.Encode(), &response); err != nil {
+		if _, err := getJSON(ctx, c.client, "http://"+c.address+"/chaperone3/rawmetrics?"+q.Encode(), "", &response); err != nil {
 			return nil, fmt.Errorf("query the Chaperone service: %w", err)
 		}
 		for topic, windows := range response {

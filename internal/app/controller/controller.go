@@ -77,7 +77,7 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
 	} else {
 		client := &http.Client{Transport: forRoute{s.route.Key(), api.WithToken(c.peers, process.APIConfig(s.server))}}
-		c.workers = newWorkerPool(httpWorkers{deps.Coordinator, client}, p.Log.Named("workers"))
+		c.workers = newWorkerPool(newHTTPWorkers(deps.Coordinator, client), p.Log.Named("workers"))
 	}
 	inputs := controller.Deps{
 		Log: p.Log.Named("controller"), Registerer: p.Registry, Route: s.route, ID: p.ID(), Events: p.Events,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -80,6 +81,11 @@ type directory interface {
 type httpWorkers struct {
 	directory directory
 	client    *http.Client
+	lists     *partitionLists
+}
+
+func newHTTPWorkers(d directory, client *http.Client) httpWorkers {
+	return httpWorkers{directory: d, client: client, lists: &partitionLists{}}
 }
 
 func (h httpWorkers) clients(ctx context.Context) (map[string]workerClient, error) {
@@ -88,8 +94,8 @@ func (h httpWorkers) clients(ctx context.Context) (map[string]workerClient, erro
 		return nil, fmt.Errorf("list the workers: %w", err)
 	}
 	clients := make(map[string]workerClient, len(endpoints))
-	for id, endpoint := range endpoints {
-		clients[id] = httpClient{endpoint, h.client}
+	for id, last := range h.lists.of(slices.Collect(maps.Keys(endpoints))) {
+		clients[id] = httpClient{endpoints[id], h.client, last}
 	}
 	return clients, nil
 }
@@ -113,6 +119,7 @@ func (t forRoute) RoundTrip(r *http.Request) (*http.Response, error) {
 type httpClient struct {
 	endpoint coordination.Endpoint
 	client   *http.Client
+	last     *lastPartitions
 }
 
 // errSuccessor means that the worker was killed, its session has not expired yet, and a new process is listening at the
@@ -121,7 +128,7 @@ var errSuccessor = errors.New("another process responds at the worker's address"
 
 // Report implements workerClient.
 func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, error) {
-	parts, err := c.Partitions(ctx, "")
+	parts, err := c.allPartitions(ctx)
 	if err != nil {
 		return api.Snapshot{}, nil, err
 	}
@@ -170,13 +177,19 @@ func (c httpClient) Translate(ctx context.Context, p route.Partition, offset rou
 }
 
 func (c httpClient) get(ctx context.Context, timeout time.Duration, path string, into any) error {
+	_, err := c.getUnless(ctx, timeout, path, "", into)
+	return err
+}
+
+// getUnless is like getJSON, and checks that the expected process has responded.
+func (c httpClient) getUnless(ctx context.Context, timeout time.Duration, path, tag string, into any) (http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	header, err := getJSON(ctx, c.client, c.endpoint.Address+path, into)
+	header, err := getJSON(ctx, c.client, c.endpoint.Address+path, tag, into)
 	if session := header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session { // workers of older releases omit the header
-		return errSuccessor
+		return nil, errSuccessor
 	}
-	return err
+	return header, err
 }
 
 // listAll reads all pages of a list.
@@ -203,13 +216,22 @@ type statusError struct {
 
 func (e *statusError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.status, e.body.Message) }
 
-// getJSON decodes the response to a GET request, and returns its headers if there was a response.
-func getJSON(ctx context.Context, client *http.Client, address string, into any) (http.Header, error) {
+func hasStatus(err error, status int) bool {
+	failed, ok := errors.AsType[*statusError](err)
+	return ok && failed.status == status
+}
+
+// getJSON decodes the response to a GET request, and returns its headers if there was a response. If tag is not
+// empty and is the entity tag of the response, the error has the status 304.
+func getJSON(ctx context.Context, client *http.Client, address, tag string, into any) (http.Header, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set(api.WorkerHeader, "true") // Chaperone ignores it
+	if tag != "" {
+		req.Header.Set("If-None-Match", tag)
+	}
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err

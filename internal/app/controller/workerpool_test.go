@@ -36,7 +36,7 @@ func poolOf(t *testing.T, workers addresses) *workerPool {
 	t.Helper()
 	client := &http.Client{}
 	t.Cleanup(client.CloseIdleConnections)
-	return newWorkerPool(httpWorkers{workers, client}, hclog.NewNullLogger())
+	return newWorkerPool(newHTTPWorkers(workers, client), hclog.NewNullLogger())
 }
 
 func partitionsSeen(p *workerPool) (all []api.Partition) {

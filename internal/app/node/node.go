@@ -54,7 +54,7 @@ func (n *Node) build(_ context.Context, p *process.Route, f *config.File) (route
 	}
 	kafka := n.Kafka.Route(p)
 	member := kafka.Coordinator.Member()
-	w, err := worker.New(p, f, worker.Deps{Store: kafka.Store, Member: member, WithController: true})
+	w, err := worker.New(p, f, worker.Deps{Store: kafka.Store, Member: member, WithController: true, Resources: n.Resources})
 	if err != nil {
 		return routes.Instance{}, err
 	}

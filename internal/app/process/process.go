@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -39,6 +40,7 @@ type Process struct {
 	started  time.Time
 	listener net.Listener // nil if the process serves no HTTP
 	server   *api.Server
+	routes   atomic.Int32 // the number of routes that have not been closed
 }
 
 // New returns a process without routes. It does no I/O.

@@ -15,8 +15,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// maxEventsInMemory is the number of events of a route that stay in memory.
-const maxEventsInMemory = 10_000
+const (
+	// maxEventsInMemory is the number of events that stay in memory. The routes of a process divide it equally.
+	maxEventsInMemory = 10_000
+	// minEventsInMemory is the number of events that each route keeps, however many routes there are.
+	minEventsInMemory = 500
+)
 
 // Route holds the resources that the components of one route in one process share. Set up a Route from one goroutine,
 // then call Run or Close.
@@ -49,6 +53,9 @@ func (p *Process) NewRoute(f *config.File) *Route {
 	r := &Route{Log: p.Log, Registry: prometheus.NewRegistry(), process: p, name: name}
 	r.file.Store(f)
 	r.Events = events.NewLog(name, p.ID(), maxEventsInMemory, p.Log.Named("events"), r.Registry)
+	p.routes.Add(1)
+	r.OnClose(func() error { p.routes.Add(-1); return nil })
+	r.Events.KeepUpTo(func() int { return max(maxEventsInMemory/max(int(p.routes.Load()), 1), minEventsInMemory) })
 	if name.Name != "" {
 		r.Log = p.Log.With("route", name.Name)
 	}

@@ -115,6 +115,9 @@ func (h *Host) Add(ctx context.Context, spec control.RouteSpec) error {
 		if f.HasRoute(spec.Name) || slices.ContainsFunc(c.Routes, named(spec.Name)) {
 			return fmt.Errorf("%w: there is already a route called %q", control.ErrExists, spec.Name)
 		}
+		if err := h.cfg.CheckCount(countRoutes(f, c.Routes) + 1); err != nil {
+			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+		}
 		return c.add(spec, f)
 	})
 }

@@ -42,6 +42,8 @@ type Config struct {
 	Build func(ctx context.Context, p *process.Route, f *config.File) (Instance, error)
 	// ElsewhereOnly returns the names of the routes that only the files of other processes have. It may be nil.
 	ElsewhereOnly func() []string
+	// CheckCount returns an error if the process cannot run that many routes. It may be nil.
+	CheckCount func(routes int) error
 }
 
 // Host starts and stops the routes of a process. It implements api.Routes.
@@ -92,6 +94,9 @@ type listing struct {
 
 // New returns a host without routes. Pass it to Process.Serve, and then call Open.
 func New(p *process.Process, cfg Config) *Host {
+	if cfg.CheckCount == nil {
+		cfg.CheckCount = func(int) error { return nil }
+	}
 	h := &Host{
 		process: p, cfg: cfg, file: cfg.File, slots: map[string]*slot{},
 		reading: make(chan struct{}, 1), wake: make(chan struct{}, 1), reread: make(chan struct{}, 1),
@@ -115,6 +120,9 @@ func Label(f *config.File) route.Route {
 
 // Open builds the routes of the configuration file, and returns all their errors.
 func (h *Host) Open(ctx context.Context) error {
+	if err := h.cfg.CheckCount(len(h.cfg.File.RouteSpecs())); err != nil {
+		return err
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.reconcileLocked(ctx)
@@ -218,6 +226,17 @@ func (h *Host) entriesLocked() map[string]control.RouteEntry {
 		all[spec.Name] = control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}
 	}
 	return all
+}
+
+// countRoutes returns the number of routes that run with a file and a catalog.
+func countRoutes(f *config.File, stored []control.RouteSpec) int {
+	n := len(f.RouteSpecs())
+	for i := range stored {
+		if !f.HasRoute(stored[i].Name) {
+			n++
+		}
+	}
+	return n
 }
 
 // reconcileLocked starts the missing routes, and stops the routes that were removed or changed. A changed route starts

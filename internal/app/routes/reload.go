@@ -51,6 +51,9 @@ func (h *Host) reload(load process.Loader) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if err := h.cfg.CheckCount(countRoutes(next, h.stored)); err != nil {
+		return err
+	}
 	var changes []func()
 	for _, spec := range next.RouteSpecs() {
 		s := h.slots[spec.Name]

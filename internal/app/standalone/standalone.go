@@ -70,7 +70,7 @@ func (m *Mirror) build(ctx context.Context, p *process.Route, f *config.File) (r
 	if err = p.History.Load(ctx, store); err != nil { // load before any new event is emitted, so that event IDs keep increasing
 		return routes.Instance{}, err
 	}
-	w, err := worker.New(p, f, worker.Deps{Store: store, Member: files.Member(p.ID(), ""), Standalone: true})
+	w, err := worker.New(p, f, worker.Deps{Store: store, Member: files.Member(p.ID(), ""), Standalone: true, Resources: m.Resources})
 	if err != nil {
 		return routes.Instance{}, err
 	}

@@ -73,6 +73,7 @@ func setUp(ctx context.Context, s *settings, log hclog.Logger) (*backend.Deploym
 		if err = errors.Join(err, p.LoadHandler(f)); err != nil {
 			return routes.Instance{}, err
 		}
+		deps.Resources = d.Resources
 		return assemble(p, &own, deps)
 	}
 	err = errors.Join(err, d.Open(ctx, backend.Config{

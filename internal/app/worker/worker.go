@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,8 @@ type Deps struct {
 	// WithController is true if a controller of the cluster runs in this process. That controller checks the route and
 	// reads the stored events.
 	WithController bool
+	// Resources are shared with the workers of the process's other routes. If it is nil, the route has its own.
+	Resources *engine.Resources
 }
 
 // Worker runs the partitions that its controller assigns to it. It implements api.Mirror and api.Translator.
@@ -61,10 +64,16 @@ type Worker struct {
 
 // New adds a worker to a process. The caller must have called p.LoadHandler. New does no network I/O.
 func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
+	share, err := cmp.Or(deps.Resources, engine.NewResources(f)).Join()
+	if err != nil {
+		return nil, err
+	}
+	p.OnClose(share.Close)
 	route := routecheck.New(deps.Member, f, p.Handler, p.Log)
 	route.Overlaps = p.Overlaps
 	e, err := engine.New(f, p.ID(), engine.Deps{
 		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit, Shared: !deps.Standalone,
+		Resources: share,
 	})
 	if err != nil {
 		return nil, err

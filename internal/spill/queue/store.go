@@ -70,7 +70,7 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", cfg.Dir, err)
 	}
-	used, err := dirBytes(cfg.Dir)
+	used, err := storeBytes(cfg.Dir)
 	if err != nil {
 		return nil, errors.Join(err, unlockDir(lock))
 	}
@@ -94,6 +94,26 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	}
 	s.metrics = newMetrics(d.Route, d.Registerer, s)
 	return s, nil
+}
+
+// storeBytes returns the size of the files in the directory of a Store. It skips other subdirectories, because the
+// directories of named routes are inside the directory of the default route.
+func storeBytes(dir string) (total int64, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return 0, err
+	}
+	for _, e := range entries {
+		if _, isPartition := partitionOf(e.Name()); e.IsDir() && !isPartition && e.Name() != asideDir {
+			continue
+		}
+		n, err := dirBytes(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return 0, err
+		}
+		total += n
+	}
+	return total, nil
 }
 
 // Run syncs the files of all queues every SyncInterval. It returns nil when ctx is done. If a sync fails, the queue's
