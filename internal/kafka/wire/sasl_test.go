@@ -207,13 +207,13 @@ func TestTLS(t *testing.T) {
 	sasl := user("PLAIN", "secret")
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs(), TLS: cluster.TLS{CAFile: caFile}, SASL: sasl}, DefaultConfig())
 	conn := dialBroker(t, c, 0)
-	require.NotNil(t, conn.out.cork)
 	want := someBatch(10, 30_000)
 	for range 3 {
 		resp, err := produce(t, conn, &Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: want}, {Topic: "a", Partition: 1, Records: want}}})
 		require.NoError(t, err)
 		require.Len(t, resp.Topics[0].Partitions, 2)
 	}
+	require.NotNil(t, conn.out.cork)
 	req := fetchRequest("a", [16]byte{}, 1)
 	resp, s, err := conn.Fetch(t.Context(), req, newPool(10<<20), 0)
 	require.NoError(t, err)
