@@ -21,13 +21,13 @@ func (t *table) colorize(cell string) string {
 	color := defaultColor
 	for word := range strings.FieldsFuncSeq(cell, func(r rune) bool { return r == ' ' || r == ',' || r == ':' }) {
 		switch word {
-		case "halted", "gone", "stopped", "error", "failed":
+		case "halted", "gone", "stopped", "error", "failed", "timed_out":
 			color = red
 		case "degraded", "unassigned", "suspended", "silent", "warning", "skipped":
 			if color != red {
 				color = yellow
 			}
-		case "mirroring", "active", "exact":
+		case "mirroring", "active", "exact", "done":
 			if color == defaultColor {
 				color = green
 			}

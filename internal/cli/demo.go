@@ -25,9 +25,13 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		Use: "demo", Short: "Run a self-contained demo: two small clusters, a record generator and a mirror", Args: argsFromUsage,
 		Example: `  causeway demo
   causeway demo --for 10s --rate 20000
-  causeway demo --kafka --for 10s`,
+  causeway demo --kafka --for 10s
+  causeway demo --failover`,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
+			if cfg.Failover && !flags.set.Changed("log-level") { // the warnings about the killed source would hide the steps
+				s.Log.Level = "error"
+			}
 			if err := errors.Join(validateStandalone(&s), cfg.Prepare()); err != nil {
 				return program.WithLogFormat(s.Log.Format, err)
 			}
@@ -46,6 +50,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	set.DurationVar(&cfg.Duration, "for", 0, "stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
 	set.StringVar(&cfg.Dir, "dir", "", "directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
 	set.BoolVar(&cfg.Kafka, "kafka", false, "use real Kafka brokers from KAFKA_HOME, or from the jars that 'make kafka' downloaded")
+	set.BoolVar(&cfg.Failover, "failover", false, "kill the source after --for (default 5s), fail over, and exit with 0 if a consumer group has missed no mirrored record")
 	flags.logFlags(cmd)
 	return cmd
 }

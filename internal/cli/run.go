@@ -108,6 +108,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(
 		newDemo(stdout, stderr), newRun(stdout, stderr), newStandalone(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newRoutes(stdout), newTopics(stdout), newPartitions(stdout),
 		newGroups(stdout, stderr),
+		newPromote(stdout, stderr), newFailover(stdout, stderr), newFailback(stdout, stderr), newCutovers(stdout),
 		newWorkers(stdout), newDeadLetters(stdout), newOffsets(stdout), newBackup(stdout), newRestore(stdout), newEvents(stdout), newWait(stdout),
 		newSync(stdout), newVerify(stdout, stderr), newCheck(stdout, stderr), newConfig(stdout), newState(stdout, stderr), newZooKeeper(stdout), newVersion(stdout),
 	)

@@ -96,11 +96,7 @@ func (l *testEnv) groupRounds(ctx context.Context) (rep *report, err error) {
 		}
 	}
 	rep = newReport(fmt.Sprintf("%s groups with offsets in %d partitions each, and one broker in each cluster.", thousands(float64(groups)), groupPartitions))
-	rep.results = figures.table()
-	rep.results.head = rep.results.head[:len(rep.results.head)-1] // uReplicator has no group sync
-	for i, row := range rep.results.rows {
-		rep.results.rows[i] = row[:len(rep.results.head)]
-	}
+	rep.results = figures.ownTable()
 	return rep, err
 }
 

@@ -47,6 +47,7 @@ func parts() []part {
 		{"padding", (*testEnv).padding},
 		{"groups", (*testEnv).groups},
 		{"group-rounds", (*testEnv).groupRounds},
+		{"promote", (*testEnv).promote},
 		{"latency", (*testEnv).latency},
 		{"gateway", (*testEnv).gateway},
 		{"gateway-latency", (*testEnv).gatewayLatency},

@@ -123,6 +123,18 @@ func (c *Client) Produce(t *testing.T, bootstrap []string, config map[string]str
 	c.call(t, "produce", bootstrap, config, lines)
 }
 
+// Load starts a producer that writes unique values to all partitions of a topic until Kill is called. With the config
+// transactional.id, it aborts every third transaction. Load returns at once, and the client accepts no further calls.
+func (c *Client) Load(t *testing.T, bootstrap []string, config map[string]string, topic string) {
+	t.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sendLocked(t, "load", bootstrap, config, []string{"topic\t" + topic})
+}
+
+// Kill sends SIGKILL to the JVM.
+func (c *Client) Kill() error { return c.process.Kill() }
+
 // Group describes a run of a consumer group with one member.
 type Group struct {
 	ID     string
@@ -153,19 +165,24 @@ func (c *Client) Consume(t *testing.T, bootstrap []string, g Group) []Record {
 	return c.call(t, "consume", bootstrap, config, lines)
 }
 
-// call sends one request, and returns the records of the response.
-func (c *Client) call(t *testing.T, command string, bootstrap []string, config map[string]string, lines []string) []Record {
+func (c *Client) sendLocked(t *testing.T, command string, bootstrap []string, config map[string]string, lines []string) {
 	t.Helper()
 	request := []string{command, "config\tbootstrap.servers\t" + strings.Join(bootstrap, ",")}
 	for key, value := range config {
 		request = append(request, "config\t"+key+"\t"+value)
 	}
+	_, err := io.WriteString(c.in, strings.Join(append(request, lines...), "\n")+"\n\n")
+	require.NoError(t, err)
+}
+
+// call sends one request, and returns the records of the response.
+func (c *Client) call(t *testing.T, command string, bootstrap []string, config map[string]string, lines []string) []Record {
+	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	timeout := time.AfterFunc(callTimeout, func() { _ = c.process.Kill() }) // ends the response
 	defer timeout.Stop()
-	_, err := io.WriteString(c.in, strings.Join(append(request, lines...), "\n")+"\n\n")
-	require.NoError(t, err)
+	c.sendLocked(t, command, bootstrap, config, lines)
 	var records []Record
 	for c.out.Scan() {
 		switch f := strings.Split(c.out.Text(), "\t"); f[0] {
@@ -175,7 +192,7 @@ func (c *Client) call(t *testing.T, command string, bootstrap []string, config m
 			require.FailNow(t, "the Java client failed", "%s: %s", command, f[1])
 		case "record":
 			r := Record{Topic: f[1], Key: f[4], Value: f[5]}
-			_, err = fmt.Sscan(f[2]+" "+f[3], &r.Partition, &r.Offset)
+			_, err := fmt.Sscan(f[2]+" "+f[3], &r.Partition, &r.Offset)
 			require.NoError(t, err)
 			records = append(records, r)
 		}

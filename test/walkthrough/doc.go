@@ -6,7 +6,8 @@
 // cluster commands in docs/cli.md. These run against in-memory clusters: the README, docs/cli.md, docs/api.md,
 // docs/consumer-groups.md, docs/gateway.md, docs/troubleshooting.md and docs/events.md.
 //
-// docs/acl-sync.md runs against two real brokers that have authorizers.
+// docs/acl-sync.md runs against two real brokers that have authorizers. docs/planned-migration.md,
+// docs/disaster-recovery.md and docs/schema-registry.md run from Kafka 3 to Kafka 4.
 //
 // Other packages cover the rest:
 //   - test/deploy runs the commands in docs/runbook.md, and the command lines in the files of docs/deploy.md and in the

@@ -36,6 +36,7 @@ type Config struct {
 	Duration time.Duration // if 0, the demo runs until it is interrupted and does not compare the clusters
 	Dir      string        // stores cluster data and checkpoints; if empty, memory and a temporary directory are used
 	Kafka    bool          // use real brokers
+	Failover bool          // kill the source after Duration, and move the clients to the target
 }
 
 // Console is the output of the demo.
@@ -50,6 +51,8 @@ type clusters interface {
 	addresses() (source, target []string)
 	// applyRetention deletes old records until ctx ends, unless the brokers do that themselves.
 	applyRetention(ctx context.Context)
+	// killSource stops the source without a clean shutdown.
+	killSource() error
 	close() error
 }
 
@@ -62,7 +65,9 @@ func (c Config) Prepare() error {
 	if c.Duration < 0 {
 		errs = append(errs, config.InvalidValue("--for", c.Duration.String(), "must be 0s or more"))
 	}
-	if c.Dir != "" {
+	if c.Dir != "" && c.Failover {
+		errs = append(errs, config.InvalidValue("--dir", c.Dir, "cannot be combined with --failover, because a later demo would not mirror the promoted topic"))
+	} else if c.Dir != "" {
 		if err := os.MkdirAll(c.Dir, 0o750); err != nil {
 			errs = append(errs, config.InvalidValue("--dir", c.Dir, err.Error()))
 		}
@@ -76,6 +81,9 @@ func (c Config) Prepare() error {
 
 // Run runs a prepared demo. It sets the addresses of the clusters and the state directory in f.
 func Run(ctx context.Context, c Config, f *config.File, out Console) (err error) {
+	if c.Failover {
+		c.prepareFailover(f)
+	}
 	dir := c.Dir
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "causeway-demo-")
@@ -119,9 +127,10 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	if c.Duration == 0 {
 		background.Go(func() { started.applyRetention(mirroring) })
 	}
-	sent, err := c.generate(ctx, f, mirror.Route, out)
-	if err == nil && c.Duration > 0 {
-		err = c.compare(ctx, f, sent, out)
+	if c.Failover {
+		err = c.playFailover(ctx, started, mirror.ListenURL(), out)
+	} else {
+		err = c.playMirror(ctx, f, mirror.Route, out)
 	}
 	stop()
 	background.Wait()
@@ -153,6 +162,15 @@ func inBackground(ctx context.Context, job func(context.Context)) (stop func()) 
 	var running sync.WaitGroup
 	running.Go(func() { job(ctx) })
 	return func() { cancel(); running.Wait() }
+}
+
+// playMirror produces records. If the demo has a duration, it then compares the clusters.
+func (c Config) playMirror(ctx context.Context, f *config.File, route api.Mirror, out Console) error {
+	sent, err := c.generate(ctx, f, route, out)
+	if err != nil || c.Duration == 0 {
+		return err
+	}
+	return c.compare(ctx, f, sent, out)
 }
 
 // generate produces records for the demo's duration, waits until the target has them, and returns their number.

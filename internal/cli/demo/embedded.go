@@ -25,6 +25,11 @@ func (c embeddedClusters) addresses() (source, target []string) {
 	return c.source.ListenAddrs(), c.target.ListenAddrs()
 }
 
+func (c embeddedClusters) killSource() error {
+	c.source.Close()
+	return nil
+}
+
 func (c embeddedClusters) close() error {
 	for _, k := range []*kfake.Cluster{c.source, c.target} {
 		if k != nil {

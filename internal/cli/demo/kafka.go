@@ -223,6 +223,8 @@ func (c *realClusters) addresses() (source, target []string) {
 // applyRetention does nothing: brokers apply retention themselves.
 func (*realClusters) applyRetention(context.Context) {}
 
+func (c *realClusters) killSource() error { return c.source.Kill() }
+
 // close stops both brokers. It skips the clean shutdown if their data will not be reused.
 func (c *realClusters) close() error {
 	var both errgroup.Group

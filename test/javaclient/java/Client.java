@@ -26,6 +26,7 @@ public class Client {
             }
             try {
                 if (command.equals("produce")) produce(config, lines);
+                else if (command.equals("load")) load(config, lines.get(0)[1]);
                 else consume(config, lines);
                 System.out.println("ok");
             } catch (Exception e) {
@@ -54,6 +55,25 @@ public class Client {
             }
             producer.flush();
             for (Future<RecordMetadata> result : sent) result.get();
+        }
+    }
+
+    /** Line: "topic TOPIC". Writes to all partitions until the process is killed, and aborts every third transaction. */
+    static void load(Properties config, String topic) throws Exception {
+        boolean transactional = config.containsKey("transactional.id");
+        try (Producer<String, String> producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer())) {
+            if (transactional) producer.initTransactions();
+            int partitions = producer.partitionsFor(topic).size();
+            for (long round = 0; ; round++) {
+                if (transactional) producer.beginTransaction();
+                for (int i = 0; i < 10 * partitions; i++) {
+                    producer.send(new ProducerRecord<>(topic, i % partitions, null, "load-" + round + "-" + i));
+                }
+                producer.flush();
+                if (transactional && round % 3 == 1) producer.abortTransaction();
+                else if (transactional) producer.commitTransaction();
+                Thread.sleep(10); // limits the rate
+            }
         }
     }
 

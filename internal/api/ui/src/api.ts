@@ -1,6 +1,6 @@
 // The REST API client. Paths are relative to /ui/, so the UI also works behind a proxy that adds a path prefix.
 
-export type State = "starting" | "padding" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned";
+export type State = "starting" | "padding" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned" | "promoted";
 
 export interface Status {
   id: string;
@@ -194,6 +194,12 @@ export async function write(method: string, path: string, body: unknown): Promis
   const headers: Record<string, string> = {};
   if (body !== undefined) headers["Content-Type"] = "application/json";
   await call(method, path, { headers, ...(body !== undefined && { body: JSON.stringify(body) }) });
+}
+
+/** Sends a POST request that may read both clusters, and returns the response. */
+export async function post<T>(path: string, body: unknown): Promise<T> {
+  const response = await call("POST", path, { headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) }, 45_000);
+  return (await response.json()) as T;
 }
 
 export const partitionPath = (p: Partition): string => `topics/${encodeURIComponent(p.topic)}/partitions/${p.partition}`;

@@ -6,7 +6,7 @@ import { now } from "./api";
 import { RunbookLink, alertOfEvent } from "./runbook";
 
 /** Partition states, most severe first. */
-export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "padding", "draining", "paused", "mirroring"];
+export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "padding", "draining", "paused", "promoted", "mirroring"];
 
 /** The states that need an operator's attention. */
 export const attentionStates: State[] = ["halted", "degraded", "unassigned", "suspended"];
@@ -19,6 +19,12 @@ const symbols: Record<string, string> = {
   skipped: "!",
   earlier: "←",
   exact: "✓",
+  promoted: "↑",
+  running: "…",
+  done: "✓",
+  timed_out: "✕",
+  ready: "✓",
+  "not ready": "!",
   blocked: "✕",
   pending: "→",
   waiting: "…",

@@ -6,6 +6,7 @@ import { ActionDialog } from "./dialog";
 import type { ApiError, List, RouteInfo, RouteList, Status, Worker } from "./api";
 import { Config } from "./config";
 import { Events } from "./events";
+import { Failover } from "./failover";
 import { duration } from "./format";
 import { type Health, HealthBanner, deploymentHealth, routeHealth, statusHealth } from "./health";
 import { Group, Groups } from "./groups";
@@ -29,6 +30,7 @@ const views: [string, string][] = [
   ["topics", "Topics"],
   ["groups", "Groups"],
   ["sync", "Sync"],
+  ["failover", "Failover"],
   ["events", "Events"],
   ["workers", "Workers"],
   ["config", "Config"],
@@ -143,6 +145,7 @@ function View({ status, info, loc }: { status: Status; info: RouteInfo | undefin
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;
   if (view === "groups") return <Groups status={status} loc={loc} />;
   if (view === "sync") return <Sync status={status} loc={loc} />;
+  if (view === "failover") return <Failover status={status} loc={loc} />;
   if (view === "events") return <Events events={events} loc={loc} />;
   if (view === "workers") return <Workers status={status} workers={workers} events={events} />;
   return <p>This page does not exist.</p>;

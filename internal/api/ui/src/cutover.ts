@@ -1,0 +1,113 @@
+// The API types of promote, failover and failback, and the downloads of their reports.
+import { read } from "./api";
+
+export type Kind = "promote" | "failover" | "failback";
+export type PlanState = "planned" | "running" | "done" | "timed_out" | "failed" | "canceled";
+
+export interface CutoverRequest {
+  kind: Kind;
+  topics: string[];
+  timeout_seconds: number;
+  force: boolean;
+}
+
+export interface Finding {
+  code: string;
+  message: string;
+}
+
+export interface Totals {
+  topics: number;
+  partitions: number;
+  groups: number;
+  exact_groups: number;
+  missing: number;
+  unknown_partitions: number;
+}
+
+/** The cutover offsets of a partition. Unknown numbers are -1. */
+export interface PartitionOffsets {
+  topic: string;
+  partition: number;
+  target_topic: string;
+  target_partition: number;
+  source_offset: number;
+  target_offset: number;
+  source_end: number;
+  missing: number;
+}
+
+export interface GroupOffsets {
+  group: string;
+  state: string;
+  reason: string;
+  partitions?: { topic: string; partition: number; source_offset: number; target_offset: number; state: string; reason?: string }[];
+}
+
+export interface Plan {
+  id: string;
+  kind: Kind;
+  state: PlanState;
+  reason: string;
+  source: string;
+  target: string;
+  reverse_route?: string;
+  started?: string;
+  finished?: string;
+  topics: string[];
+  steps: { name: string; description: string; state: PlanState; detail: string }[];
+  blockers: Finding[] | null;
+  warnings: Finding[] | null;
+  totals: Totals;
+  partitions?: PartitionOffsets[];
+  groups?: GroupOffsets[];
+}
+
+export interface Promotion {
+  topic: string;
+  target_topic: string;
+  kind: Kind;
+  at: string;
+  reverse_route: string;
+  stranded: number;
+  partitions: PartitionOffsets[];
+}
+
+export interface Readiness {
+  ready: boolean;
+  recovery_point_seconds: number;
+  recovery_point_records: number;
+  totals: Totals;
+  promoted_topics: number;
+  group_sync: boolean;
+  problems: Finding[] | null;
+  groups: GroupOffsets[] | null;
+  differences: { kind: string; status: string; description: string; reason: string }[] | null;
+}
+
+/** Makes the browser save the parts as one file. */
+export function save(name: string, parts: string[]): void {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob(parts, { type: "application/json" }));
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000); // the download starts asynchronously
+}
+
+/** Saves the stranded tail of a topic as JSON lines. It returns the number of offsets that the old source has deleted. */
+export async function saveStranded(of: Promotion): Promise<number> {
+  const lines: string[] = [];
+  let deleted = 0;
+  for (const p of of.partitions.filter((p) => p.missing !== 0)) {
+    const path = `promotions/${encodeURIComponent(p.topic)}/partitions/${p.partition}/stranded`;
+    for (let query = ""; ; ) {
+      const page = await read<{ records: unknown[] | null; next: number; deleted: number }>(path + query, undefined, 60_000);
+      for (const record of page.records ?? []) lines.push(JSON.stringify(record) + "\n");
+      deleted += page.deleted;
+      if (page.next < 0) break;
+      query = "?offset=" + page.next;
+    }
+  }
+  save(`${of.topic}-stranded.jsonl`, lines);
+  return deleted;
+}

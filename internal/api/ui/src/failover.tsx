@@ -1,0 +1,264 @@
+// The failover view: the readiness of the route, the form that starts a cutover, and the reports of earlier cutovers.
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { type ApiError, type List, type Status, now, post, session } from "./api";
+import { Badge, Panel, Placeholder, Stat } from "./components";
+import { type CutoverRequest, type Kind, type Plan, type Promotion, type Readiness, save, saveStranded } from "./cutover";
+import { ActionButton } from "./dialog";
+import { clock, exact, plural, records, recoveryPoint } from "./format";
+import { Login } from "./login";
+import { Explained, Findings, PlanOffsets, PlanSummary, Table, exactGroups, firstNames, planTitle } from "./plan";
+import { usePoll } from "./polling";
+import { type ViewLocation, routeLink } from "./router";
+
+const readinessPollMs = 10_000; // every request makes the leader read both clusters
+
+const kinds: Record<Kind, { verb: string; forced: string; effect: string }> = {
+  promote: {
+    verb: "Promote",
+    forced: "a group is active or not synced",
+    effect: "A planned cutover. It waits until the clients have stopped and the target has every record, and then stops mirroring.",
+  },
+  failover: {
+    verb: "Fail over",
+    forced: "the source is reachable",
+    effect: "A cutover after the loss of the source. Records that were not mirrored yet stay on the source.",
+  },
+  failback: {
+    verb: "Fail back",
+    forced: "the old source is written or records are lost",
+    effect: "Mirrors promoted topics back to the old source, starting at the cutover offsets. Clients stay where they are.",
+  },
+};
+
+const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
+
+export function Failover({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
+  if (status.role === "worker") return <p class="quiet">This is one worker of a cluster. Open a controller's web UI to promote or fail over.</p>;
+  const id = loc.query.get("id");
+  if (id) return <Report key={id} id={id} />;
+  return (
+    <>
+      <ReadinessPanel />
+      <CutoverForm />
+      <Promotions />
+      <History />
+    </>
+  );
+}
+
+function ReadinessPanel(): JSX.Element {
+  const { data: r, error } = usePoll<Readiness>("readiness", readinessPollMs);
+  const title = "If the source were lost now";
+  // An old result could claim that the route is ready, so it is not shown after an error.
+  if (!r || error || (r.totals.topics === 0 && r.promoted_topics > 0)) {
+    return (
+      <Panel title={title} id="readiness">
+        <Placeholder error={error} empty={r && "All topics are promoted, so they no longer depend on the source."} />
+      </Panel>
+    );
+  }
+  const differences = r.differences ?? [];
+  return (
+    <Panel title={title} id="readiness" aside={<Badge state={r.ready ? "ready" : "not ready"} />}>
+      <dl class="stats">
+        <Stat name="Recovery point" value={recoveryPoint(r.recovery_point_seconds)} />
+        <Stat name="Not on the target" value={records(r.recovery_point_records)} />
+        <Stat name="Consumer groups" value={r.group_sync ? exactGroups(r.totals) : "sync is off"} />
+        <Stat name="Config and ACL differences" value={exact(differences.length)} />
+      </dl>
+      <Findings of={r.problems} state="warning" />
+      <Table title="Groups that would not resume exactly" head={["Group", "State"]} rows={(r.groups ?? []).map((g) => [g.group, <Explained state={g.state} reason={g.reason} />])} />
+      <Table title="Differences" head={["Difference", "Status"]} rows={differences.map((d) => [d.description, <Explained state={d.status} reason={d.reason} />])} />
+    </Panel>
+  );
+}
+
+/** Runs one request at a time. `problem` shows its error, or the token prompt. */
+function useRequest(): { busy: boolean; run: (request: () => Promise<void>) => void; problem: JSX.Element } {
+  const [busy, setBusy] = useState(false);
+  const [failed, setFailed] = useState<{ error: ApiError; request: () => Promise<void> }>();
+  const run = (request: () => Promise<void>): void => {
+    setBusy(true);
+    setFailed(undefined);
+    request()
+      .catch((error: ApiError) => {
+        if (error.status === 401) session.token = "";
+        setFailed({ error, request });
+      })
+      .finally(() => setBusy(false));
+  };
+  const problem =
+    failed?.error.status === 401 ? (
+      <div onSubmit={() => run(failed.request)}>
+        <p>This action requires the API token.</p>
+        <Login rejected={failed.error.sentToken} />
+      </div>
+    ) : (
+      <p class="error-text" role="alert">
+        {failed?.error.message}
+      </p>
+    );
+  return { busy, run, problem };
+}
+
+function CutoverForm(): JSX.Element {
+  const [kind, setKind] = useState<Kind>("promote");
+  // The request is kept with its plan, so that the confirmation starts exactly the cutover that is shown.
+  const [shown, setShown] = useState<{ request: CutoverRequest; plan: Plan }>();
+  const { busy, run, problem } = useRequest();
+  const send = (request: CutoverRequest, dryRun: boolean): void =>
+    run(async () => {
+      const plan = await post<Plan>("cutovers", { ...request, dry_run: dryRun });
+      if (plan.state === "planned") setShown({ request, plan });
+      else location.hash = reportLink(plan.id);
+    });
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const form = new FormData(event.target as HTMLFormElement);
+    const pattern = String(form.get("topics")).trim();
+    send({ kind, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")), force: form.has("force") }, true);
+  };
+  return (
+    <Panel title="Start a cutover" id="cutover">
+      <form onSubmit={submit} onInput={() => setShown(undefined)}>
+        <fieldset class="filter" disabled={busy}>
+          <label>
+            Action{" "}
+            <select onChange={(e) => setKind(e.currentTarget.value as Kind)}>
+              {Object.entries(kinds).map(([value, { verb }]) => (
+                <option key={value} value={value}>
+                  {verb}
+                </option>
+              ))}
+            </select>
+          </label>
+          <label>
+            Topics <input name="topics" placeholder="regex; empty for all" autocomplete="off" spellcheck={false} />
+          </label>
+          <label>
+            Timeout in seconds <input name="timeout" type="number" min="1" max="86400" defaultValue="300" required />
+          </label>
+          <label key={kind}>
+            <input name="force" type="checkbox" /> Force, although {kinds[kind].forced}
+          </label>
+          <button type="submit">Show the plan</button>
+        </fieldset>
+        <p class="quiet">{busy ? "Checking both clusters…" : kinds[kind].effect}</p>
+      </form>
+      {shown && (
+        <section aria-label="Plan">
+          <h3>Plan: {planTitle(shown.plan)}</h3>
+          <PlanSummary of={shown.plan} />
+          <div class="buttons">
+            <button type="button" onClick={() => setShown(undefined)}>
+              Cancel
+            </button>
+            <button
+              type="button"
+              class="destructive"
+              disabled={busy || Boolean(shown.plan.blockers?.length)}
+              onClick={() => send(shown.request, false)}
+            >
+              {kinds[shown.plan.kind].verb} {plural(shown.plan.totals.topics, "topic")}
+            </button>
+          </div>
+        </section>
+      )}
+      {problem}
+      {shown && <PlanOffsets of={shown.plan} />}
+    </Panel>
+  );
+}
+
+function Promotions(): JSX.Element | null {
+  const { data } = usePoll<List<Promotion>>("promotions?limit=1000", readinessPollMs);
+  const { busy, run, problem } = useRequest();
+  if (!data?.items.length) return null;
+  const download = (p: Promotion): void =>
+    run(async () => {
+      const deleted = await saveStranded(p);
+      if (deleted > 0) throw new Error(`The export is incomplete: the old source has already deleted ${plural(deleted, "offset")} of the stranded tail.`);
+    });
+  const rows = data.items.map((p) => [
+    p.topic,
+    `${p.kind}, ${clock(p.at, new Date(now()))}`,
+    p.reverse_route ? <a {...routeLink(p.reverse_route, "#/failover")}>{p.reverse_route}</a> : "none",
+    <>
+      {p.stranded < 0 ? "unknown" : plural(p.stranded, "offset")}{" "}
+      {p.stranded > 0 && (
+        <button type="button" disabled={busy} aria-label={"Export " + p.topic} onClick={() => download(p)}>
+          Export
+        </button>
+      )}
+    </>,
+  ]);
+  return (
+    <Panel title="Promoted topics" id="promotions">
+      <Table head={["Topic", "Cutover", "Reverse route", "Stranded on the source"]} rows={rows} />
+      {data.next && <p class="quiet">Only the first {plural(rows.length, "topic")} are listed.</p>}
+      {problem}
+    </Panel>
+  );
+}
+
+function History(): JSX.Element | null {
+  const { data } = usePoll<List<Plan>>("cutovers");
+  if (!data?.items.length) return null;
+  const rows = data.items.map((p) => [<a href={reportLink(p.id)}>{planTitle(p)}</a>, <Badge state={p.state} />, p.started && clock(p.started, new Date(now())), firstNames(p.topics)]);
+  return (
+    <Panel title="Recent cutovers" id="cutovers">
+      <Table head={["Cutover", "State", "Started", "Topics"]} rows={rows.reverse()} />
+    </Panel>
+  );
+}
+
+function Report({ id }: { id: string }): JSX.Element {
+  const [finished, setFinished] = useState<Plan>();
+  const path = "cutovers/" + encodeURIComponent(id);
+  const { data, error } = usePoll<Plan>(finished ? null : path, 1000);
+  useEffect(() => {
+    if (data && data.state !== "running") setFinished(data);
+  }, [data]);
+  const p = finished ?? data;
+  if (!p) return <Placeholder error={error} />;
+  const aside =
+    p.state === "running" ? (
+      <ActionButton
+        label={"Cancel the " + p.kind}
+        action={() => ({
+          title: "Cancel the " + p.kind,
+          description: "The topics continue to be mirrored. A cutover cannot be canceled after it has changed something.",
+          verb: "Stop waiting",
+          method: "POST",
+          path: path + "/cancel",
+          done: `The ${p.kind} is canceled.`,
+        })}
+      />
+    ) : (
+      <button type="button" onClick={() => save(`${p.kind}-${p.id}.json`, [JSON.stringify(p, null, 2) + "\n"])}>
+        Save the report
+      </button>
+    );
+  return (
+    <Panel title={planTitle(p)} id="report" aside={aside}>
+      <p role="status" class="outcome">
+        <Badge state={p.state} /> <Outcome of={p} />
+      </p>
+      {error && <p class="error-text">Failed to read the progress: {error.message}. Retrying.</p>}
+      <PlanSummary of={p} />
+      {p.state === "done" && <PlanOffsets of={p} />}
+    </Panel>
+  );
+}
+
+function Outcome({ of: p }: { of: Plan }): JSX.Element {
+  if (p.state === "running") return <>The {p.kind} continues if you close this page.</>;
+  if (p.state !== "done") return <>{p.blockers?.length ? "Nothing was changed. The reasons are listed below." : p.reason}</>;
+  if (p.kind !== "failback") return <>The topics are no longer mirrored. Start their consumers and producers on {p.target}.</>;
+  return (
+    <>
+      To move the clients back to {p.source}, stop them and promote the route <a {...routeLink(p.reverse_route ?? "", "#/failover")}>{p.reverse_route}</a>.
+    </>
+  );
+}

@@ -1,0 +1,129 @@
+// Shows a cutover: first its plan, then its progress, and finally its report.
+import type { ComponentChildren, JSX } from "preact";
+import { useState } from "preact/hooks";
+import { Badge, Pager, Stat } from "./components";
+import type { Finding, Plan, Totals } from "./cutover";
+import { exact, plural } from "./format";
+
+const pageSize = 25;
+
+/** Returns a title such as "Promote from sjc1 to dca1". */
+export function planTitle(p: Plan): string {
+  if (p.kind === "failback") return `Failback from ${p.target} to ${p.source}`;
+  return `${p.kind === "promote" ? "Promote" : "Failover"} from ${p.source} to ${p.target}`;
+}
+
+export const exactGroups = (t: Totals): string => (t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`);
+
+/** Joins the first names of a list, and counts the others. */
+export const firstNames = (names: string[]): string => names.slice(0, 10).join(", ") + (names.length > 10 ? ` and ${exact(names.length - 10)} more` : "");
+
+/** Shows the totals, the steps, the blockers and the warnings. */
+export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
+  const { totals } = p;
+  const unknown = totals.unknown_partitions > 0 ? `unknown in ${plural(totals.unknown_partitions, "partition")}` : undefined;
+  return (
+    <>
+      <dl class="stats">
+        <Stat name="Topics" value={exact(totals.topics)} note={firstNames(p.topics)} />
+        <Stat name="Partitions" value={exact(totals.partitions)} />
+        {p.kind !== "failback" && <Stat name="Consumer groups" value={exactGroups(totals)} />}
+        <Stat
+          name={p.kind === "failback" ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" ? "Lag" : `Missing on ${p.target}`}
+          value={plural(totals.missing, "offset")}
+          note={unknown ?? (p.kind === "failover" ? `${p.source} may have more` : undefined)}
+        />
+        {p.reverse_route && <Stat name="Reverse route" value={p.reverse_route} />}
+      </dl>
+      <ol class="steps">
+        {p.steps.map((s) => (
+          <li key={s.name}>
+            <Badge state={s.state} /> {s.description}
+            {s.detail && !p.blockers?.length && <small class="reason">{s.detail}</small>}
+          </li>
+        ))}
+      </ol>
+      <Findings of={p.blockers} state={p.state === "running" ? "waiting" : "blocked"} />
+      <Findings of={p.warnings} state="warning" />
+    </>
+  );
+}
+
+export function Findings({ of, state }: { of: Finding[] | null; state: string }): JSX.Element | null {
+  if (!of?.length) return null;
+  return (
+    <ul class="problems">
+      {of.map((f) => (
+        <li key={f.code + f.message}>
+          <Badge state={state} />
+          <span class="reason">
+            {f.message} <code>{f.code}</code>
+          </span>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** Shows the cutover offsets of the partitions, and where the groups resume. */
+export function PlanOffsets({ of: p }: { of: Plan }): JSX.Element {
+  const partitions = (p.partitions ?? []).map((o) => [
+    `${o.topic}-${o.partition}`,
+    exact(o.source_offset),
+    o.target_partition < 0 ? "unknown" : `${o.target_topic}-${o.target_partition}`,
+    exact(o.target_offset),
+    exact(o.missing),
+  ]);
+  const groups = (p.groups ?? []).flatMap((g) =>
+    g.partitions?.length
+      ? g.partitions.map((o) => [g.group, `${o.topic}-${o.partition}`, exact(o.source_offset), exact(o.target_offset), <Explained state={o.state} reason={o.reason} />])
+      : [[g.group, "–", "–", "–", <Explained state={g.state} reason={g.reason} />]],
+  );
+  return (
+    <>
+      <Table title="Cutover offsets" head={["Source", "Source offset", "Target", "Target offset", p.kind === "failback" ? "Stranded" : "Missing"]} rows={partitions} />
+      <Table title="Consumer groups" head={["Group", "Source", "Source offset", "Resumes at", "State"]} rows={groups} />
+    </>
+  );
+}
+
+export function Explained({ state, reason }: { state: string; reason: string | undefined }): JSX.Element {
+  return (
+    <>
+      <Badge state={state} />
+      {reason && <small class="reason">{reason}</small>}
+    </>
+  );
+}
+
+/** A table that is paged in the browser. It shows nothing if there are no rows. */
+export function Table({ title, head, rows }: { title?: string; head: string[]; rows: ComponentChildren[][] }): JSX.Element | null {
+  const [wanted, setPage] = useState(0);
+  if (rows.length === 0) return null;
+  const last = Math.ceil(rows.length / pageSize) - 1;
+  const page = Math.min(wanted, last);
+  return (
+    <>
+      {title && <h3>{title}</h3>}
+      <div class="scroll">
+        <table class="wide">
+          <thead>
+            <tr>
+              {head.map((name) => (
+                <th key={name} scope="col">
+                  {name}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {rows.slice(page * pageSize, (page + 1) * pageSize).map((cells) => (
+              <tr>{cells.map((cell, i) => (i === 0 ? <th scope="row">{cell}</th> : <td data-label={head[i]}>{cell}</td>))}</tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      <Pager back={page > 0} next={page < last} onBack={() => setPage(page - 1)} onNext={() => setPage(page + 1)} />
+    </>
+  );
+}

@@ -1,0 +1,327 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/replace"
+)
+
+const (
+	// cutoverPoll is the interval at which the progress of a cutover is read.
+	cutoverPoll = 100 * time.Millisecond
+	// leaderChangeTimeout is how long a cutover command retries while no leader responds.
+	leaderChangeTimeout = 2 * time.Minute
+	// defaultCutoverTimeout is the default of --timeout.
+	defaultCutoverTimeout = 5 * time.Minute
+)
+
+// cutoverCommand is promote, failover or failback. The plan and the progress go to stderr, and the report goes to
+// stdout.
+type cutoverCommand struct {
+	request    failover.Request
+	topics     []string
+	timeout    time.Duration
+	yes        bool
+	reportFile string
+	exportFile string
+	out        output
+
+	terminal       io.Reader // the standard input, or nil if it is not a terminal
+	stdout, stderr io.Writer
+}
+
+func newPromote(stdout, stderr io.Writer) *cobra.Command {
+	c := &cutoverCommand{request: failover.Request{Kind: failover.Promote}, stdout: stdout, stderr: stderr}
+	cmd := c.command("Move topics to the target in a planned cutover (exits with 1 on timeout, with nothing changed)", `  causeway promote --topics 'orders,payments\..*' --dry-run
+  causeway promote --topics orders --timeout 10m --report promote.json`)
+	cmd.Flags().DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients to stop and for the mirror to catch up")
+	cmd.Flags().BoolVar(&c.request.Force, "force", false, "promote although a consumer group is still active on the source or is not synced")
+	return cmd
+}
+
+func newFailover(stdout, stderr io.Writer) *cobra.Command {
+	c := &cutoverCommand{request: failover.Request{Kind: failover.Failover}, stdout: stdout, stderr: stderr}
+	cmd := c.command("Move topics to the target after the source is lost (--dry-run shows what would be lost now)", `  causeway failover --dry-run
+  causeway failover --topics orders --report failover.json`)
+	cmd.Flags().DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the records in memory and on disk to reach the target")
+	cmd.Flags().BoolVar(&c.request.Force, "force", false, "fail over although the source is reachable; records that are not mirrored yet stay on the source")
+	return cmd
+}
+
+func newFailback(stdout, stderr io.Writer) *cobra.Command {
+	c := &cutoverCommand{request: failover.Request{Kind: failover.Failback}, stdout: stdout, stderr: stderr}
+	cmd := c.command("Mirror promoted topics back to the old source, starting at the cutover offsets", `  causeway failback --topics orders --dry-run
+  causeway failback --topics orders --export-stranded stranded.jsonl`)
+	cmd.Flags().DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the producers on the old source to stop")
+	cmd.Flags().BoolVar(&c.request.Force, "force", false, "fail back although the old source is still written, or a cluster has lost records")
+	cmd.Flags().StringVar(&c.exportFile, "export-stranded", "", "write the records that only the old source has to `FILE`, as JSON lines")
+	cmd.Flags().StringVar(&c.request.ReverseRoute, "reverse-route", "", "`NAME` of the reverse route (default: an existing reverse route, or TARGET-SOURCE)")
+	return cmd
+}
+
+// command returns the command with the flags that all kinds of cutovers have.
+func (c *cutoverCommand) command(short, example string) *cobra.Command {
+	cmd := &cobra.Command{Use: string(c.request.Kind), Short: short, Example: example, Args: argsFromUsage}
+	withClient(cmd, func(ctx context.Context, api *client.Client, _ []string) error {
+		if isTerminal(os.Stdin) {
+			c.terminal = os.Stdin
+		}
+		if err := c.parse(); err != nil {
+			return err
+		}
+		return c.run(ctx, api)
+	})
+	c.out.flag(cmd)
+	set := cmd.Flags()
+	set.StringArrayVar(&c.topics, "topics", nil, "source topics, as `REGEX,...` (RE2; must match the whole name; default: the whole route)")
+	set.BoolVar(&c.request.DryRun, "dry-run", false, "print the plan and change nothing")
+	set.BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation on a terminal")
+	set.StringVar(&c.reportFile, "report", "", "also save the report to `FILE`, as JSON")
+	return cmd
+}
+
+// parse completes the request. It checks the output files now, because a cutover cannot be undone afterwards.
+func (c *cutoverCommand) parse() error {
+	errs := []error{checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
+	c.request.Topics, c.request.TimeoutSeconds = splitAll(c.topics), c.timeout.Seconds()
+	if slices.Contains(c.request.Topics, "") { // an unset shell variable must not select the whole route
+		errs = append(errs, config.InvalidValue("--topics", strings.Join(c.topics, ","), "has an empty pattern; omit the flag to select the whole route"))
+	}
+	if c.timeout <= 0 {
+		errs = append(errs, config.InvalidValue("--timeout", c.timeout.String(), "must be more than 0s"))
+	}
+	if c.reportFile != "" && c.reportFile == c.exportFile {
+		errs = append(errs, config.InvalidValue("--report", c.reportFile, "must differ from --export-stranded"))
+	}
+	return errors.Join(errs...)
+}
+
+func (c *cutoverCommand) run(ctx context.Context, api *client.Client) error {
+	if c.request.DryRun {
+		return c.dryRun(ctx, api)
+	}
+	api = pinRoute(ctx, api)
+	shown, err := c.confirm(ctx, api)
+	if err != nil {
+		return err
+	}
+	plan, err := startCutover(ctx, api, c.request)
+	if err != nil {
+		return err
+	}
+	if !plan.State.Finished() {
+		if !shown {
+			c.showPlan(&plan)
+		}
+		if plan, err = c.follow(ctx, api, &plan); err != nil {
+			return err
+		}
+	}
+	err = c.report(ctx, api, &cutoverReport{Plan: plan})
+	if plan.State != failover.Done {
+		return errors.Join(fmt.Errorf("%s: %s", plan.Kind, plan.Reason), err)
+	}
+	return err
+}
+
+// pinRoute names the only route in all requests. A failback adds a second route, after which the server rejects requests
+// without a name. If the routes cannot be listed, the next request reports the error.
+func pinRoute(ctx context.Context, api *client.Client) *client.Client {
+	if api.Route != "" {
+		return api
+	}
+	if routes, err := completeRoutes(ctx, api); err == nil && len(routes) == 1 {
+		return api.ForRoute(routes[0].Name)
+	}
+	return api
+}
+
+// dryRun prints the plan, and returns an error if the cutover would be refused.
+func (c *cutoverCommand) dryRun(ctx context.Context, api *client.Client) error {
+	plan, err := startCutover(ctx, api, c.request)
+	if err != nil {
+		return err
+	}
+	r := &cutoverReport{Plan: plan}
+	if plan.Kind == failover.Failover && plan.State == failover.Planned {
+		readiness, err := api.Readiness(ctx, c.request.Topics)
+		if err != nil {
+			return err
+		}
+		r.Readiness = &readiness
+	}
+	// The readiness view is meant for a source that is still up, so that alone is no error.
+	refusals := slices.DeleteFunc(slices.Clone(plan.Blockers), func(f failover.Finding) bool { return f.Code == failover.SourceReachable })
+	if err = c.report(ctx, api, r); plan.State == failover.Planned && len(refusals) > 0 {
+		return errors.Join(fmt.Errorf("the %s would be refused", plan.Kind), findingErrors(refusals), err)
+	}
+	return err
+}
+
+// confirm shows the plan on a terminal and waits for the confirmation. It reports whether it has shown the plan.
+func (c *cutoverCommand) confirm(ctx context.Context, api *client.Client) (shown bool, err error) {
+	if c.yes || c.terminal == nil {
+		return false, nil
+	}
+	request := c.request
+	request.DryRun = true
+	plan, err := startCutover(ctx, api, request)
+	if err != nil || plan.State != failover.Planned {
+		return false, err
+	}
+	if len(plan.Blockers) > 0 {
+		return false, findingErrors(plan.Blockers)
+	}
+	c.showPlan(&plan)
+	fmt.Fprintf(c.stderr, "Start the %s of %s? [y/N] ", plan.Kind, human.Plural(plan.Totals.Topics, "topic"))
+	typed := make(chan string, 1)
+	go func() { // a read from a terminal cannot be interrupted, so this goroutine may last until the process exits
+		line, _ := bufio.NewReader(c.terminal).ReadString('\n')
+		typed <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-ctx.Done():
+		return true, ctx.Err()
+	case text := <-typed:
+		if text != "y" && text != "yes" {
+			return true, fmt.Errorf("the %s was not confirmed; nothing was changed", plan.Kind)
+		}
+		return true, nil
+	}
+}
+
+func (c *cutoverCommand) showPlan(plan *failover.Plan) {
+	t := newTable(c.stderr)
+	planSummary(t, plan)
+	planSteps(t, plan)
+	findingRows(t, "warning", plan.Warnings)
+	t.row("")
+	_ = t.flush() // a failed write to stderr cannot be reported
+}
+
+// startCutover sends the request, and repeats it during a leader change. The server returns the same plan if it has
+// already received the request.
+func startCutover(ctx context.Context, api *client.Client, request failover.Request) (failover.Plan, error) {
+	for deadline := time.Now().Add(leaderChangeTimeout); ; {
+		plan, err := api.StartCutover(ctx, request)
+		rejected, ok := errors.AsType[*client.Error](err)
+		if !ok || rejected.Status != http.StatusServiceUnavailable || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
+			return plan, err
+		}
+	}
+}
+
+// follow prints the progress of a plan until it has finished, and returns its report.
+func (c *cutoverCommand) follow(ctx context.Context, api *client.Client, started *failover.Plan) (failover.Plan, error) {
+	progress := stepProgress{w: c.stderr}
+	progress.show(started, time.Now())
+	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
+		plan, err := readProgress(ctx, api, started.ID)
+		if err == nil {
+			responded = time.Now()
+			if progress.show(&plan, responded); plan.State.Finished() {
+				return plan, nil
+			}
+			continue
+		}
+		// A process that is killed can break the connection at any point, so every error without a response is retried.
+		rejected, ok := errors.AsType[*client.Error](err)
+		permanent := ok && rejected.Status < http.StatusInternalServerError && !client.Retriable(err)
+		if permanent || time.Since(responded) > leaderChangeTimeout {
+			return plan, fmt.Errorf("failed to read the progress of %s %s, which may still be running; run the command again to follow it: %w", started.Kind, started.ID, err)
+		}
+		if ctx.Err() == nil {
+			progress.note("retrying: "+err.Error(), time.Now())
+		}
+	}
+	fmt.Fprintf(c.stderr, "The %s continues on the server. Run the command again to follow it, or stop it with: causeway cutovers cancel %s\n", started.Kind, started.ID)
+	return failover.Plan{}, ctx.Err()
+}
+
+// readProgress returns a running plan from the list of plans, which is small, and a finished plan with all details.
+func readProgress(ctx context.Context, api *client.Client, id string) (failover.Plan, error) {
+	plans, err := api.Cutovers(ctx)
+	if err != nil {
+		return failover.Plan{}, err
+	}
+	for i := range plans {
+		if plans[i].ID == id && !plans[i].State.Finished() {
+			return plans[i], nil
+		}
+	}
+	return api.Cutover(ctx, id)
+}
+
+// report prints the report and writes the requested files.
+func (c *cutoverCommand) report(ctx context.Context, api *client.Client, r *cutoverReport) error {
+	errs := []error{c.out.print(c.stdout, r, r.rows)}
+	if c.reportFile != "" {
+		text, err := json.MarshalIndent(r, "", "  ")
+		if err == nil {
+			err = replace.File(c.reportFile, append(text, '\n'))
+		}
+		errs = append(errs, writeError("--report", c.reportFile, err))
+	}
+	// A refused failback has not measured the stranded tail. An empty file would claim that there is none.
+	if c.exportFile != "" && (r.State == failover.Done || r.State == failover.Planned && len(r.Blockers) == 0) {
+		errs = append(errs, exportStranded(ctx, api, r.Partitions, c.exportFile, c.stderr))
+	}
+	return errors.Join(errs...)
+}
+
+// findingErrors returns one error for each finding.
+func findingErrors(findings []failover.Finding) error {
+	var errs []error
+	for _, f := range findings {
+		errs = append(errs, fmt.Errorf("%s (%s)", f.Message, f.Code))
+	}
+	return errors.Join(errs...)
+}
+
+func newCutovers(stdout io.Writer) *cobra.Command {
+	list := query[[]failover.Plan]{
+		use: "list", short: "List the recent promotions, failovers and failbacks",
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Plan, error) {
+			return c.Cutovers(ctx)
+		},
+		table: func(t *table, plans []failover.Plan) {
+			t.row("ID", "KIND", t.colorize("STATE"), "STARTED", "TOPICS")
+			for i := range plans {
+				p := &plans[i]
+				t.row(p.ID, string(p.Kind), t.colorize(string(p.State)), p.Started.Local().Format(time.DateTime), firstNames(p.Topics))
+			}
+		},
+	}
+	describe := query[failover.Plan]{
+		use: "describe ID", short: "Show the progress or the report of a cutover",
+		get: func(ctx context.Context, c *client.Client, args []string) (failover.Plan, error) {
+			return c.Cutover(ctx, args[0])
+		},
+		table: func(t *table, plan failover.Plan) { (&cutoverReport{Plan: plan}).rows(t) },
+	}
+	cancel := mutation{
+		use: "cancel ID", short: "Cancel a cutover that has changed nothing yet", args: argsFromUsage,
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			plan, err := c.CancelCutover(ctx, args[0])
+			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err
+		},
+	}
+	return group("cutovers", "Show or cancel promotions, failovers and failbacks", list.command(stdout), describe.command(stdout), cancel.command(stdout))
+}

@@ -1,0 +1,227 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/human"
+)
+
+// cutoverReport is the output of promote, failover and failback.
+type cutoverReport struct {
+	failover.Plan
+
+	Readiness *failover.Readiness `json:"readiness,omitempty"` // only for the dry run of a failover
+}
+
+// rows prints the long tables first, so that the result stays visible on a terminal.
+func (r *cutoverReport) rows(t *table) {
+	if r.State == failover.Planned || r.State == failover.Done { // in other states, the offsets are an outdated forecast
+		partitionOffsets(t, &r.Plan)
+		groupOffsets(t, r.Groups)
+	}
+	planSummary(t, &r.Plan)
+	if r.State != failover.Done {
+		planSteps(t, &r.Plan)
+	}
+	findingRows(t, "warning", r.Warnings)
+	findingRows(t, "blocker", r.Blockers)
+	if r.Readiness != nil {
+		readinessRows(t, r.Readiness)
+	}
+	if r.State == failover.Done {
+		t.row("")
+		t.row(nextStep(&r.Plan))
+	}
+}
+
+func planSummary(t *table, p *failover.Plan) {
+	from, to, missing := p.Source, p.Target, "Missing on "+p.Target+":"
+	if p.Kind == failover.Failback {
+		from, to, missing = to, from, "Stranded on "+p.Source+":"
+	} else if p.Kind == failover.Promote && p.State != failover.Done {
+		missing = "Lag:" // a promote waits for these records
+	}
+	t.row("Cutover:", strings.TrimSpace(fmt.Sprintf("%s from %s to %s %s", p.Kind, from, to, parenthesized(p.ID))))
+	switch {
+	case p.State == failover.Done && !p.Finished.IsZero(): // a report that combines several plans has no times
+		t.row("State:", fmt.Sprintf("done at %s, after %s", p.Finished.Local().Format(time.DateTime), seconds(p.Finished.Sub(p.Started).Seconds())))
+	case len(p.Blockers) > 0: // the reason repeats the blockers
+		t.row("State:", string(p.State))
+	default:
+		t.row("State:", strings.TrimSpace(string(p.State)+" "+parenthesized(p.Reason)))
+	}
+	if p.ReverseRoute != "" {
+		t.row("Reverse route:", p.ReverseRoute)
+	}
+	t.row("Topics:", fmt.Sprintf("%s (%s)", firstNames(p.Topics), human.Plural(p.Totals.Partitions, "partition")))
+	if p.Kind != failover.Failback {
+		t.row("Groups:", exactGroups(p.Totals))
+	}
+	amount := human.Plural(p.Totals.Missing, "offset")
+	if p.Totals.UnknownPartitions > 0 {
+		amount += ", and an unknown number in " + human.Plural(p.Totals.UnknownPartitions, "partition")
+	}
+	if p.Kind == failover.Failover {
+		amount += " when the source last responded; the source may have more"
+	}
+	t.row(missing, amount)
+}
+
+func planSteps(t *table, p *failover.Plan) {
+	t.row("")
+	t.row("STEP", t.colorize("STATE"), "DESCRIPTION")
+	for i, step := range p.Steps {
+		if len(p.Blockers) > 0 { // the detail repeats the blockers
+			step.Detail = ""
+		}
+		t.row(strconv.Itoa(i+1), t.colorize(string(step.State)), strings.TrimSpace(step.Description+" "+parenthesized(step.Detail)))
+	}
+}
+
+func partitionOffsets(t *table, p *failover.Plan) {
+	if len(p.Partitions) == 0 {
+		return
+	}
+	missing := "MISSING"
+	if p.Kind == failover.Failback {
+		missing = "STRANDED"
+	}
+	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", "SOURCE-END", missing)
+	for _, part := range p.Partitions {
+		target := "-"
+		if part.TargetPartition >= 0 {
+			target = fmt.Sprintf("%s-%d", part.TargetTopic, part.TargetPartition)
+		}
+		t.row(fmt.Sprintf("%s-%d", part.Topic, part.Partition), human.Count(part.SourceOffset), target, human.Count(part.TargetOffset),
+			human.Count(part.SourceEnd), human.Count(part.Missing))
+	}
+	t.row("")
+}
+
+func groupOffsets(t *table, groups []failover.Group) {
+	if len(groups) == 0 {
+		return
+	}
+	t.row("GROUP", "SOURCE", "SOURCE-OFFSET", "RESUMES-AT", t.colorize("STATE"), "REASON")
+	for _, g := range groups {
+		if len(g.Partitions) == 0 {
+			t.row(g.Group, "-", "-", "-", t.colorize(g.State), g.Reason)
+		}
+		for _, p := range g.Partitions {
+			t.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), human.Count(p.TargetOffset), t.colorize(p.State), p.Reason)
+		}
+	}
+	t.row("")
+}
+
+func readinessRows(t *table, r *failover.Readiness) {
+	verdict, point, groups := "ready", "unknown", "group sync is off"
+	if !r.Ready {
+		verdict = "not ready"
+	}
+	if r.RecoveryPointSeconds >= 0 {
+		point = seconds(r.RecoveryPointSeconds)
+	}
+	if r.RecoveryPointRecords >= 0 {
+		point += ", " + human.Plural(r.RecoveryPointRecords, "record")
+	}
+	if r.GroupSync {
+		groups = exactGroups(r.Totals)
+	}
+	t.row("")
+	t.row("If the source were lost now:", verdict)
+	t.row("Recovery point:", point)
+	t.row("Groups:", groups)
+	t.row("Config and ACL differences:", human.Count(len(r.Differences)))
+	findingRows(t, "problem", r.Problems)
+	if len(r.Groups) > 0 {
+		t.row("")
+		t.row("GROUP", t.colorize("STATE"), "REASON")
+		for _, g := range r.Groups {
+			t.row(g.Group, t.colorize(g.State), g.Reason)
+		}
+	}
+	if len(r.Differences) > 0 {
+		t.row("")
+		t.row("KIND", "STATUS", "DIFFERENCE")
+		for _, d := range r.Differences {
+			t.row(d.Kind, d.Status, strings.TrimSpace(d.Description+" "+parenthesized(d.Reason)))
+		}
+	}
+}
+
+func findingRows(t *table, label string, findings []failover.Finding) {
+	if len(findings) > 0 {
+		t.row("")
+	}
+	for _, f := range findings {
+		t.row(fmt.Sprintf("%s: %s (%s)", label, f.Message, f.Code))
+	}
+}
+
+// nextStep says what the operator does after a finished cutover.
+func nextStep(p *failover.Plan) string {
+	if p.Kind == failover.Failback {
+		return fmt.Sprintf("Route %s now mirrors the topics from %s to %s. To move the clients back, stop them and run: causeway promote --route %[1]s",
+			p.ReverseRoute, p.Target, p.Source)
+	}
+	return fmt.Sprintf("The topics are no longer mirrored. Start their consumers and producers on %s.", p.Target)
+}
+
+func exactGroups(totals failover.Totals) string {
+	if totals.Groups == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("%s of %s exact", human.Count(totals.ExactGroups), human.Count(totals.Groups))
+}
+
+// firstNames joins the first names of a list, and counts the others.
+func firstNames(names []string) string {
+	const shown = 10
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %s more", strings.Join(names[:shown], ", "), human.Count(len(names)-shown))
+}
+
+func parenthesized(text string) string {
+	if text == "" {
+		return ""
+	}
+	return "(" + text + ")"
+}
+
+// stepProgress prints one line for each finished step, and what the running step is waiting for.
+type stepProgress struct {
+	w        io.Writer
+	finished int // the number of steps that were printed as done
+	lastNote string
+	notedAt  time.Time
+}
+
+func (s *stepProgress) show(p *failover.Plan, now time.Time) {
+	for ; s.finished < len(p.Steps); s.finished++ {
+		step := p.Steps[s.finished]
+		line := fmt.Sprintf("[%d/%d] %s: ", s.finished+1, len(p.Steps), step.Description)
+		if step.State != failover.Done {
+			if step.State == failover.Running && step.Detail != "" {
+				s.note(line+step.Detail, now)
+			}
+			return
+		}
+		fmt.Fprintln(s.w, line+"done")
+	}
+}
+
+// note prints a changed line, but at most one in each interval, because the details contain the current lag.
+func (s *stepProgress) note(line string, now time.Time) {
+	if line != s.lastNote && now.Sub(s.notedAt) >= progressPlain {
+		s.lastNote, s.notedAt = line, now
+		fmt.Fprintln(s.w, line)
+	}
+}

@@ -1,0 +1,233 @@
+package demo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/human"
+)
+
+const (
+	failoverTopic      = "orders"
+	failoverPartitions = 6
+	failoverGroup      = "billing"
+	// sourceLifetime is how long the source runs in a failover demo without a duration.
+	sourceLifetime = 5 * time.Second
+	// failoverTimeout limits everything that follows the demo's duration.
+	failoverTimeout = 3 * time.Minute
+	failoverPoll    = 100 * time.Millisecond
+	// lastValue is the value of the last record of each target partition. Readers stop there.
+	lastValue = "end"
+)
+
+// prepareFailover selects one topic and its consumer group.
+func (c *Config) prepareFailover(f *config.File) {
+	c.Duration = cmp.Or(c.Duration, sourceLifetime)
+	f.Route.Topics.Include = []string{failoverTopic}
+	f.Route.Sync.Groups.Include, f.Route.Sync.Groups.Interval = []string{failoverGroup}, conf.Duration(time.Second)
+}
+
+// failoverDemo is an application with a producer and a consumer group that loses its cluster.
+type failoverDemo struct {
+	Config
+
+	api       *client.Client
+	out       Console
+	produced  int            // the number of the next record
+	processed map[string]int // how often the group has processed each value
+}
+
+// playFailover runs the clients on the source, kills the source, fails over, and continues on the target.
+func (c Config) playFailover(ctx context.Context, kafka clusters, apiURL string, out Console) error {
+	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
+	defer api.Close()
+	ctx, cancel := context.WithTimeout(ctx, c.Duration+failoverTimeout)
+	defer cancel()
+	source, target := kafka.addresses() // a killed embedded cluster no longer returns its addresses
+	d := &failoverDemo{Config: c, api: api, out: out, processed: map[string]int{}}
+	out.Printf("1. A producer writes %s records/s to the source, and the consumer group %s reads them.", human.Count(c.Rate), failoverGroup)
+	if err := d.runUntilSourceIsKilled(ctx, source, kafka.killSource); err != nil {
+		return err
+	}
+	out.Printf("2. The source was killed. The group has processed %s there.", human.Plural(len(d.processed), "record"))
+	out.Printf("3. causeway failover --topics %s", failoverTopic)
+	if err := d.failOver(ctx); err != nil {
+		return fmt.Errorf("the failover failed: %w", err)
+	}
+	out.Printf("4. The producer and the group continue on the target.")
+	if err := d.runOnTarget(ctx, target); err != nil {
+		return err
+	}
+	out.Printf("5. Another client reads the whole topic on the target, and compares it with what the group has processed.")
+	stored := map[string]int{}
+	if err := consume(ctx, target, stored); err != nil {
+		return err
+	}
+	verdict, ok := judge(stored, d.processed)
+	if out.Printf("verdict: %s", verdict); !ok {
+		return errors.New("the failover was not correct")
+	}
+	return nil
+}
+
+func (d *failoverDemo) runUntilSourceIsKilled(ctx context.Context, source []string, kill func() error) error {
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	clients, running := errgroup.WithContext(running)
+	clients.Go(func() error { return d.produce(running, source) })
+	clients.Go(func() error { return consume(running, source, d.processed, groupOptions(kgo.NewOffset().AtStart())...) })
+	backoff.Sleep(running, d.Duration)
+	for !d.groupIsSynced(running) { // a new group needs a moment for its first commit
+		if !backoff.Sleep(running, failoverPoll) {
+			return fmt.Errorf("group %s was not synced: %w", failoverGroup, errors.Join(ctx.Err(), clients.Wait()))
+		}
+	}
+	err := kill()
+	stop()
+	_ = clients.Wait() // the clients fail together with their cluster
+	return err
+}
+
+// groupIsSynced reports whether the group has an offset in every target partition.
+func (d *failoverDemo) groupIsSynced(ctx context.Context) bool {
+	var g groupsync.Group
+	err := d.api.Get(ctx, "/api/v1/groups/"+failoverGroup, nil, &g)
+	return err == nil && len(g.Partitions) == failoverPartitions &&
+		!slices.ContainsFunc(g.Partitions, func(p groupsync.Partition) bool { return p.TargetOffset < 0 })
+}
+
+func (d *failoverDemo) failOver(ctx context.Context) error {
+	plan, err := d.api.StartCutover(ctx, failover.Request{Kind: failover.Failover, Topics: []string{failoverTopic}})
+	for err == nil && !plan.State.Finished() {
+		backoff.Sleep(ctx, failoverPoll)
+		plan, err = d.api.Cutover(ctx, plan.ID)
+	}
+	if err != nil {
+		return err
+	}
+	if plan.State != failover.Done {
+		return errors.New(plan.Reason)
+	}
+	for _, step := range plan.Steps {
+		d.out.Printf("   done: %s", step.Description)
+	}
+	d.out.Printf("   known to be missing on the target: %s", human.Plural(plan.Totals.Missing, "record"))
+	for _, g := range plan.Groups {
+		for _, p := range g.Partitions {
+			d.out.Printf("   group %s resumes %s-%d at offset %s (%s)", g.Group, p.Topic, p.Partition, human.Count(p.TargetOffset), p.State)
+		}
+	}
+	return nil
+}
+
+// runOnTarget produces for one second, and lets the group read to the end. The group fails if it has no committed offset.
+func (d *failoverDemo) runOnTarget(ctx context.Context, target []string) error {
+	producer, err := newProducer(ctx, target)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	records := d.next(d.Rate)
+	for p := range int32(failoverPartitions) {
+		records = append(records, &kgo.Record{Partition: p, Value: []byte(lastValue)})
+	}
+	if err = producer.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return fmt.Errorf("failed to produce to the target: %w", err)
+	}
+	return consume(ctx, target, d.processed, groupOptions(kgo.NewOffset().AtCommitted())...)
+}
+
+// produce writes records at the demo's rate until ctx ends.
+func (d *failoverDemo) produce(ctx context.Context, bootstrap []string) error {
+	producer, err := newProducer(ctx, bootstrap)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	defer context.AfterFunc(ctx, producer.Close)() // fails the records in flight, which would be retried for ever
+	for start := time.Now(); backoff.Sleep(ctx, 20*time.Millisecond); {
+		due := int(time.Since(start).Seconds()*float64(d.Rate)) - d.produced
+		if err = producer.ProduceSync(ctx, d.next(due)...).FirstErr(); err != nil {
+			return fmt.Errorf("failed to produce to the source: %w", err)
+		}
+	}
+	return nil
+}
+
+// next returns the next n records. The value of a record is its number.
+func (d *failoverDemo) next(n int) (records []*kgo.Record) {
+	for range n {
+		records = append(records, &kgo.Record{Partition: int32(d.produced % failoverPartitions), Value: []byte(strconv.Itoa(d.produced))})
+		d.produced++
+	}
+	return records
+}
+
+func newProducer(ctx context.Context, bootstrap []string) (*kgo.Client, error) {
+	producer, err := kgo.NewClient(kgo.WithContext(ctx), kgo.SeedBrokers(bootstrap...), kgo.DefaultProduceTopic(failoverTopic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		return nil, fmt.Errorf("failed to create the producer: %w", err)
+	}
+	return producer, nil
+}
+
+// groupOptions makes a consumer a member of the demo's group. start applies to partitions without a committed offset.
+func groupOptions(start kgo.Offset) []kgo.Opt {
+	return []kgo.Opt{kgo.ConsumerGroup(failoverGroup), kgo.AutoCommitInterval(200 * time.Millisecond), kgo.ConsumeResetOffset(start)}
+}
+
+// consume counts the values of the topic in seen, until it has read lastValue in every partition.
+func consume(ctx context.Context, bootstrap []string, seen map[string]int, options ...kgo.Opt) error {
+	consumer, err := kgo.NewClient(append(options, kgo.WithContext(ctx), kgo.SeedBrokers(bootstrap...), kgo.ConsumeTopics(failoverTopic),
+		kgo.FetchMaxWait(failoverPoll))...)
+	if err != nil {
+		return fmt.Errorf("failed to create the consumer: %w", err)
+	}
+	defer consumer.Close()
+	for open := failoverPartitions; open > 0; {
+		fetches := consumer.PollFetches(ctx)
+		for r := range fetches.RecordsAll() {
+			if string(r.Value) == lastValue {
+				open--
+			} else {
+				seen[string(r.Value)]++
+			}
+		}
+		if err = fetches.Err(); err != nil {
+			return fmt.Errorf("failed to read topic %s: %w", failoverTopic, err)
+		}
+	}
+	return nil
+}
+
+// judge compares the values that the target stores with those that the group has processed on both clusters.
+func judge(stored, processed map[string]int) (verdict string, ok bool) {
+	var missed, duplicated, again int
+	for value, copies := range stored {
+		duplicated += copies - 1
+		again += max(processed[value]-1, 0)
+		if processed[value] == 0 {
+			missed++
+		}
+	}
+	if missed > 0 || duplicated > 0 {
+		return fmt.Sprintf("the group missed %s, and the target has %s", human.Plural(missed, "record"), human.Plural(duplicated, "duplicate")), false
+	}
+	return fmt.Sprintf("the group missed none of the %s on the target; it processed %s again that followed its last synced commit",
+		human.Plural(len(stored), "record"), human.Plural(again, "record")), true
+}

@@ -1,0 +1,52 @@
+// Promotes a topic in the web UI, and prints the saved report. With CAUSEWAY_PICTURES, it also takes screenshots.
+//
+// Usage: node promote.mjs URL TOPIC TOKEN
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { launch } from "./launch.mjs";
+
+const [site, topic, token] = process.argv.slice(2);
+const browser = await launch();
+try {
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, reducedMotion: "reduce" });
+  page.setDefaultTimeout(120_000); // generous, for overloaded CI machines
+  const errors = [];
+  page.on("pageerror", (e) => errors.push(e.message));
+  const button = (name) => page.getByRole("button", { name, exact: true });
+  const panel = (name) => page.getByRole("region", { name });
+  const screenshot = async (name) => {
+    if (process.env.CAUSEWAY_PICTURES) await page.screenshot({ path: join(process.env.CAUSEWAY_PICTURES, name + ".png"), fullPage: true });
+  };
+  await page.goto(site + "/ui/#/failover");
+  await panel("If the source were lost now").getByText("1 of 1 exact").waitFor();
+
+  // A failover is refused while the source is up. The first request prompts for the token.
+  await page.getByLabel("Action").selectOption("failover");
+  await page.getByRole("textbox", { name: "Topics" }).fill(topic);
+  await button("Show the plan").click();
+  await page.getByLabel("Token").fill(token);
+  await button("Sign in").click();
+  await panel("Plan").getByText("source_reachable").waitFor();
+  assert.ok(await button("Fail over 1 topic").isDisabled());
+
+  await page.getByLabel("Action").selectOption("promote");
+  await panel("Plan").waitFor({ state: "hidden" });
+  await button("Show the plan").click();
+  await button("Promote 1 topic").waitFor();
+  await screenshot("failover");
+  await button("Promote 1 topic").click();
+  await page.locator(".outcome .badge.done").waitFor();
+  await screenshot("promote");
+  const [download] = await Promise.all([page.waitForEvent("download"), button("Save the report").click()]);
+  console.log(readFileSync(await download.path(), "utf8"));
+
+  await page.setViewportSize({ width: 390, height: 844 });
+  await page.getByRole("navigation", { name: "Views" }).getByRole("link", { name: "Failover" }).click();
+  await panel("Promoted topics").getByRole("rowheader", { name: topic }).waitFor();
+  await panel("Recent cutovers").locator(".badge.done").waitFor();
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is wider than a phone");
+  assert.deepEqual(errors, []);
+} finally {
+  await browser.close();
+}
