@@ -94,18 +94,19 @@ func programs(t *testing.T) []string {
 	return all
 }
 
-// .dockerignore is an allow list. It must include every package that the programs import.
+// .dockerignore is an allow list. It must include every file that the programs compile or embed.
 func TestDockerignoreIncludesAllSources(t *testing.T) {
 	t.Parallel()
-	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", "./cmd/...")
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f",
+		"{{$dir := .ImportPath}}{{range .GoFiles}}{{$dir}}/{{.}} {{end}}{{range .EmbedFiles}}{{$dir}}/{{.}} {{end}}", "./cmd/...")
 	list.Dir = inRoot(".")
 	out, err := list.Output()
 	require.NoError(t, err)
 	allowed := strings.Split(read(t, ".dockerignore"), "\n")
-	for name := range strings.Lines(string(out)) {
-		if dir, ours := strings.CutPrefix(strings.TrimSpace(name), "github.com/causeway-mirror/causeway/"); ours {
-			dir, _, _ = strings.Cut(dir, "/")
-			require.Contains(t, allowed, "!"+dir)
+	for name := range strings.FieldsSeq(string(out)) {
+		if file, ours := strings.CutPrefix(name, "github.com/causeway-mirror/causeway/"); ours {
+			dir, _, _ := strings.Cut(file, "/")
+			require.True(t, slices.Contains(allowed, "!"+dir) || slices.Contains(allowed, "!"+file), file)
 		}
 	}
 	for _, file := range []string{"!go.mod", "!go.sum", "!Makefile"} {
