@@ -70,7 +70,8 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 		ErrorLog:  s.deps.Log.StandardLogger(nil),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(leader)
-			if name := s.deps.Identity.Route.Name; name != "" { // the leader's only route may be another route
+			// The leader's only route may be another route. A request for the whole process has no route.
+			if name := s.deps.Identity.Route.Name; name != "" && s.deps.Mirror != nil {
 				query := p.Out.URL.Query()
 				query.Set(RouteParameter, name)
 				p.Out.URL.RawQuery = query.Encode()

@@ -179,6 +179,9 @@ type Offsets struct {
 	ZooKeeper string `yaml:"zookeeper"` // the connection string for checkpoints; defaults to coordination.zookeeper
 	Group     string `yaml:"group"`     // the consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names
 	Dir       string `yaml:"dir"`       // the state directory, if the store is file
+	// The connection string for checkpoints by the name of the source cluster, as in
+	// [federated uReplicator](migrate-federated.md). It overrides offsets.zookeeper for the routes from that cluster.
+	BySource map[string]string `yaml:"zookeeper_by_source,omitempty"`
 
 	ZooKeeperSecurity `yaml:",inline"`
 }
@@ -385,7 +388,7 @@ func (f *File) Group() string {
 
 // OffsetsZooKeeper returns the connection string of the ZooKeeper ensemble that stores checkpoints.
 func (f *File) OffsetsZooKeeper() string {
-	return cmp.Or(f.Offsets.ZooKeeper, f.Coordination.ZooKeeper)
+	return cmp.Or(f.Offsets.BySource[f.Route.Source.Name], f.Offsets.ZooKeeper, f.Coordination.ZooKeeper)
 }
 
 // InFlight returns the limit of in-flight bytes per target broker. 0 means that the producer tunes the limit.

@@ -309,6 +309,12 @@ func (f *File) ValidateOffsets(stores ...string) error {
 	if f.Offsets.Store == StoreZooKeeper && f.Offsets.ZooKeeper != "" {
 		errs = append(errs, validateZooKeeper("offsets.zookeeper", f.Offsets.ZooKeeper))
 	}
+	for _, name := range sortedKeys(f.Offsets.BySource) {
+		errs = append(errs, validateZooKeeper("offsets.zookeeper_by_source."+name, f.Offsets.BySource[name]))
+		if clusters := f.NamedClusters(); !slices.Contains(sortedKeys(clusters), name) { // the route would miss its checkpoints
+			errs = append(errs, unknownCluster("offsets.zookeeper_by_source", name, clusters))
+		}
+	}
 	if group := f.Group(); strings.Contains(group, "/") {
 		errs = append(errs, InvalidValue("offsets.group", group, "must not contain /"))
 	}

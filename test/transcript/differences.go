@@ -14,7 +14,7 @@ import (
 type Difference struct {
 	Line                  int
 	Section, Method, Path string // section * matches any section
-	Aspect                string // status, text, prefix, pattern or order
+	Aspect                string // status, text, prefix, pattern, order, replace or workers
 	Value                 string
 	Reason                string
 	used                  bool
@@ -22,8 +22,9 @@ type Difference struct {
 
 // reasons matches the valid reasons why Causeway's response may differ from uReplicator's. A reason can be the ID of a
 // uReplicator defect (UW, UK, UC, UM or UX and a number). The reason "jvm" means that a plain message replaces a Java
-// exception text. The reason "hash" means that uReplicator's order came from a hash table.
-var reasons = regexp.MustCompile(`^((UW|UK|UC|UM|UX)\d+|jvm|hash)$`)
+// exception text. The reason "hash" means that uReplicator's order came from a hash table. The reason "pool" means
+// that Causeway has one pool of workers and one route for each pipeline.
+var reasons = regexp.MustCompile(`^((UW|UK|UC|UM|UX)\d+|jvm|hash|pool)$`)
 
 // Differences reads a file of differences. Empty lines and those that begin with # are comments.
 func Differences(path string) ([]*Difference, error) {
@@ -119,7 +120,9 @@ func compare(c Call, a Response, mine []*Difference) (string, error) {
 		case "order":
 			orderless = true
 		default:
-			return "", fmt.Errorf("line %d: unknown aspect %q", d.Line, d.Aspect)
+			if err = rewriteJSON(d.Aspect, value, &c, &a); err != nil {
+				return "", fmt.Errorf("line %d: %w", d.Line, err)
+			}
 		}
 	}
 	return c.Differs(a, orderless), nil

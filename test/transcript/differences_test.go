@@ -59,3 +59,20 @@ func TestDifferenceWithoutValidReasonIsRejected(t *testing.T) {
 		require.ErrorContains(t, err, "line 3")
 	}
 }
+
+func TestWorkersAspectIgnoresOnlyThePlacement(t *testing.T) {
+	call := Call{Method: "GET", Path: "/t", Status: 200, JSON: map[string]any{
+		"0": map[string]any{"w1": "ONLINE"}, "counts": map[string]any{"w1": 2.0},
+	}}
+	allowed := []*Difference{{Section: "*", Method: "GET", Path: "/t", Aspect: "workers", Value: "w", Reason: "pool"}}
+	for body, equal := range map[string]bool{
+		`{"0":{"w2":"ONLINE"},"counts":{"w1":1,"w2":1}}`:        true,
+		`{"0":{"w2":"OFFLINE"},"counts":{"w1":2}}`:              false,
+		`{"0":{"w1":"ONLINE","w2":"ONLINE"},"counts":{"w1":2}}`: false,
+		`{"0":{"w2":"ONLINE"},"counts":{"w1":1}}`:               false,
+	} {
+		differs, err := Compare(call, Response{Status: 200, Body: body}, allowed)
+		require.NoError(t, err)
+		require.Equal(t, equal, differs == "", body)
+	}
+}

@@ -1,10 +1,7 @@
 package ureplicator
 
 import (
-	"io"
 	"net/http"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -32,32 +29,6 @@ type Controller struct {
 // argument "term". Requests get status 503 whenever that method returns an error.
 func NewController(cfg Config, term func() (*controller.Term, error), log hclog.Logger) *Controller {
 	return &Controller{cfg: cfg, term: term, log: log}
-}
-
-// request is a request to a resource. args holds the path segments after the resource name.
-type request struct {
-	*http.Request
-
-	term *controller.Term
-	args []string
-}
-
-// arg returns path segment i, or "" if there is none.
-func (c request) arg(i int) string {
-	if i < len(c.args) {
-		return c.args[i]
-	}
-	return ""
-}
-
-// resource describes the endpoints that share a first path segment.
-type resource struct {
-	counts     []int // allowed numbers of further path segments
-	slash      bool  // a trailing slash is ignored
-	negotiated bool  // responses have a Vary header
-	noPostBody bool  // POST rejects a request body
-	allow      []string
-	methods    map[string]func(http.ResponseWriter, request)
 }
 
 // resources returns the REST resources of the controller API. The methods in each allow field are in the same order as
@@ -105,53 +76,13 @@ func (c *Controller) resources() map[string]resource {
 	}
 }
 
-// maxBodyBytes limits the size of a request body.
-const maxBodyBytes = 1 << 20
-
 // ServeHTTP implements http.Handler.
 func (c *Controller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	parts := strings.Split(strings.TrimPrefix(r.URL.Path, "/"), "/")
-	res, ok := c.resources()[parts[0]]
-	args := parts[1:]
-	if n := len(args); n > 0 && args[n-1] == "" && res.slash {
-		args = args[:n-1]
-	}
-	if !ok || !slices.Contains(res.counts, len(args)) || slices.Contains(args, "") {
-		writeStatus(w, r, http.StatusNotFound)
-		return
-	}
-	method := r.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
-	}
-	handle, ok := res.methods[method]
-	if !ok {
-		w.Header().Set("Allow", strings.Join(res.allow, ", "))
-		writeStatus(w, r, http.StatusMethodNotAllowed)
-		return
-	}
-	term, err := c.term()
-	if err != nil {
-		noLeader(w)
-		return
-	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
-	if res.noPostBody && method == http.MethodPost && hasBody(r) {
-		writeStatus(w, r, http.StatusUnsupportedMediaType)
-		return
-	}
-	if res.negotiated {
-		w.Header().Set("Vary", "Accept-Charset, Accept-Encoding, Accept-Language, Accept")
-	}
-	handle(w, request{Request: r, term: term, args: args})
-}
-
-// hasBody reports whether the request has a body. If the length is unknown, it consumes one byte.
-func hasBody(r *http.Request) bool {
-	if r.ContentLength >= 0 {
-		return r.ContentLength > 0
-	}
-	first := make([]byte, 1)
-	n, _ := io.ReadFull(r.Body, first)
-	return n > 0
+	serve(w, r, c.resources(), func(req *request) bool {
+		var err error
+		if req.term, err = c.term(); err != nil {
+			noLeader(w)
+		}
+		return err == nil
+	})
 }

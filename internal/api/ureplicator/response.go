@@ -32,12 +32,14 @@ func writeFailure(w http.ResponseWriter, err error, format string, args ...any) 
 }
 
 // writeJSON responds 200 with JSON.
-func writeJSON(w http.ResponseWriter, body any) {
+func writeJSON(w http.ResponseWriter, body any) { writeJSONStatus(w, http.StatusOK, body) }
+
+func writeJSONStatus(w http.ResponseWriter, code int, body any) {
 	text, err := json.Marshal(body)
 	if err != nil { // not expected: body is always built by this package
 		text = []byte("{}")
 	}
-	writeText(w, http.StatusOK, "%s", text)
+	writeText(w, code, "%s", text)
 }
 
 func write(w http.ResponseWriter, code int, kind string, body []byte) {

@@ -43,10 +43,12 @@ func options() []legacyflags.Option {
 		{Name: "allowedHosts", Key: "controller.allowed.hosts", Usage: "comma-separated additional host names under which clients may call the API"},
 		{Name: "env", Key: "controller.environment", Default: "env", Usage: "environment as <dc>.<name>; used in the names of metrics and backups"},
 		{Name: "mode", Key: "controller.mode", Default: "auto", Usage: "has no effect"},
-		{Name: "enableFederated", Key: "federated.enabled", Default: "false", Usage: "federated mode is not supported yet; must be false"},
-		{Name: "deploymentName", Key: "federated.deployment.name", Usage: "ignored; uReplicator uses it only in federated mode"},
-		{Name: "srcClusters", Key: "kafka.source.clusters", Usage: "ignored; uReplicator uses it only in federated mode"},
-		{Name: "destClusters", Key: "kafka.destination.clusters", Usage: "ignored; uReplicator uses it only in federated mode"},
+		{Name: "enableFederated", Key: "federated.enabled", Default: "false", Usage: "run as one more manager of a federated deployment"},
+		{Name: "deploymentName", Key: "federated.deployment.name", Usage: "name of the deployment; required in federated mode"},
+		{Name: "srcClusters", Key: "kafka.source.clusters", Usage: "comma-separated names of the clusters to read from; required in federated mode"},
+		{Name: "destClusters", Key: "kafka.destination.clusters", Usage: "comma-separated names of the clusters to write to; required in federated mode"},
+		{Name: "secureConfig", Key: "kafka.secure.config", Usage: "properties file with the Kafka security settings for -secureClusters"},
+		{Name: "secureClusters", Key: "kafka.secure.clusters", Usage: "comma-separated names of the clusters that need -secureConfig, in federated mode"},
 		{Name: "srcKafkaZkPath", Key: "controller.srckafka.zkStr", Usage: "ZooKeeper address of the source cluster"},
 		{Name: "destKafkaZkPath", Key: "controller.destkafka.zkStr", Usage: "ZooKeeper address of the target cluster"},
 		{Name: "srcBootstrapServers", Key: "controller.srckafka.bootstrap.servers", Usage: "bootstrap servers of the source cluster, instead of its ZooKeeper address"},
@@ -111,7 +113,9 @@ func fromOptions(args []string) (settings, error) {
 	}
 	v.SetFile(withExamples(v, file))
 	if v.Bool("enableFederated") {
-		return settings{}, legacyflags.Invalid("enableFederated", "true", "federated mode is not supported yet; remove this option and start one controller per route")
+		return fromFederatedOptions(FederatedOptions{
+			Values: v, Options: options(), Properties: file, Port: "port", Deployment: "deploymentName", Balancing: true,
+		})
 	}
 	return fromValues(v)
 }
@@ -145,19 +149,7 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 	}
 	s.coordination.ZooKeeper, s.coordination.Cluster = strings.TrimSuffix(v.String("zookeeper"), "/"), helix.Cluster(v.String("helixClusterName"))
 	s.coordination.Name, s.hostname = config.HostName(v.String("instanceId"), "localhost"), config.HostName(s.hostname, "localhost")
-	var errs []error
-	for _, name := range []string{"helixClusterName", "zookeeper", "port"} {
-		if v.String(name) == "" {
-			errs = append(errs, legacyflags.Invalid(name, "", "is required"))
-		}
-	}
-	if port, err := strconv.ParseUint(v.String("port"), 10, 16); err != nil && v.String("port") != "" {
-		errs = append(errs, legacyflags.Invalid("port", v.String("port"), "must be a port number"))
-	} else {
-		s.server.Listen = net.JoinHostPort("", strconv.FormatUint(port, 10))
-	}
-	s.server.AllowedHosts = v.List("allowedHosts")
-	errs = append(errs, config.ValidateHosts("-allowedHosts", s.server.AllowedHosts))
+	errs := []error{required(v, "helixClusterName", "zookeeper", "port"), optionServer(v, "port", &s.server)}
 	if err := optionTimes(v, &s); err != nil {
 		errs = append(errs, err)
 	}
@@ -173,7 +165,7 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 			v.Warn("-%s has no effect", name)
 		}
 	}
-	for _, name := range []string{"deploymentName", "srcClusters", "destClusters"} {
+	for _, name := range []string{"deploymentName", "srcClusters", "destClusters", "secureConfig", "secureClusters"} {
 		if v.IsSet(name) {
 			v.Warn("-%s has no effect: it applies only to federated mode", name)
 		}
@@ -184,6 +176,29 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 	}
 	err := s.validate()
 	return s, err
+}
+
+// required returns an error for each named option that has no value.
+func required(v *legacyflags.Values, names ...string) error {
+	var errs []error
+	for _, name := range names {
+		if v.String(name) == "" {
+			errs = append(errs, legacyflags.Invalid(name, "", "is required"))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// optionServer reads the options of the HTTP server. portOption is the name of the option that holds the port.
+func optionServer(v *legacyflags.Values, portOption string, server *config.Server) error {
+	server.AllowedHosts = v.List("allowedHosts")
+	hostsErr := config.ValidateHosts("-allowedHosts", server.AllowedHosts)
+	port, err := strconv.ParseUint(v.String(portOption), 10, 16)
+	if err != nil && v.String(portOption) != "" {
+		return errors.Join(legacyflags.Invalid(portOption, v.String(portOption), "must be a port number"), hostsErr)
+	}
+	server.Listen = net.JoinHostPort("", strconv.FormatUint(port, 10))
+	return hostsErr
 }
 
 // optionCapacity returns the assumed capacity of a worker in bytes per second. As in uReplicator, two clusters are in

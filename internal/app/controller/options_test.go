@@ -47,7 +47,7 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 		{"help with two dashes", minimalArgs("--help"), program.OK, []string{"usage: causeway-controller"}},
 		{"unknown option", minimalArgs("-nosuch", "1"), program.Usage, []string{"-nosuch: unknown option"}},
 		{"option without value", minimalArgs("-env"), program.Usage, []string{"-env: requires a value"}},
-		{"federated", minimalArgs("-enableFederated", "true"), program.Failure, []string{"-enableFederated", "not supported yet"}},
+		{"federated", minimalArgs("-enableFederated", "true"), program.Failure, []string{"-deploymentName", "-config", "-srcClusters"}},
 		{
 			"all errors at once",
 			[]string{"-port", "many", "-enableAutoWhitelist", "true", "-patternToExcludeTopics", "(", "-backUpToGit", "true", "-autoRebalanceDelayInSeconds", "-5"},

@@ -48,9 +48,15 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	for _, warning := range s.warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
-	d, err := open(ctx, &s, api.Deps{}, log)
+	var d *deployment
+	var err error
+	if s.federated == nil {
+		d, err = open(ctx, &s, api.Deps{}, log)
+	} else {
+		d, err = s.federated.open(ctx, &s, log)
+	}
 	if err != nil {
-		return err
+		return program.UnlessStopped(ctx, err)
 	}
 	log.Info("serving", "api", d.Address(), "cluster", s.coordination.Cluster, "id", d.ID(), "version", program.Version())
 	return d.Run(ctx)
@@ -138,6 +144,9 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 		own, err := fileSettings(f, p.ID())
 		if err != nil {
 			return routes.Instance{}, err
+		}
+		if s.federated != nil {
+			s.federated.forRoute(&own, s.graphite)
 		}
 		s = &own
 	}

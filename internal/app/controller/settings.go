@@ -45,6 +45,7 @@ type settings struct {
 	graphite       graphite.Config // if no address is set, no Graphite metrics are reported
 	log            config.Log
 	warnings       []string
+	federated      *federated // nil unless the process has the options of federated uReplicator
 
 	// These fields are nil if the controller is configured with uReplicator's options. The field handler is also nil if
 	// only the workers have the topic mapping file.

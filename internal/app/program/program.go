@@ -1,6 +1,7 @@
 package program
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -71,6 +72,14 @@ func (p Program) Report(err error, stderr io.Writer) int {
 		return InternalError
 	}
 	return Failure
+}
+
+// UnlessStopped returns err, or nil if err only reports that a signal has ended ctx.
+func UnlessStopped(ctx context.Context, err error) error {
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return nil
+	}
+	return err
 }
 
 // PrintError prints each line of err after the program's name, with secrets masked. If the error's log format is json,

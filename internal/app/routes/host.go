@@ -78,6 +78,7 @@ type slot struct {
 	scope   *process.Route // nil if the route has failed
 	err     error
 	retryAt time.Time
+	retired bool          // the route is stopping, so the same route needs a new instance if it is added again
 	stop    func()        // nil until the route runs
 	drained chan struct{} // closed when the route's worker has stopped
 	done    chan struct{} // closed when the route has stopped
@@ -248,11 +249,12 @@ func (h *Host) reconcileLocked(ctx context.Context) {
 	wanted := h.entriesLocked()
 	for name, s := range h.slots {
 		entry, exists := wanted[name]
-		switch current := exists && sameRoute(&entry, &s.entry); {
+		switch current := exists && s.runs(&entry); {
 		case s.scope == nil && (!current || !time.Now().Before(s.retryAt)):
 			delete(h.slots, name)
 		case current:
 		case s.stop != nil:
+			s.retired = true
 			s.stop()
 		default:
 			_ = s.scope.Close() // the route has never run, so it has nothing to store
@@ -272,9 +274,10 @@ func (h *Host) reconcileLocked(ctx context.Context) {
 	}
 }
 
-// sameRoute reports whether a running route can continue. A reload applies the changes to a route of the file.
-func sameRoute(a, b *control.RouteEntry) bool {
-	return a.Origin == control.OriginFile && b.Origin == control.OriginFile || reflect.DeepEqual(a, b)
+// runs reports whether the slot can continue as the given route. A reload applies the changes to a route of the file.
+func (s *slot) runs(entry *control.RouteEntry) bool {
+	bothInFile := s.entry.Origin == control.OriginFile && entry.Origin == control.OriginFile
+	return !s.retired && (bothInFile || reflect.DeepEqual(&s.entry, entry))
 }
 
 func (h *Host) buildLocked(ctx context.Context, entry control.RouteEntry) *slot {
@@ -354,7 +357,7 @@ func (h *Host) publishLocked() {
 	wanted := h.entriesLocked()
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		hosted := api.HostedRoute{RouteEntry: wanted[name], Label: name}
-		if s := h.slots[name]; s != nil && sameRoute(&s.entry, &hosted.RouteEntry) {
+		if s := h.slots[name]; s != nil && s.runs(&hosted.RouteEntry) {
 			if hosted.Label, hosted.Err = s.label, s.err; s.scope != nil {
 				hosted.Server, next.instances[name], next.scopes[name] = s.scope.Server(), s.Instance, s.scope
 			}

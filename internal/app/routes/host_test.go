@@ -183,3 +183,22 @@ func TestRejectedReloadChangesNoRoute(t *testing.T) {
 		require.Equal(t, []string{"one"}, h.Component("a").(*process.Route).File().Route.Topics.Include)
 	})
 }
+
+func TestRouteThatIsAddedAgainWhileItDrainsGetsAnotherInstance(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, fileWith(), func(ctx context.Context, _ string, _ func()) error {
+			<-ctx.Done()
+			<-time.After(time.Second)
+			return nil
+		})
+		spec := control.RouteSpec{Name: "a", Source: "east", Target: "west"}
+		require.NoError(t, h.Add(t.Context(), spec))
+		draining := h.Component("a")
+		require.NoError(t, h.Remove(t.Context(), "a"))
+		require.NoError(t, h.Add(t.Context(), spec))
+		require.NotSame(t, draining, h.Component("a"))
+		h.stop()
+		require.NoError(t, h.ended())
+	})
+}

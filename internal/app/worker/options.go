@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/app/federation"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
@@ -18,7 +19,7 @@ import (
 func options() []legacyflags.Option {
 	return []legacyflags.Option{
 		{Name: "config", Usage: "YAML configuration file; replaces all other options"},
-		{Name: "federated_enabled", Default: "false", Usage: "federated mode is not supported yet; must be false"},
+		{Name: "federated_enabled", Default: "false", Usage: "serve all routes of the deployment that federated.deployment.name in -helix_config names"},
 		{Name: "consumer_config", Default: "consumer.properties", Usage: "properties file with the Kafka client settings and worker settings for the source"},
 		{Name: "producer_config", Default: "producer.properties", Usage: "properties file with the Kafka client settings and worker settings for the target"},
 		{Name: "helix_config", Default: "helix.config", Usage: "properties file with zkServer, instanceId and helixClusterName"},
@@ -38,18 +39,20 @@ func options() []legacyflags.Option {
 		{Name: "enable_jmx_report", Default: "true", Usage: "has no effect"},
 		{Name: "offset_commit_interval_ms", Default: "60000", Usage: "has no effect: set offset.commit.interval.ms in the producer properties instead"},
 		{Name: "enable_filter", Default: "false", Usage: "has no effect"},
-		{Name: "secure_feature_enabled", Default: "false", Usage: "ignored; uReplicator uses it only in federated mode"},
-		{Name: "secure_clusters_set", Usage: "ignored; uReplicator uses it only in federated mode"},
-		{Name: "secure_config", Default: "secure.properties", Usage: "ignored; uReplicator uses it only in federated mode"},
-		{Name: "cluster_config", Usage: "ignored; uReplicator uses it only in federated mode"},
+		{Name: "secure_feature_enabled", Default: "false", Usage: "apply -secure_config to the clusters in -secure_clusters_set, in federated mode"},
+		{Name: "secure_clusters_set", Usage: "comma-separated names of the clusters that need -secure_config"},
+		{Name: "secure_config", Default: "secure.properties", Usage: "properties file with the Kafka security settings for -secure_clusters_set"},
+		{Name: "cluster_config", Usage: "properties file with the addresses of the clusters; required in federated mode"},
 	}
 }
 
 // withoutEffect returns the options that are accepted with a warning and then ignored.
-func withoutEffect() []string {
-	return []string{
-		"enable_jmx_report", "offset_commit_interval_ms", "enable_filter", "secure_feature_enabled", "secure_clusters_set", "secure_config", "cluster_config",
+func withoutEffect(federated bool) []string {
+	names := []string{"enable_jmx_report", "offset_commit_interval_ms", "enable_filter"}
+	if federated {
+		return names
 	}
+	return append(names, "secure_feature_enabled", "secure_clusters_set", "secure_config", "cluster_config")
 }
 
 // fromOptions converts uReplicator's options, and the files that they name, to settings. It reports all errors at once.
@@ -61,12 +64,14 @@ func fromOptions(args []string) (settings, error) {
 	if v.IsSet("config") {
 		return settings{}, fmt.Errorf("-config cannot be combined with other options or arguments: %w", program.ErrUsage)
 	}
-	if v.Bool("federated_enabled") {
-		return settings{}, legacyflags.Invalid("federated_enabled", "true", "federated mode is not supported yet; remove this option and start separate workers for each route")
-	}
 	s := settings{File: config.Default(), hostname: v.String("worker_hostname")}
+	if v.Bool("federated_enabled") {
+		if s.federated, err = readFederated(v); err != nil {
+			return s, err
+		}
+	}
 	s.Route.Sync.Configs.Enabled = false // a controller with uReplicator's options does not sync, so the worker reports all conflicts
-	for _, name := range withoutEffect() {
+	for _, name := range withoutEffect(s.federated != nil) {
 		if v.IsSet(name) {
 			v.Warn("-%s has no effect", name)
 		}
@@ -76,7 +81,10 @@ func fromOptions(args []string) (settings, error) {
 	}
 	s.Route.Topics.PartitionMismatch = "modulo"
 	s.Route.Topics.MappingFile = v.String("topic_mappings")
-	err = errors.Join(s.readServer(v), s.readGraphite(v), s.readHelix(v), s.readConsumer(v), s.readProducer(v), s.readZooKeeperSecurity(v))
+	err = errors.Join(s.readServer(v), s.readHelix(v), s.readGraphite(v), s.readConsumer(v), s.readProducer(v), s.readZooKeeperSecurity(v))
+	if s.federated != nil {
+		s.federated.configure(&s.File)
+	}
 	if err == nil {
 		err = errors.Join(s.Route.Topics.Validate(), s.ValidateWorker(), s.ValidateCoordination(), s.ValidateOffsets(config.StoreZooKeeper))
 	}
@@ -115,6 +123,9 @@ func (s *settings) readGraphite(v *legacyflags.Values) error {
 		return nil
 	}
 	name := config.HostName(s.hostname, "localhost")
+	if s.federated != nil {
+		name = string(s.federated.deployment) + "." + federation.RouteInPrefix + "." + name
+	}
 	s.graphite = graphite.Config{
 		Address: net.JoinHostPort(host, strconv.Itoa(port)), Interval: time.Duration(max(1, v.Int("graphite_report_freq_in_sec"))) * time.Second,
 		Prefix: strings.Join([]string{"stats", v.String("region"), "counter", v.String("metrics_prefix"), name}, "."),

@@ -127,7 +127,7 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 		code   int
 		want   []string
 	}{
-		"federation":      {more: []string{"-federated_enabled", "TRUE"}, code: 1, want: []string{"-federated_enabled", "not supported yet"}},
+		"federation":      {more: []string{"-federated_enabled", "TRUE"}, code: 1, want: []string{"-cluster_config", "is required"}},
 		"unknown option":  {more: []string{"-wroker_port", "1"}, code: 2, want: []string{"-wroker_port", "unknown option"}},
 		"no value":        {more: []string{"-region"}, code: 2, want: []string{"-region"}},
 		"config and more": {more: []string{"--config", "f.yaml"}, code: 2, want: []string{"-config"}},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/internal/app/federation"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -50,17 +51,20 @@ func (f *file) warnings(to *legacyflags.Values) {
 	}
 }
 
-// cluster returns the configuration of the Kafka cluster that the file describes.
-func (f *file) cluster(name string, own []legacyflags.Option) (cluster.Config, error) {
+// readCluster reads the Kafka client properties of a file for the source or the target. In federated mode, they apply to
+// every cluster.
+func (s *settings) readCluster(f *file, role string, own []legacyflags.Option, into *cluster.Config) (err error) {
 	foreign := maps.Clone(f.all)
 	for _, o := range own {
 		delete(foreign, o.Name)
 	}
-	c, err := cluster.FromProperties(name, foreign)
-	if err == nil {
-		err = c.Validate()
+	if s.federated != nil {
+		return prefix(s.federated.readRole(role, foreign), f.path)
 	}
-	return c, prefix(err, f.path)
+	if *into, err = cluster.FromProperties(role, foreign); err == nil {
+		err = into.Validate()
+	}
+	return prefix(err, f.path)
 }
 
 func prefix(err error, path string) error {
@@ -70,10 +74,14 @@ func prefix(err error, path string) error {
 	return fmt.Errorf("%s: %w", path, err)
 }
 
+// deploymentKey is the Helix property that names a federated deployment.
+const deploymentKey = "federated.deployment.name"
+
 // readHelix reads the address and name of the Helix cluster, and the worker's instance ID.
 func (s *settings) readHelix(v *legacyflags.Values) error {
 	f, err := open(v, "helix_config", []legacyflags.Option{
 		key("zkServer", ""), key("instanceId", "uReplicator-"+strconv.FormatInt(time.Now().UnixMilli(), 10)), key("helixClusterName", "testMirrorMaker"),
+		key(deploymentKey, ""),
 	})
 	if err != nil {
 		return err
@@ -84,6 +92,11 @@ func (s *settings) readHelix(v *legacyflags.Values) error {
 	s.Worker.ID = s.id
 	if s.Coordination.ZooKeeper == "" {
 		return fmt.Errorf("%s: zkServer is required", f.path) //nolint:err113 // only printed, never compared
+	}
+	if s.federated != nil {
+		if s.federated.deployment = federation.Deployment(f.String(deploymentKey)); s.federated.deployment == "" {
+			return fmt.Errorf("%s: %s is required with -federated_enabled true", f.path, deploymentKey)
+		}
 	}
 	return nil
 }
@@ -106,14 +119,14 @@ func (s *settings) readConsumer(v *legacyflags.Values) error {
 		return err
 	}
 	defer f.warnings(v)
-	s.Route.Source, err = f.cluster("source", own)
+	err = s.readCluster(f, cluster.RoleSource, own, &s.Route.Source)
 	s.Offsets.Group = f.String("group.id")
 	if s.Offsets.ZooKeeper = f.String("commit.zookeeper.connect"); s.Offsets.ZooKeeper == "" {
 		s.Offsets.ZooKeeper = f.String("zookeeper.connect")
 	}
 	s.Offsets.ZooKeeper = strings.TrimSuffix(s.Offsets.ZooKeeper, "/")
 	errs := []error{err}
-	if s.Offsets.ZooKeeper == "" {
+	if s.Offsets.ZooKeeper == "" && s.federated == nil {
 		errs = append(errs, fmt.Errorf("%s: commit.zookeeper.connect or zookeeper.connect is required, because checkpoints are stored in ZooKeeper", f.path))
 	}
 	s.Worker.Fetchers = max(1, f.Int("num.consumer.fetchers"))
@@ -150,7 +163,7 @@ func (s *settings) readProducer(v *legacyflags.Values) error {
 		return err
 	}
 	defer f.warnings(v)
-	s.Route.Target, err = f.cluster("target", own)
+	err = s.readCluster(f, cluster.RoleTarget, own, &s.Route.Target)
 	s.Worker.Streams = max(1, f.Int("num.of.producers"))
 	s.Worker.CommitInterval = conf.Duration(max(millis(f.Int("offset.commit.interval.ms")), 10*time.Millisecond))
 	if acks := f.String("acks"); acks != "all" && acks != "-1" {

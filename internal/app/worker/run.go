@@ -50,6 +50,11 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		for _, warning := range s.warnings {
 			log.Warn("legacy option ignored or overridden", "warning", warning)
 		}
+		if s.federated != nil {
+			if err := s.federated.deployment.RequireStopped(ctx, &s.File, log); err != nil {
+				return program.UnlessStopped(ctx, err)
+			}
+		}
 		p, err := setUp(ctx, &s, log)
 		if err != nil {
 			return err
@@ -69,15 +74,20 @@ func setUp(ctx context.Context, s *settings, log hclog.Logger) (*backend.Deploym
 	build := func(ctx context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
 		own := *s
 		own.File = *f
+		if s.federated != nil {
+			if err := s.federated.forRoute(&own, s.Route.RouteSettings); err != nil {
+				return routes.Instance{}, err
+			}
+		}
 		deps, err := connect(ctx, p, &own, d.Kafka)
-		if err = errors.Join(err, p.LoadHandler(f)); err != nil {
+		if err = errors.Join(err, p.LoadHandler(&own.File)); err != nil {
 			return routes.Instance{}, err
 		}
 		deps.Resources = d.Resources
 		return assemble(p, &own, deps)
 	}
 	err = errors.Join(err, d.Open(ctx, backend.Config{
-		Config: routes.Config{File: &s.File, Build: build}, Roles: backend.Roles{Worker: true}, Fixed: s.reload == nil,
+		Config: routes.Config{File: &s.File, Build: build}, Roles: backend.Roles{Worker: true}, Fixed: s.reload == nil && s.federated == nil,
 	}))
 	if err != nil {
 		return nil, errors.Join(config.StripFlagNames(err), d.Close())

@@ -20,6 +20,7 @@ type settings struct {
 	rateAdjustable bool            // PUT /ratelimiter may change route.limits.records_per_second
 	graphite       graphite.Config // if no address is set, no Graphite metrics are reported
 	warnings       []string
+	federated      *federated     // nil unless -federated_enabled is true
 	reload         process.Loader // nil if the worker is configured with uReplicator's options
 }
 

@@ -49,6 +49,26 @@ func (m mainCoordinator) Campaign(ctx context.Context, lead func(context.Context
 	})
 }
 
+// Leads reports whether this process leads the deployment.
+func (e *Election) Leads() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	select {
+	case <-e.over:
+		return false
+	default:
+		return e.over != nil
+	}
+}
+
+// Leader returns the leader of the deployment.
+func (e *Election) Leader(ctx context.Context) (coordination.Leader, error) {
+	e.mu.Lock()
+	main := e.main
+	e.mu.Unlock()
+	return main.Leader(ctx)
+}
+
 // awaitTerm waits until this process leads, and returns a channel that is closed at the end of the term. It returns nil
 // if ctx ends first.
 func (e *Election) awaitTerm(ctx context.Context) <-chan struct{} {
@@ -84,10 +104,7 @@ type follower struct {
 
 // Leader implements coordination.Coordinator.
 func (f follower) Leader(ctx context.Context) (coordination.Leader, error) {
-	f.election.mu.Lock()
-	main := f.election.main
-	f.election.mu.Unlock()
-	return main.Leader(ctx)
+	return f.election.Leader(ctx)
 }
 
 // Campaign implements coordination.Coordinator.

@@ -65,7 +65,7 @@ func run(ctx context.Context, integration bool, patterns []string) (err error) {
 
 // prepare builds the programs and starts the shared servers. It returns the environment for the tests.
 func prepare(ctx context.Context, programs string) ([]string, error) {
-	for _, name := range []string{"causeway", "worker", "controller", testkit.ShortTimers} {
+	for _, name := range []string{"causeway", "worker", "controller", "manager", testkit.ShortTimers} {
 		if err := testkit.Build(ctx, name, filepath.Join(programs, name)); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,3 @@
+// Package manager implements the program causeway-manager. It only reads the options of uReplicator's manager. The
+// process is a controller of a federated deployment; see internal/app/federation.
+package manager
