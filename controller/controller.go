@@ -35,6 +35,8 @@ type Deps struct {
 	IgnoredPatterns func() []string
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
+	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
+	Pool *Pool
 }
 
 // Job is a periodic job of the leader that another package implements.
@@ -64,6 +66,9 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	if deps.Pool == nil {
+		deps.Pool = NewPool()
+	}
 	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), counters: &counters{}, elected: make(chan struct{})}
 	c.SetDiscovery(cfg.Discovery)
 	return c, nil
@@ -71,6 +76,8 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 
 // Run takes part in leader election until ctx ends. It returns an error only if a retry cannot help.
 func (c *Controller) Run(ctx context.Context) error {
+	c.deps.Pool.running.Add(1)
+	defer c.deps.Pool.running.Add(-1)
 	if err := c.deps.Coordinator.Campaign(ctx, c.lead); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("run the controller: %w", err)
 	}
@@ -96,6 +103,8 @@ func (c *Controller) Leader(ctx context.Context) (coordination.Leader, error) {
 // lead does the leader's work, from the election until ctx ends.
 func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) error {
 	t := newTerm(c, cluster)
+	c.deps.Pool.enter(t)
+	defer c.deps.Pool.leave(t)
 	c.term.Store(t)
 	c.first.Do(func() { close(c.elected) })
 	if !c.cfg.SingleProcess {
@@ -212,6 +221,7 @@ func (t *Term) change(ctx context.Context, do func(s *coordination.State) error)
 		return err
 	}
 	defer release()
+	defer t.deps.Pool.written(t)
 	for range maxConflictAttempts {
 		if err = do(t.cluster.State()); !errors.Is(err, control.ErrConflict) {
 			return err

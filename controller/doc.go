@@ -9,6 +9,7 @@
 //     blacklisted through moves and expansions.
 //   - A partition moves only if its owner is down or draining, if it is stuck or pinned, or if the move improves the
 //     balance. Package assign makes these decisions.
+//   - Routes that share a Pool balance their total load. No route waits for the I/O of another route to do so.
 //   - The leader stores topic settings and admin commands in the backend, where the workers read them.
 //   - An error never stops a periodic job. It is logged and counted, and the job runs again.
 //   - Read operations have no side effects.

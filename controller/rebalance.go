@@ -19,6 +19,15 @@ import (
 // retryRebalance is the backoff after a failed rebalance.
 const retryRebalance = time.Second
 
+// trigger is the cause of a rebalance.
+type trigger int
+
+const (
+	byWorkers  trigger = iota // a worker has joined, left or begun to drain, or a pause has ended; this affects all routes
+	byPeriod                  // the periodic check of the load
+	byOperator                // ignores delays and pauses
+)
+
 // watch reassigns partitions when workers join, leave or drain, until ctx ends.
 func (t *Term) watch(ctx context.Context) {
 	timer := time.NewTimer(0)
@@ -33,7 +42,7 @@ func (t *Term) watch(ctx context.Context) {
 		}
 		t.reportMembership(joined, left)
 		if t.schedule.due(now) {
-			if _, err := t.rebalance(ctx, false); err != nil {
+			if _, err := t.rebalance(ctx, byWorkers); err != nil {
 				t.deps.Log.Warn("rebalance failed; retrying", "error", err)
 				t.schedule.request(now.Add(retryRebalance))
 			}
@@ -72,7 +81,7 @@ func (t *Term) reportMembership(joined, lost []string) {
 // Rebalance reassigns partitions now, ignoring all delays, and returns the number of partitions that moved.
 func (t *Term) Rebalance(ctx context.Context) (int, error) {
 	t.pollWorkers(ctx)
-	return t.rebalance(ctx, true)
+	return t.rebalance(ctx, byOperator)
 }
 
 // pollWorkers checks which workers respond. It runs before any partition move that is not urgent. A worker that was
@@ -95,9 +104,8 @@ func (t *Term) silent() map[string]time.Time {
 }
 
 // rebalance computes a new assignment and writes the topics that changed. It does nothing while balancing is disabled.
-// If immediate is true, it ignores delays and pauses.
-func (t *Term) rebalance(ctx context.Context, immediate bool) (int, error) {
-	moved := 0
+func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
+	moved, immediate := 0, cause == byOperator
 	start := time.Now()
 	t.checkOutage(start)
 	err := t.change(ctx, func(s *coordination.State) error {
@@ -120,7 +128,10 @@ func (t *Term) rebalance(ctx context.Context, immediate bool) (int, error) {
 		for i, p := range parts {
 			parts[i].Held = p.Held || spilled[p.Owner][p.Partition]
 		}
-		plan := assign.Decide(workers, parts, options)
+		plan := t.deps.Pool.plan(t, parts, func(others [][]assign.Partition) assign.Plan {
+			options.Others, options.OnlyExcess = others, len(others) > 0 && cause == byWorkers
+			return assign.Decide(workers, parts, options)
+		})
 		if len(plan.Moves) == 0 {
 			return t.writeStandbys(ctx, standbys)
 		}
@@ -242,7 +253,7 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 			owners[topic.Owner(p)] = true
 		}
 	}
-	now, silent := time.Now(), t.silent()
+	now, silent, draining := time.Now(), t.silent(), t.deps.Pool.draining()
 	var out []assign.Worker
 	usable := 0
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
@@ -250,7 +261,7 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 		if !immediate && !owners[id] && t.schedule.delayed(id, now) {
 			continue
 		}
-		if w.Usable() {
+		if w.Draining = w.Draining || draining[id]; w.Usable() {
 			usable++
 		}
 		_, quiet := silent[id]
@@ -322,7 +333,7 @@ func (t *Term) balanceLoad(ctx context.Context) error {
 		return nil
 	}
 	t.pollWorkers(ctx)
-	moved, err := t.rebalance(ctx, false)
+	moved, err := t.rebalance(ctx, byPeriod)
 	if moved > 0 {
 		t.lastRun.Store(time.Now().UnixNano())
 	}

@@ -138,7 +138,11 @@ func (t *Term) place(s *coordination.State, topics []coordination.Topic) []coord
 	maps.Copy(merged.Topics, s.Topics)
 	maps.Copy(merged.Topics, now)
 	workers, options := t.workers(merged, true)
-	plan := assign.Place(workers, t.weightedPartitions(merged), options)
+	parts := t.weightedPartitions(merged)
+	plan := t.deps.Pool.plan(t, parts, func(others [][]assign.Partition) assign.Plan {
+		options.Others = others
+		return assign.Place(workers, parts, options)
+	})
 	for _, m := range plan.Moves {
 		if topic, ok := now[m.Partition.Topic]; ok && m.To != "" {
 			topic.Assigned[m.Partition.Partition] = map[string]string{m.To: coordination.Online}

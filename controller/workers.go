@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -11,17 +12,24 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Drain immediately starts moving all partitions off a worker and assigns it no new partitions. If on is false, the
-// worker takes partitions again. Drain returns *control.NotFoundError for an unknown worker.
+// Drain immediately starts moving the partitions of all routes in the pool off a worker, and assigns it no new
+// partitions. If on is false, the worker takes partitions again. Drain returns *control.NotFoundError for an unknown
+// worker. After any other error, some routes may have stored the change, and the call can be repeated.
 func (t *Term) Drain(ctx context.Context, worker string, on bool) error {
-	if _, known := t.State().Workers[worker]; !known { // this also rejects invalid names
+	known := false
+	var errs []error
+	for _, term := range append(t.deps.Pool.others(t), t) {
+		if _, ok := term.State().Workers[worker]; !ok { // this also rejects invalid names
+			continue
+		}
+		known = true
+		errs = append(errs, term.cluster.Drain(ctx, worker, on))
+		term.wake()
+	}
+	if !known {
 		return &control.NotFoundError{What: "worker", Name: worker}
 	}
-	if err := t.cluster.Drain(ctx, worker, on); err != nil {
-		return err
-	}
-	t.wake()
-	return nil
+	return errors.Join(errs...)
 }
 
 // Balancing reports whether partitions may move.
@@ -70,8 +78,14 @@ func (t *Term) Loads() []Load {
 		}
 	}
 	_, options := t.workers(s, true)
-	active := 0
+	occupied, draining, active := map[string]bool{}, t.deps.Pool.draining(), 0
+	if options.MaxActive > 0 {
+		occupied = t.deps.Pool.owners(t)
+	}
 	for id := range owned {
+		occupied[id] = true
+	}
+	for id := range occupied {
 		if s.Workers[id].Usable() {
 			active++
 		}
@@ -80,8 +94,9 @@ func (t *Term) Loads() []Load {
 	silent := t.silent()
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
 		w := s.Workers[id]
+		w.Draining = w.Draining || draining[id]
 		l := Load{Worker: w, Partitions: owned[id]}
-		if options.MaxActive > 0 && len(owned[id]) == 0 && w.Usable() {
+		if options.MaxActive > 0 && !occupied[id] && w.Usable() {
 			if l.Standby = active >= options.MaxActive; !l.Standby {
 				active++
 			}

@@ -58,6 +58,14 @@ type Options struct {
 	CatchUp time.Duration
 	// NoBalance moves only the partitions that cannot stay with their owner.
 	NoBalance bool
+	// Others holds the partitions of the other routes that use the same workers, with one slice for each route. They
+	// add to the loads of their owners, but they never move and are not part of the plan. A partition that its own route
+	// cannot move must be Held. The partitions of a topic must be adjacent.
+	Others [][]Partition
+	// OnlyExcess lets balancing take partitions only from workers that have more than their fair share. Set it if the
+	// other routes are about to balance too. Otherwise the first route would fill a new worker from any worker that it
+	// runs on, and the later routes would have to refill that worker.
+	OnlyExcess bool
 }
 
 // DefaultThreshold is the default of Options.Threshold.

@@ -10,9 +10,17 @@ import (
 // prevents moves that have almost no benefit.
 const gainShare = 0.1
 
-// band is the allowed range of a worker's load per unit of capacity. The field gain is the minimum amount by which a
-// partition move must improve the balance.
-type band struct{ low, high, gain float64 }
+// partitionShare caps the required improvement, as a fraction of a partition's mean load on the worker with the most
+// partitions. Without the cap, no single move would be large enough if the workers had hundreds of partitions each.
+const partitionShare = 0.25
+
+// maxCandidates is roughly how many partitions of a worker are compared for one move. Comparing all of them would take
+// quadratic time when a worker with many partitions is relieved.
+const maxCandidates = 512
+
+// band is the allowed range of a worker's load per unit of capacity. The field level is the fair share. The field gain
+// is the minimum amount by which a partition move must improve the balance.
+type band struct{ low, level, high, gain float64 }
 
 // outside returns how far a load is outside the allowed range, or 0 if the load is within the range.
 func (b band) outside(load float64) float64 { return max(0, b.low-load, load-b.high) }
@@ -22,15 +30,19 @@ const minGain = 1e-9
 
 // balance moves partitions from the most loaded worker to the least loaded worker, one at a time. It stops when the
 // loads of all workers are within the allowed range, or when no single move improves the balance. Each move lowers the
-// higher of the two workers' loads, so the loop always terminates.
+// higher of the two workers' loads, so the loop always terminates. For the same reason, routes that take turns reach an
+// assignment in which no route moves a partition.
 func (p *pool) balance() {
 	for _, w := range p.active {
 		p.measure(w)
 	}
+	order, byIndivisible := slices.Clone(p.active), slices.Clone(p.active) // one move leaves both almost sorted
 	for {
-		b := p.band()
-		order := slices.Clone(p.active)
-		slices.SortStableFunc(order, func(x, y *worker) int { return cmp.Compare(y.relativeLoad(0), x.relativeLoad(0)) })
+		slices.SortFunc(byIndivisible, func(x, y *worker) int {
+			return descending(x, y, x.indivisible()/x.Capacity, y.indivisible()/y.Capacity)
+		})
+		b := p.band(byIndivisible)
+		slices.SortFunc(order, func(x, y *worker) int { return descending(x, y, x.relativeLoad(0), y.relativeLoad(0)) })
 		low := order[len(order)-1]
 		if b.outside(order[0].relativeLoad(0)) == 0 && b.outside(low.relativeLoad(0)) == 0 {
 			return
@@ -41,6 +53,14 @@ func (p *pool) balance() {
 	}
 }
 
+// descending orders two workers by their values, with the higher value first, and then by ID.
+func descending(x, y *worker, ofX, ofY float64) int {
+	if ofX != ofY {
+		return cmp.Compare(ofY, ofX)
+	}
+	return cmp.Compare(x.ID, y.ID)
+}
+
 // moveOneTo moves one partition to the worker low. It takes the partition from the most loaded worker for which a move
 // improves the balance. It reports whether it moved a partition.
 func (p *pool) moveOneTo(order []*worker, low *worker, b band) bool {
@@ -48,14 +68,23 @@ func (p *pool) moveOneTo(order []*worker, low *worker, b band) bool {
 		if b.outside(from.relativeLoad(0)) == 0 && b.outside(low.relativeLoad(0)) == 0 {
 			return false
 		}
-		i := p.pick(from, low, b)
+		if p.OnlyExcess && from.relativeLoad(0) <= b.level {
+			return false
+		}
+		step := 1 + len(from.holds)/maxCandidates
+		i := p.pick(from, low, b, step)
+		if i < 0 && step > 1 {
+			i = p.pick(from, low, b, 1)
+		}
 		if i < 0 {
 			continue
 		}
 		p.take(i)
 		p.put(i, low)
-		p.measure(from)
-		p.measure(low)
+		low.all.add(p.parts[i].weight, false)
+		if !from.all.remove(p.parts[i].weight) {
+			p.measure(from)
+		}
 		if p.parts[i].reason == "" {
 			p.parts[i].reason = Balance
 		}
@@ -64,51 +93,50 @@ func (p *pool) moveOneTo(order []*worker, low *worker, b band) bool {
 	return false
 }
 
-// measure recomputes the part of the worker's load that cannot be split among workers (w.indivisible).
+// measure computes w.all.
 func (p *pool) measure(w *worker) {
-	fixed, largest := 0.0, 0.0
+	w.all = w.others
 	for _, i := range w.holds {
-		if p.parts[i].fixed {
-			fixed += p.parts[i].weight
+		if part := &p.parts[i]; !part.Blacklisted {
+			w.all.add(part.weight, part.fixed)
 		}
-		largest = max(largest, p.parts[i].weight)
 	}
-	w.indivisible = max(fixed, largest)
 }
 
 // band returns the allowed range around the mean load. Some load cannot be moved or split: pinned partitions, or one
 // large partition. If that load alone puts a worker above the mean, the worker cannot be balanced. The worker and that
-// load are then excluded from the mean.
-func (p *pool) band() band {
-	total, capacity := 0.0, 0.0
-	byIndivisible := slices.Clone(p.active)
+// load are then excluded from the mean. The argument lists the active workers, with the most indivisible load first.
+func (p *pool) band(byIndivisible []*worker) band {
+	total, capacity, most := 0.0, 0.0, 1
 	for _, w := range p.active {
 		total += w.load
 		capacity += w.Capacity
+		most = max(most, w.all.n)
 	}
-	slices.SortStableFunc(byIndivisible, func(a, b *worker) int { return cmp.Compare(b.indivisible/b.Capacity, a.indivisible/a.Capacity) })
 	for _, w := range byIndivisible[:len(byIndivisible)-1] {
-		if w.indivisible/w.Capacity <= total/capacity {
+		if w.indivisible()/w.Capacity <= total/capacity {
 			break
 		}
-		total -= w.indivisible
+		total -= w.indivisible()
 		capacity -= w.Capacity
 	}
 	level := total / capacity
 	if p.even {
-		return band{level, level, level * minGain}
+		return band{level, level, level, level * minGain}
 	}
-	return band{level / p.Threshold, level * p.Threshold, level * max(minGain, (p.Threshold-1)*gainShare)}
+	gain := min((p.Threshold-1)*gainShare, partitionShare/float64(most))
+	return band{level / p.Threshold, level, level * p.Threshold, level * max(minGain, gain)}
 }
 
 // pick chooses a partition to move between two workers, and returns its index. The best move brings both loads closest
 // to the allowed range. pick returns -1 if no move improves the balance. In a tie, it picks the move that spreads a
-// topic most evenly across workers, and then the partition with the lowest load.
-func (p *pool) pick(from, to *worker, b band) int {
+// topic most evenly across workers, and then the partition with the lowest load. pick considers every step-th partition.
+func (p *pool) pick(from, to *worker, b band, step int) int {
 	const none = -1
 	best, least := none, math.Inf(1)
 	before := from.relativeLoad(0)
-	for _, i := range from.holds {
+	for at := len(from.holds) % step; at < len(from.holds); at += step {
+		i := from.holds[at]
 		part := &p.parts[i]
 		if part.fixed || part.Blacklisted {
 			continue

@@ -10,6 +10,8 @@
 //   - A silent (unresponsive) worker neither gains nor loses partitions, as long as another worker responds.
 //   - Every partition is assigned if at least one worker is usable.
 //   - A partition whose load is unknown counts as the mean of the measured partitions.
+//   - Routes that share workers (Options.Others) balance their total load. If they decide in turns and the loads do not
+//     change, they reach an assignment in which no route moves a partition.
 //
 // The package is pure: it uses no I/O, clock, goroutines or logging. It imports only the standard library and package
 // route.

@@ -14,10 +14,46 @@ type worker struct {
 	topics []int // number of mirrored partitions, indexed by part.topic
 	stuck  int   // number of stuck partitions that the worker owned before or has been assigned since
 	pinned bool  // at least one partition is pinned to this worker
-	// indivisible is the load that cannot be split among workers: the total load of the partitions that must not move,
-	// or the load of the largest partition.
-	indivisible float64
+	others tally // the mirrored partitions of other routes
+	all    tally // the mirrored partitions of all routes; valid only during balancing
 }
+
+// tally summarizes the mirrored partitions on a worker.
+type tally struct {
+	n       int
+	fixed   float64 // total weight of the partitions that must not move
+	largest float64 // weight of the heaviest partition
+	ties    int     // number of partitions that have the weight largest
+}
+
+func (t *tally) add(weight float64, fixed bool) {
+	t.n++
+	if fixed {
+		t.fixed += weight
+	}
+	if weight > t.largest {
+		t.largest, t.ties = weight, 0
+	}
+	if weight == t.largest {
+		t.ties++
+	}
+}
+
+// remove subtracts a partition that may move. It returns false if the tally must be computed again.
+func (t *tally) remove(weight float64) bool {
+	t.n--
+	if weight == t.largest {
+		t.ties--
+	}
+	return t.ties > 0
+}
+
+// indivisible returns the load that cannot be split among workers: the total load of the partitions that must not move,
+// or the load of the largest partition.
+func (w *worker) indivisible() float64 { return max(w.all.fixed, w.all.largest) }
+
+// occupied reports whether the worker owns a partition of any route.
+func (w *worker) occupied() bool { return len(w.holds) > 0 || w.others.n > 0 }
 
 // keeps reports whether the worker does not respond but is otherwise usable. Such a worker keeps its partitions.
 func (w *worker) keeps() bool { return w.Silent && w.Live && w.Enabled && !w.Draining }
@@ -52,13 +88,15 @@ func newPool(workers []Worker, partitions []Partition, o Options) *pool {
 	}
 	p := &pool{Options: o, byID: map[string]*worker{}}
 	topics := 0
-	for _, partition := range sorted(partitions, byPartition) {
+	partitions = sorted(partitions, byPartition)
+	scale := newScale(partitions, o)
+	p.parts, p.even = make([]part, 0, len(partitions)), scale.even
+	for partition, weight := range scale.weights(partitions) {
 		if n := len(p.parts); n > 0 && p.parts[n-1].Topic != partition.Topic {
 			topics++
 		}
-		p.parts = append(p.parts, part{Partition: partition, topic: topics})
+		p.parts = append(p.parts, part{Partition: *partition, topic: topics, weight: weight})
 	}
-	p.even = weigh(p.parts, o)
 	for _, w := range sorted(workers, byID) {
 		if !(w.Capacity > 0) {
 			w.Capacity = 1
@@ -79,8 +117,24 @@ func newPool(workers []Worker, partitions []Partition, o Options) *pool {
 			}
 		}
 	}
+	for _, other := range o.Others {
+		for partition, weight := range scale.weights(other) {
+			p.addOther(partition, weight)
+		}
+	}
 	p.choose()
 	return p
+}
+
+// addOther adds the load of another route's partition to its owner.
+func (p *pool) addOther(part *Partition, weight float64) {
+	if at := p.byID[part.Pin]; at != nil {
+		at.pinned = true
+	}
+	if at := p.byID[part.Owner]; at != nil && !part.Blacklisted {
+		at.load += weight
+		at.others.add(weight, part.Held || part.Pin == part.Owner)
+	}
 }
 
 // choose selects the workers that may own partitions. It selects workers with pinned partitions first, then workers
@@ -99,7 +153,7 @@ func (p *pool) choose() {
 		if !w.Standby {
 			regular++
 		}
-		if w.keeps() && slices.ContainsFunc(w.holds, func(i int) bool { return p.pinnedWorker(&p.parts[i]) == nil }) {
+		if w.keeps() && (w.others.n > 0 || slices.ContainsFunc(w.holds, func(i int) bool { return p.pinnedWorker(&p.parts[i]) == nil })) {
 			silent++
 		}
 	}
@@ -112,11 +166,15 @@ func (p *pool) choose() {
 		limit = len(p.active)
 	}
 	slices.SortFunc(p.active, func(a, b *worker) int {
+		fewestMoves := cmp.Compare(len(b.holds), len(a.holds))
+		if len(p.Others) > 0 { // all routes must choose the same spare workers
+			fewestMoves = 0
+		}
 		return cmp.Or(
 			trueFirst(a.pinned, b.pinned),
-			trueFirst(len(a.holds) > 0, len(b.holds) > 0),
+			trueFirst(a.occupied(), b.occupied()),
 			trueFirst(!a.Standby, !b.Standby),
-			cmp.Compare(len(b.holds), len(a.holds)), // minimizes the number of moves
+			fewestMoves,
 			cmp.Compare(a.ID, b.ID),
 		)
 	})
@@ -256,5 +314,5 @@ func (*pool) lessLoaded(part *part, a, b *worker, stuck bool) bool {
 	if x, y := a.relativeLoad(part.weight), b.relativeLoad(part.weight); x != y {
 		return x < y
 	}
-	return cmp.Or(cmp.Compare(a.topics[part.topic], b.topics[part.topic]), cmp.Compare(len(a.holds), len(b.holds))) < 0
+	return cmp.Or(cmp.Compare(a.topics[part.topic], b.topics[part.topic]), cmp.Compare(len(a.holds)+a.others.n, len(b.holds)+b.others.n)) < 0
 }

@@ -1,49 +1,87 @@
 package assign
 
-import "math"
+import (
+	"iter"
+	"math"
+	"time"
+)
 
 const (
 	minShare     = 0.01 // minimum partition weight as a fraction of the mean weight; an idle partition also has a cost
 	maxLagFactor = 9    // lag multiplies a weight by at most 1 + maxLagFactor
 )
 
-// weigh sets the effective weight of each partition and reports whether all weights are equal. Blacklisted partitions
-// have no weight.
-func weigh(parts []part, o Options) (even bool) {
-	all, topics := measured(parts)
-	even = true
-	first := 0.0
-	for i := range parts {
-		p := &parts[i]
-		if p.Blacklisted {
-			continue
-		}
-		switch {
-		case all.weight == 0:
-			p.weight = 1
-		case known(p.Weight):
-			p.weight = max(p.Weight, all.mean()*minShare)
-		case topics[p.topic].n > 0:
-			p.weight = max(topics[p.topic].mean(), all.mean()*minShare)
-		default:
-			p.weight = all.mean()
-		}
-		if o.CatchUp > 0 && p.Lag > 0 {
-			p.weight *= 1 + min(float64(p.Lag)/float64(o.CatchUp), maxLagFactor)
-		}
-		if first == 0 {
-			first = p.weight
-		}
-		even = even && p.weight == first
+// scale computes the effective weights of partitions. It is based on the partitions of all routes, so every route
+// computes the same weight for a partition. Otherwise two routes could keep undoing each other's moves.
+type scale struct {
+	all     sum // the known weights
+	catchUp time.Duration
+	even    bool // all partitions have the same weight
+}
+
+func newScale(own []Partition, o Options) scale {
+	routes := append([][]Partition{own}, o.Others...)
+	s := scale{catchUp: o.CatchUp}
+	for _, parts := range routes {
+		of := measured(parts)
+		s.all = sum{s.all.weight + of.weight, s.all.n + of.n}
 	}
-	if even { // use whole numbers, so that sums have no rounding errors
-		for i := range parts {
-			if !parts[i].Blacklisted {
-				parts[i].weight = 1
+	first := 0.0
+	for _, parts := range routes {
+		for p, weight := range s.weights(parts) {
+			switch {
+			case p.Blacklisted:
+			case first == 0:
+				first = weight
+			case weight != first:
+				return s
 			}
 		}
 	}
-	return even
+	s.even = true
+	return s
+}
+
+// weights yields each partition of a route with its effective weight. The partitions of a topic must be adjacent.
+func (s scale) weights(parts []Partition) iter.Seq2[*Partition, float64] {
+	return func(yield func(*Partition, float64) bool) {
+		var topic sum
+		end := 0 // of the current topic
+		for i := range parts {
+			if i == end {
+				for end < len(parts) && parts[end].Topic == parts[i].Topic {
+					end++
+				}
+				topic = measured(parts[i:end])
+			}
+			if !yield(&parts[i], s.weight(&parts[i], topic)) {
+				return
+			}
+		}
+	}
+}
+
+// weight returns the effective weight of a partition, given the known weights of its topic. Blacklisted partitions
+// have no weight.
+func (s scale) weight(p *Partition, topic sum) (weight float64) {
+	switch {
+	case p.Blacklisted:
+		return 0
+	case s.even: // use whole numbers, so that sums have no rounding errors
+		return 1
+	case s.all.weight == 0:
+		weight = 1
+	case known(p.Weight):
+		weight = max(p.Weight, s.all.mean()*minShare)
+	case topic.n > 0:
+		weight = max(topic.mean(), s.all.mean()*minShare)
+	default:
+		weight = s.all.mean()
+	}
+	if s.catchUp > 0 && p.Lag > 0 {
+		weight *= 1 + min(float64(p.Lag)/float64(s.catchUp), maxLagFactor)
+	}
+	return weight
 }
 
 // sum is the total weight of n partitions.
@@ -54,19 +92,14 @@ type sum struct {
 
 func (s sum) mean() float64 { return s.weight / float64(s.n) }
 
-// measured adds up the known weights, in total and by topic.
-func measured(parts []part) (all sum, topics map[int]sum) {
-	topics = map[int]sum{}
+// measured adds up the known weights.
+func measured(parts []Partition) (all sum) {
 	for i := range parts {
-		p := &parts[i]
-		if p.Blacklisted || !known(p.Weight) {
-			continue
+		if p := &parts[i]; !p.Blacklisted && known(p.Weight) {
+			all = sum{all.weight + p.Weight, all.n + 1}
 		}
-		topic := topics[p.topic]
-		topics[p.topic] = sum{topic.weight + p.Weight, topic.n + 1}
-		all = sum{all.weight + p.Weight, all.n + 1}
 	}
-	return all, topics
+	return all
 }
 
 func known(weight float64) bool { return weight >= 0 && !math.IsInf(weight, 0) }

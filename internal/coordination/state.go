@@ -59,10 +59,13 @@ func (t Topic) Owner(p int32) string {
 	if _, has := t.Assigned[p][t.First[p]]; has {
 		return t.First[p]
 	}
-	if workers := t.Assigned[p]; len(workers) > 0 {
-		return slices.Min(slices.Collect(maps.Keys(workers)))
+	owner := ""
+	for id := range t.Assigned[p] {
+		if owner == "" || id < owner {
+			owner = id
+		}
 	}
-	return ""
+	return owner
 }
 
 // Standby returns the hot standby of partition p, or "".

@@ -34,6 +34,8 @@ type Deps struct {
 	IgnoredPatterns func() []string
 	// Routes are all routes of the deployment, including this one.
 	Routes Routes
+	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
+	Pool *controller.Pool
 }
 
 // Backend reports the health of a coordination backend. Its String method names the backend in messages.
@@ -82,7 +84,7 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 	inputs := controller.Deps{
 		Log: p.Log.Named("controller"), Registerer: p.Registry, Route: s.route, ID: p.ID(), Events: p.Events,
 		Coordinator: deps.Coordinator, Checkpoints: c.workers.withAcked(deps.Checkpoints), Workload: c.workers, Liveness: c.workers,
-		IgnoredPatterns: deps.IgnoredPatterns,
+		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool,
 	}
 	connect := func(at endpoint, role string) controller.Kafka {
 		if !at.known() {

@@ -1,0 +1,157 @@
+package controller
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+)
+
+const (
+	// electionPause is how long balancing pauses in all routes after this process has become the leader of one route.
+	// The routes of a new leader start one after another, and the first ones would balance against an incomplete load.
+	electionPause = 2 * time.Second
+	// maxShareAge is how long the measured loads in a share are reused. After a change of workers, each route needs the
+	// shares of all other routes within a short time.
+	maxShareAge = time.Second
+)
+
+// Pool lets the routes that one process leads balance their total load over the workers. Each route still assigns only
+// its own partitions, and only to the workers that take part in it. The routes compute their plans one at a time, and
+// each plan includes the loads and the latest plans of the other routes. No lock is held during I/O, so a route whose
+// writes are stalled does not delay the others. A Pool is safe for concurrent use.
+type Pool struct {
+	running atomic.Int32 // the number of running controllers, including those that do not lead
+
+	mu     sync.Mutex
+	shares []*share // one for each current term
+}
+
+// share is the load that one route puts on the workers.
+type share struct {
+	term    *Term
+	parts   []assign.Partition
+	state   *coordination.State // the snapshot from which parts was computed, or nil
+	at      time.Time           // when parts was computed
+	planned bool                // parts is a plan that the route is still writing
+}
+
+// NewPool returns a pool without routes.
+func NewPool() *Pool { return &Pool{} }
+
+func (p *Pool) enter(t *Term) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.shares = append(p.shares, &share{term: t})
+	if p.running.Load() == 1 {
+		return
+	}
+	for _, s := range p.shares {
+		s.term.schedule.pause(t.start.Add(electionPause))
+		s.term.wake()
+	}
+}
+
+func (p *Pool) leave(t *Term) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.shares = slices.DeleteFunc(p.shares, func(s *share) bool { return s.term == t })
+}
+
+// plan calls decide with the partitions of the other routes. The other routes then see the partitions in parts on their
+// planned owners, until the caller calls written.
+func (p *Pool) plan(t *Term, parts []assign.Partition, decide func(others [][]assign.Partition) assign.Plan) assign.Plan {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var others [][]assign.Partition
+	own := &share{} // remains unused if the term has ended
+	for _, s := range p.shares {
+		if s.term == t {
+			own = s
+		} else if of := s.partitions(); len(of) > 0 {
+			others = append(others, of)
+		}
+	}
+	plan := decide(others)
+	if len(plan.Moves) > 0 {
+		own.parts, own.state, own.planned = slices.Clone(parts), nil, true
+		for i := range own.parts {
+			own.parts[i].Owner = plan.Owners[own.parts[i].Partition]
+		}
+	}
+	return plan
+}
+
+// written ends the time in which the other routes see the route's plan instead of its stored assignment. It must be
+// called after a failed write too.
+func (p *Pool) written(t *Term) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range p.shares {
+		if s.term == t && s.planned {
+			s.parts, s.planned = nil, false
+		}
+	}
+}
+
+// partitions returns the route's partitions for assign.Options.Others. The caller must hold the pool's lock.
+func (s *share) partitions() []assign.Partition {
+	t, now := s.term, time.Now()
+	state := t.State()
+	if s.planned || state == s.state && now.Sub(s.at) < maxShareAge {
+		return s.parts
+	}
+	s.parts, s.state, s.at = t.weightedPartitions(state), state, now
+	outage := false
+	if t.deps.Liveness != nil {
+		outage, _ = t.deps.Liveness.Degraded()
+	}
+	for i := range s.parts {
+		// During an outage, a route keeps the load that was measured before. Its growing lag must not count, because
+		// the route cannot catch up yet, and would push the other routes off its workers.
+		if s.parts[i].Held = outage || !state.MovesAllowed(); outage {
+			s.parts[i].Lag = 0
+		}
+	}
+	return s.parts
+}
+
+// others returns the current terms of the other routes.
+func (p *Pool) others(t *Term) (terms []*Term) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range p.shares {
+		if s.term != t {
+			terms = append(terms, s.term)
+		}
+	}
+	return terms
+}
+
+// draining returns the workers that are draining in any route. A route that was added after the drain has not stored
+// the flag, and must avoid the worker too.
+func (p *Pool) draining() map[string]bool {
+	draining := map[string]bool{}
+	for _, t := range p.others(nil) {
+		for id, w := range t.State().Workers {
+			draining[id] = draining[id] || w.Draining
+		}
+	}
+	return draining
+}
+
+// owners returns the workers that own partitions of other routes.
+func (p *Pool) owners(t *Term) map[string]bool {
+	owners := map[string]bool{}
+	for _, other := range p.others(t) {
+		for _, topic := range other.State().Topics {
+			for n := range topic.Assigned {
+				owners[topic.Owner(n)] = true
+			}
+		}
+	}
+	return owners
+}
