@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -147,11 +148,7 @@ func (p *Pool) draining() map[string]bool {
 func (p *Pool) owners(t *Term) map[string]bool {
 	owners := map[string]bool{}
 	for _, other := range p.others(t) {
-		for _, topic := range other.State().Topics {
-			for n := range topic.Assigned {
-				owners[topic.Owner(n)] = true
-			}
-		}
+		maps.Copy(owners, ownersOf(other.State()))
 	}
 	return owners
 }

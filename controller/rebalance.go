@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
@@ -225,7 +226,10 @@ func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 	for _, m := range moves {
 		topic, ok := changed[m.Partition.Topic]
 		if !ok {
-			topic = s.Topics[m.Partition.Topic].Clone()
+			topic = s.Topics[m.Partition.Topic]
+			assigned := make(coordination.Assignment, len(topic.Assigned)) // entries are replaced, so they need no deep copy
+			maps.Copy(assigned, topic.Assigned)
+			topic.Assigned = assigned
 			changed[topic.Name] = topic
 		}
 		p := m.Partition.Partition
@@ -247,18 +251,13 @@ func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 // workers returns the workers and options for package assign. Unless immediate is true, it omits new workers. A worker
 // is new if it owns no partitions and joined less than Rebalance.Delay ago.
 func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, assign.Options) {
-	owners := map[string]bool{}
-	for _, topic := range s.Topics {
-		for p := range topic.Assigned {
-			owners[topic.Owner(p)] = true
-		}
-	}
+	owners := sync.OnceValue(func() map[string]bool { return ownersOf(s) })
 	now, silent, draining := time.Now(), t.silent(), t.deps.Pool.draining()
 	var out []assign.Worker
 	usable := 0
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
 		w := s.Workers[id]
-		if !immediate && !owners[id] && t.schedule.delayed(id, now) {
+		if !immediate && t.schedule.delayed(id, now) && !owners()[id] {
 			continue
 		}
 		if w.Draining = w.Draining || draining[id]; w.Usable() {
@@ -272,6 +271,17 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 		o.MaxActive = max(1, usable-t.cfg.Rebalance.Standbys)
 	}
 	return out, o
+}
+
+// ownersOf returns the workers that own partitions.
+func ownersOf(s *coordination.State) map[string]bool {
+	owners := map[string]bool{}
+	for _, topic := range s.Topics {
+		for p := range topic.Assigned {
+			owners[topic.Owner(p)] = true
+		}
+	}
+	return owners
 }
 
 // held marks the partitions whose owner has been down for less than Rebalance.Delay, so that they do not move yet.

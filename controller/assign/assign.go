@@ -160,8 +160,16 @@ func (p *pool) plan() Plan {
 	return plan
 }
 
-// sorted returns a sorted copy of all without duplicates. It keeps the first of equal elements.
+// sorted returns the elements in order and without duplicates. It keeps the first of equal elements, and does not
+// modify all.
 func sorted[T any](all []T, order func(a, b T) int) []T {
+	strictly := true
+	for i := 1; i < len(all) && strictly; i++ {
+		strictly = order(all[i-1], all[i]) < 0
+	}
+	if strictly {
+		return all
+	}
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, order)
 	return slices.CompactFunc(all, func(a, b T) bool { return order(a, b) == 0 })

@@ -166,6 +166,9 @@ func (p *pool) choose() {
 		limit = len(p.active)
 	}
 	slices.SortFunc(p.active, func(a, b *worker) int {
+		if a.pinned && b.pinned { // the partition counts change when the pinned partitions move
+			return cmp.Or(trueFirst(!a.Standby, !b.Standby), cmp.Compare(a.ID, b.ID))
+		}
 		fewestMoves := cmp.Compare(len(b.holds), len(a.holds))
 		if len(p.Others) > 0 { // all routes must choose the same spare workers
 			fewestMoves = 0

@@ -58,7 +58,7 @@ func storeTopic(t coordination.Topic) *storedTopic {
 	return s
 }
 
-func (s storedTopic) topic(name string) (coordination.Topic, error) {
+func (s storedTopic) topic(name string, shared singles) (coordination.Topic, error) {
 	t := coordination.Topic{
 		Name: name, Partitions: s.Partitions, Origin: s.Origin, Version: s.Version,
 		Assigned: coordination.Assignment{}, First: ungroup(s.First),
@@ -67,18 +67,29 @@ func (s storedTopic) topic(name string) (coordination.Topic, error) {
 		return t, fmt.Errorf("partitions: %d: must be 0 to %d", s.Partitions, coordination.MaxPartitions)
 	}
 	for worker, states := range s.Assigned {
-		addStates(t.Assigned, worker, states)
+		shared.addStates(t.Assigned, worker, states)
 	}
 	return t, nil
 }
 
+// singles holds the entries of assignments that have exactly one worker, by worker and state. Partitions share these
+// maps, because a map for each partition would dominate the time and the memory that a large route needs.
+type singles map[[2]string]map[string]string
+
 // addStates adds the partition states of one worker to an assignment.
-func addStates(to coordination.Assignment, worker string, states map[string][]int32) {
+func (s singles) addStates(to coordination.Assignment, worker string, states map[string][]int32) {
 	for state, partitions := range states {
+		key := [2]string{worker, state}
+		if s[key] == nil {
+			s[key] = map[string]string{worker: state}
+		}
+		single := s[key]
 		for _, p := range partitions {
 			if to[p] == nil {
-				to[p] = map[string]string{}
+				to[p] = single
+				continue
 			}
+			to[p] = maps.Clone(to[p])
 			to[p][worker] = state
 		}
 	}

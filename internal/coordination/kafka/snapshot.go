@@ -52,8 +52,9 @@ func (s *snapshot) next(changes map[string][]byte, r *roster) (*snapshot, error)
 	n.views, n.resets, n.holders = maps.Clone(s.views), maps.Clone(s.resets), maps.Clone(s.holders)
 	var errs []error
 	stale := map[string]bool{} // the topics whose views must be computed again
+	shared := singles{}
 	for key, value := range changes {
-		if err := n.apply(key, value, stale); err != nil {
+		if err := n.apply(key, value, stale, shared); err != nil {
 			errs = append(errs, fmt.Errorf("record %s: %w", key, err))
 		}
 	}
@@ -61,20 +62,34 @@ func (s *snapshot) next(changes map[string][]byte, r *roster) (*snapshot, error)
 	for id, session := range n.sessions {
 		n.Workers[id] = coordination.Worker{ID: id, Live: r.has(session), Draining: n.draining[id]}
 	}
-	if !maps.Equal(n.Workers, s.Workers) || !maps.Equal(n.sessions, s.sessions) {
-		for topic := range n.views {
-			stale[topic] = true
+	for _, id := range n.changedWorkers(s) {
+		for topic, views := range n.views {
+			if _, ok := views[id]; ok {
+				stale[topic] = true
+			}
 		}
 	}
 	for topic := range stale {
-		n.computeViews(topic)
+		n.computeViews(topic, shared)
 	}
 	return &n, errors.Join(errs...)
 }
 
+// changedWorkers lists the workers that have joined, left or changed their session since an older snapshot.
+func (s *snapshot) changedWorkers(old *snapshot) (ids []string) {
+	all := maps.Clone(old.sessions)
+	maps.Copy(all, s.sessions)
+	for id := range all {
+		if s.sessions[id] != old.sessions[id] || s.Workers[id].Live != old.Workers[id].Live {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // apply decodes one changed record. A nil value means that the record was deleted. It ignores keys that a newer release
 // may have added.
-func (s *snapshot) apply(key string, value []byte, stale map[string]bool) error {
+func (s *snapshot) apply(key string, value []byte, stale map[string]bool, shared singles) error {
 	kind, name := key, ""
 	if i := strings.IndexByte(key, '/'); i >= 0 {
 		kind, name = key[:i+1], key[i+1:]
@@ -86,7 +101,7 @@ func (s *snapshot) apply(key string, value []byte, stale map[string]bool) error 
 	case keyFrozen:
 		s.Balancing = value == nil
 	case keyTopic:
-		return s.applyTopic(name, value)
+		return s.applyTopic(name, value, shared)
 	case keySettings:
 		return s.applySettings(name, value)
 	case keyExcluded:
@@ -118,7 +133,7 @@ func (s *snapshot) apply(key string, value []byte, stale map[string]bool) error 
 	return nil
 }
 
-func (s *snapshot) applyTopic(name string, value []byte) error {
+func (s *snapshot) applyTopic(name string, value []byte, shared singles) error {
 	delete(s.Topics, name)
 	delete(s.Unreadable, name)
 	if value == nil {
@@ -126,7 +141,7 @@ func (s *snapshot) applyTopic(name string, value []byte) error {
 	}
 	var stored storedTopic
 	err := json.Unmarshal(value, &stored)
-	topic, invalid := stored.topic(name)
+	topic, invalid := stored.topic(name, shared)
 	if err = errors.Join(err, invalid); err != nil {
 		s.Unreadable[name] = true
 		return err
@@ -161,16 +176,22 @@ func (s *snapshot) applyPins(topic string, value []byte) error {
 }
 
 // computeViews combines the states that the live workers report for a topic.
-func (s *snapshot) computeViews(topic string) {
-	holders, view := coordination.Assignment{}, coordination.Assignment{}
+func (s *snapshot) computeViews(topic string, shared singles) {
+	holders, claims := coordination.Assignment{}, map[string][]int32{}
 	for worker, stored := range s.views[topic] {
 		if s.Workers[worker].Live && stored.Session == s.sessions[worker] {
-			addStates(holders, worker, stored.States)
-			states := maps.Clone(stored.States)
-			delete(states, starting)
-			addStates(view, worker, states)
-			addStates(view, worker, map[string][]int32{coordination.Offline: stored.States[starting]})
+			shared.addStates(holders, worker, stored.States)
+			if partitions := stored.States[starting]; len(partitions) > 0 {
+				claims[worker] = partitions
+			}
 		}
+	}
+	view := holders
+	if len(claims) > 0 {
+		view = maps.Clone(holders)
+	}
+	for worker, partitions := range claims { // the controller sees a starting partition as Offline
+		shared.addStates(view, worker, map[string][]int32{coordination.Offline: partitions})
 	}
 	s.holders[topic], s.Views[topic] = holders, view
 	if len(holders) == 0 {
