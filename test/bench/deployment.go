@@ -23,6 +23,7 @@ import (
 const (
 	kindController = "controller"
 	kindWorker     = "worker"
+	kindRun        = "causeway" // a process of `causeway run`, which is both a controller and a worker
 	// deploymentTimeout is how long to wait for every worker of a new deployment to be assigned partitions.
 	deploymentTimeout = 3 * time.Minute
 )
@@ -30,8 +31,8 @@ const (
 // deployment is a Causeway cluster: controller and worker processes, and their ZooKeeper.
 type deployment struct {
 	l         *testEnv
-	zookeeper *kafkatest.ZooKeeper
-	name      string // Helix cluster name and group name
+	zookeeper *kafkatest.ZooKeeper // nil selects the Kafka backend
+	name      string               // Helix cluster name and group name
 	session   time.Duration
 	handover  string // value of controller.rebalance.handover, or empty for the default
 	replicas  int    // workers per partition of the first topic, or 0 for the default
@@ -73,17 +74,20 @@ func (c *deployment) file(m *member) string {
 	if c.handover != "" {
 		rebalance = fmt.Sprintf(", rebalance: {handover: %s}", c.handover)
 	}
+	backend := fmt.Sprintf("coordination: {backend: kafka, name: %s, session_timeout: %s}", c.name, c.session)
+	if c.zookeeper != nil {
+		backend = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: %s}\noffsets: {group: %[2]s}", c.zookeeper.Addr(), c.name, c.session)
+	}
 	return fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%s]}
   target: {name: dst, bootstrap: [%s]}
-  topics: {include: [%q], rename: "{topic}%s"%[10]s}
+  topics: {include: [%q], rename: "{topic}%s"%[8]s}
 worker: {id: %[5]s, memory: %[6]s}
-controller: {id: %[5]s%[11]s}
-coordination: {zookeeper: %[7]q, cluster: %[8]s, session_timeout: %[9]s}
-offsets: {group: %[8]s}
+controller: {id: %[5]s%[9]s}
+%[7]s
 server: {listen: "127.0.0.1:0"}
 `, strings.Join(c.l.source.Bootstrap(), ", "), strings.Join(c.l.target.Bootstrap(), ", "), c.topic("[0-9]+"), copySuffix,
-		m.id, m.memory, c.zookeeper.Addr(), c.name, c.session, overrides, rebalance)
+		m.id, m.memory, backend, overrides, rebalance)
 }
 
 // start starts or restarts a process. It does not wait for the process to be ready.
@@ -98,8 +102,12 @@ func (c *deployment) start(kind, id, memory string) error {
 	if err := os.WriteFile(config, []byte(c.file(m)), 0o600); err != nil {
 		return fmt.Errorf("write configuration of %s: %w", id, err)
 	}
+	args := []string{c.l.program(kind), "--config", config}
+	if kind == kindRun {
+		args = slices.Insert(args, 1, "run")
+	}
 	var err error
-	if m.program, err = launch(id, dir, c.l.program(kind), "--config", config); err != nil {
+	if m.program, err = launch(id, dir, args...); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -114,6 +122,12 @@ const defaultMemory = "256MiB"
 // startAll starts controllers and workers at the same time.
 func (c *deployment) startAll(controllers, workers []string) error {
 	var errs []error
+	if c.zookeeper == nil { // each process has both roles
+		for _, id := range workers {
+			errs = append(errs, c.start(kindRun, id, defaultMemory))
+		}
+		return errors.Join(errs...)
+	}
 	for _, id := range controllers {
 		errs = append(errs, c.start(kindController, id, defaultMemory))
 	}
@@ -129,7 +143,7 @@ func (c *deployment) running(kind string) []*member {
 	defer c.mu.Unlock()
 	var all []*member
 	for _, id := range slices.Sorted(maps.Keys(c.members)) {
-		if m := c.members[id]; m.kind == kind && m.program.Running() {
+		if m := c.members[id]; (m.kind == kind || m.kind == kindRun) && m.program.Running() {
 			all = append(all, m)
 		}
 	}
@@ -276,6 +290,9 @@ func (c *deployment) leader(ctx context.Context) (leads, standby *member, err er
 
 // owners returns the worker on which each partition of a topic is ONLINE. It omits partitions that are being moved.
 func (c *deployment) owners(ctx context.Context, topic string) (map[int]string, error) {
+	if c.zookeeper == nil { // `causeway run` does not serve uReplicator's API
+		return c.assigned(ctx, topic)
+	}
 	type assignment map[string]map[string]string // partition → worker → state
 	var response struct {
 		Ideal assignment `json:"idealState"`
@@ -297,6 +314,24 @@ func (c *deployment) owners(ctx context.Context, topic string) (map[int]string, 
 		}
 	}
 	return owners, nil
+}
+
+// assigned returns the worker that each partition of a topic is assigned to, even if the partition is still moving.
+func (c *deployment) assigned(ctx context.Context, topic string) (map[int]string, error) {
+	var response struct {
+		Items []struct {
+			Partition int    `json:"partition"`
+			Worker    string `json:"worker"`
+		} `json:"items"`
+	}
+	err := c.query(ctx, "/api/v1/partitions?limit=1000&topic="+topic, &response)
+	owners := map[int]string{}
+	for _, p := range response.Items {
+		if p.Worker != "" {
+			owners[p.Partition] = p.Worker
+		}
+	}
+	return owners, err
 }
 
 // online returns the number of ONLINE partitions according to the leader controller.

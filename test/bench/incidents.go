@@ -124,11 +124,7 @@ func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incide
 	}); err != nil {
 		return impact{}, fmt.Errorf("wait until partitions have moved: %w", err)
 	}
-	settled := time.Now()
-	if err := until(ctx, settleWithin, func() (bool, error) { return d.probe.advancedSince(settled) }); err != nil {
-		return impact{}, fmt.Errorf("wait until all partitions advance: %w", err)
-	}
-	if err := pause(ctx, aftermath); err != nil {
+	if err := d.settle(ctx); err != nil {
 		return impact{}, err
 	}
 	if after, err = d.deployment.owners(ctx, d.probe.topic); err != nil {
@@ -137,6 +133,20 @@ func (d *faultTest) runIncident(ctx context.Context, lasts time.Duration, incide
 	t := d.gaps(before, after, calm, at, time.Now())
 	t.repeated = float64(d.probe.repeats() - repeats)
 	return t, nil
+}
+
+// settle waits until all partitions advance, and again after the aftermath, because a move may not have begun yet.
+func (d *faultTest) settle(ctx context.Context) error {
+	for _, wait := range []time.Duration{0, aftermath} {
+		if err := pause(ctx, wait); err != nil {
+			return err
+		}
+		since := time.Now()
+		if err := until(ctx, settleWithin, func() (bool, error) { return d.probe.advancedSince(since) }); err != nil {
+			return fmt.Errorf("wait until all partitions advance: %w", err)
+		}
+	}
+	return nil
 }
 
 // gaps measures how long the partitions have paused since a fault. The argument "at" is the time of the fault. The

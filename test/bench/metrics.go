@@ -67,6 +67,16 @@ func (g *metricLog) table() table {
 	return t
 }
 
+// ownTable is like table, for features that uReplicator does not have.
+func (g *metricLog) ownTable() table {
+	t := g.table()
+	t.head = t.head[:len(t.head)-1]
+	for i, row := range t.rows {
+		t.rows[i] = row[:len(t.head)]
+	}
+	return t
+}
+
 // goalText formats the goal.
 func (f metric) goalText() string {
 	switch f.goal {
