@@ -2,6 +2,7 @@
 GO       ?= go
 FUZZTIME ?= 30s
 CHAOS_FOR ?= 10m
+CHAOS_BACKEND ?= zookeeper
 PKG      ?= ./...
 BUILDAH  ?= buildah
 CERTIFICATES ?= /etc/ssl/certs
@@ -62,9 +63,9 @@ test-long: kafka-if-possible ## run the tests of all tiers at full length
 	$(if $(filter ./...,$(PKG)),CAUSEWAY_LONG=1 $(MAKE) api-fuzz)
 
 # The same seed gives the same fault schedule, but the exact timing depends on the machine.
-chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with optional CHAOS_SEED; logs go to bin/chaos
+chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED; logs go to bin/chaos
 	@mkdir -p bin/chaos
-	CHAOS_FOR=$(CHAOS_FOR) $(GO) test -run '^TestChaos$$' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/chaos
+	CHAOS_FOR=$(CHAOS_FOR) CHAOS_BACKEND=$(CHAOS_BACKEND) $(GO) test -run '^TestChaos' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/chaos
 
 kafka: ## download the Kafka and Helix jars for tests from Maven Central into CAUSEWAY_KAFKA_HOME (default: user cache)
 	$(GO) run ./test/cmd/kafkalibs

@@ -20,9 +20,13 @@ import (
 const smokeSeed = 104
 
 // settings reads CHAOS_SEED and CHAOS_FOR. Without CHAOS_SEED, the default short run uses smokeSeed and all other runs
-// use a random seed.
-func settings(t *testing.T) (seed uint64, duration time.Duration) {
+// use a random seed. It skips the test if CHAOS_BACKEND selects another backend.
+func settings(t *testing.T, backend string) (seed uint64, duration time.Duration) {
 	t.Helper()
+	if selected := os.Getenv("CHAOS_BACKEND"); selected != "" && selected != backend {
+		require.Contains(t, []string{"zookeeper", "kafka"}, selected, "CHAOS_BACKEND")
+		t.Skip("CHAOS_BACKEND is", selected)
+	}
 	seed, duration = smokeSeed, 12*time.Second
 	if testkit.Long() || os.Getenv("CHAOS_FOR") != "" {
 		seed = rand.Uint64()
@@ -46,7 +50,7 @@ func settings(t *testing.T) (seed uint64, duration time.Duration) {
 // an event reports it as skipped.
 func TestChaos(t *testing.T) {
 	testkit.Integration(t)
-	seed, duration := settings(t)
+	seed, duration := settings(t, "zookeeper")
 	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v %+v", seed, duration, ownershipModeOf(seed))
 	versions := []string{kafkatest.Kafka4}
 	if duration > time.Minute {
@@ -54,6 +58,19 @@ func TestChaos(t *testing.T) {
 	}
 	s := newEnvironment(t, ownershipModeOf(seed), versions...)
 	subjects := allSubjects(len(versions), len(s.workers), len(s.disks))
+	runFaults(t, seed, duration, subjects, s.inject)
+	s.heal(t)
+	s.verify(t)
+	for _, a := range s.actors() {
+		require.NoError(t, a.alive())
+		require.NoError(t, a.Stop())
+		require.Equal(t, 0, a.ExitCode(), a.id)
+	}
+}
+
+// runFaults injects the faults of a seed, and returns when all of them have been reverted.
+func runFaults(t *testing.T, seed uint64, duration time.Duration, subjects []subject, inject func(context.Context, action) error) {
+	t.Helper()
 	if duration <= time.Minute {
 		for i := range subjects {
 			subjects[i].rest /= 3
@@ -64,28 +81,22 @@ func TestChaos(t *testing.T) {
 		t.Log(a)
 	}
 	t.Log("logs are in", t.ArtifactDir())
-	err := s.play(t.Context(), schedule, max(duration, recoveryTimeout))
+	err := play(t, schedule, max(duration, recoveryTimeout), inject)
 	t.Log("all faults are over")
 	require.NoError(t, err)
-	s.heal(t)
-	s.verify(t)
-	for _, a := range s.actors() {
-		require.NoError(t, a.alive())
-		require.NoError(t, a.Stop())
-		require.Equal(t, 0, a.ExitCode(), a.id)
-	}
 }
 
 // play injects each fault at its scheduled time. If the same component still has an earlier fault, the new fault is
 // delayed. No fault starts after the given deadline. Without the deadline, delayed broker faults would continue long
 // after all other faults on a slow machine.
-func (s *environment) play(ctx context.Context, schedule []action, until time.Duration) error {
+func play(t *testing.T, schedule []action, until time.Duration, inject func(context.Context, action) error) error {
+	t.Helper()
 	sequences := map[string][]action{}
 	for _, a := range schedule {
 		sequences[a.subject] = append(sequences[a.subject], a)
 	}
 	started := time.Now()
-	all, ctx := errgroup.WithContext(ctx)
+	all, ctx := errgroup.WithContext(t.Context())
 	for _, sequence := range sequences {
 		all.Go(func() error {
 			for i, a := range sequence {
@@ -94,11 +105,11 @@ func (s *environment) play(ctx context.Context, schedule []action, until time.Du
 					return err // another goroutine failed first, and Wait returns its error
 				}
 				if time.Since(started) > until {
-					s.t.Logf("%s: out of time; skipping %d of %d actions", a.subject, len(sequence)-i, len(sequence))
+					t.Logf("%s: out of time; skipping %d of %d actions", a.subject, len(sequence)-i, len(sequence))
 					return nil
 				}
-				s.t.Logf("%s: at %.3fs %s %s", time.Now().UTC().Format("15:04:05.000"), time.Since(started).Seconds(), a.subject, a.kind)
-				if err := s.inject(ctx, a); err != nil {
+				t.Logf("%s: at %.3fs %s %s", time.Now().UTC().Format("15:04:05.000"), time.Since(started).Seconds(), a.subject, a.kind)
+				if err := inject(ctx, a); err != nil {
 					return err
 				}
 			}

@@ -7,4 +7,7 @@
 // the environment in environment_test.go. The final check (verify_test.go) uses none of Causeway's own code. It
 // requires that every source record is on the target once and in order, except for records that events report as
 // skipped.
+//
+// kafka_backend_test.go applies such a schedule to three processes of `causeway run` that carry four routes. Select it
+// with `make chaos CHAOS_BACKEND=kafka`.
 package chaos

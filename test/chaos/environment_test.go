@@ -47,7 +47,6 @@ func ownershipModeOf(seed uint64) ownershipMode {
 // environment is the system under test: brokers, ZooKeeper, controllers, workers, and producers that write
 // continuously.
 type environment struct {
-	t           *testing.T
 	ownership   ownershipMode
 	clusters    []*kafkatest.Cluster // source and target, or a single cluster that is both
 	zookeeper   *kafkatest.ZooKeeper
@@ -66,7 +65,7 @@ func (s *environment) actors() []*actor {
 // newEnvironment starts all components and returns when records are being mirrored.
 func newEnvironment(t *testing.T, with ownershipMode, versions ...string) *environment {
 	t.Helper()
-	s := &environment{t: t, ownership: with, zookeeper: kafkatest.StartZooKeeper(t), feeds: map[string]*feed{}}
+	s := &environment{ownership: with, zookeeper: kafkatest.StartZooKeeper(t), feeds: map[string]*feed{}}
 	for _, version := range versions {
 		s.clusters = append(s.clusters, kafkatest.Start(t, kafkatest.Options{
 			Version: version, Brokers: 3, Proxy: true, Heap: "256m", Config: map[string]string{"min.insync.replicas": "2"},

@@ -61,14 +61,7 @@ func allSubjects(clusters, workers, disks int) (all []subject) {
 			subject{fmt.Sprintf("brokers-%d", i), []kind{
 				{killed, 0, 3 * time.Second}, {terminated, 0, 3 * time.Second}, {paused, time.Second, 7 * time.Second},
 			}, 15 * time.Second},
-			subject{fmt.Sprintf("links-%d", i), []kind{
-				{cut, 0, 0},
-				{refused, 0, 4 * time.Second},
-				{blackholed, 0, 4 * time.Second},
-				{responsesHeld, 0, 4 * time.Second},
-				{delayed, time.Second, 10 * time.Second},
-				{cutOff, time.Second, 6 * time.Second},
-			}, 8 * time.Second},
+			subject{fmt.Sprintf("links-%d", i), linkFaults(), 8 * time.Second},
 			subject{fmt.Sprintf("leaders-%d", i), []kind{{moved, 0, 0}}, 10 * time.Second},
 		)
 	}
@@ -76,6 +69,18 @@ func allSubjects(clusters, workers, disks int) (all []subject) {
 		all = append(all, subject{fmt.Sprintf("disk-%d", i+1), []kind{{filled, time.Second, 5 * time.Second}}, 8 * time.Second})
 	}
 	return all
+}
+
+// linkFaults returns the faults of the connections to a Kafka cluster.
+func linkFaults() []kind {
+	return []kind{
+		{cut, 0, 0},
+		{refused, 0, 4 * time.Second},
+		{blackholed, 0, 4 * time.Second},
+		{responsesHeld, 0, 4 * time.Second},
+		{delayed, time.Second, 10 * time.Second},
+		{cutOff, time.Second, 6 * time.Second},
+	}
 }
 
 // inject injects a fault and returns after the fault has been reverted.
@@ -105,7 +110,7 @@ func (s *environment) inject(ctx context.Context, a action) error {
 	return fmt.Errorf("unknown subject %s", a.subject)
 }
 
-// injectProcessFault injects a fault into a worker or controller.
+// injectProcessFault injects a fault into a Causeway process.
 func injectProcessFault(ctx context.Context, of *actor, a action) error {
 	if err := of.alive(); err != nil {
 		return err
@@ -119,16 +124,8 @@ func injectProcessFault(ctx context.Context, of *actor, a action) error {
 		await(ctx, a.duration)
 		return of.Start()
 	case terminated:
-		// A process that has just started does not handle signals yet.
-		serves := func(ctx context.Context) error { return callAPI(ctx, http.MethodGet, of.base+"/healthz", "", nil) }
-		if err := kafkad.Poll(ctx, recoveryTimeout, serves); err != nil {
+		if err := terminate(ctx, of); err != nil {
 			return err
-		}
-		if err := of.Stop(); err != nil {
-			return err
-		}
-		if code := of.ExitCode(); code != 0 {
-			return fmt.Errorf("%s: exit code %d after SIGTERM", of.id, code)
 		}
 		await(ctx, a.duration)
 		return of.Start()
@@ -141,6 +138,22 @@ func injectProcessFault(ctx context.Context, of *actor, a action) error {
 	default:
 		return injectLinkFault(ctx, of.link, a)
 	}
+}
+
+// terminate sends SIGTERM to a process and checks its exit code.
+func terminate(ctx context.Context, of *actor) error {
+	// A process that has just started does not handle signals yet.
+	serves := func(ctx context.Context) error { return callAPI(ctx, http.MethodGet, of.base+"/healthz", "", nil) }
+	if err := kafkad.Poll(ctx, recoveryTimeout, serves); err != nil {
+		return err
+	}
+	if err := of.Stop(); err != nil {
+		return err
+	}
+	if code := of.ExitCode(); code != 0 {
+		return fmt.Errorf("%s: exit code %d after SIGTERM", of.id, code)
+	}
+	return nil
 }
 
 // restartable is a server that keeps its data across restarts.

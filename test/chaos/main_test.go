@@ -11,5 +11,5 @@ import (
 var programs string
 
 func TestMain(m *testing.M) {
-	kafkatest.Main(testkit.Built{M: m, Programs: []string{"worker", "controller"}, Use: func(dir string) { programs = dir }})
+	kafkatest.Main(testkit.Built{M: m, Programs: []string{"worker", "controller", "causeway"}, Use: func(dir string) { programs = dir }})
 }

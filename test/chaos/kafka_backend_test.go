@@ -1,0 +1,172 @@
+package chaos_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// allProcesses is the subject of the faults that affect all processes at the same time.
+const allProcesses = "all"
+
+// chaosRoute mirrors one topic between two clusters, which are given by index.
+type chaosRoute struct {
+	source, target int
+	topic          string
+}
+
+// chaosRoutes returns two routes in opposite directions, two routes with the same source topic, and two routes into the
+// same cluster.
+func chaosRoutes() []chaosRoute {
+	return []chaosRoute{{0, 1, plain}, {1, 0, transactional}, {0, 2, plain}, {2, 1, "visits"}}
+}
+
+func clusterName(i int) string { return string(rune('a' + i)) }
+
+func (r chaosRoute) name() string { return clusterName(r.source) + "-to-" + clusterName(r.target) }
+
+// deployment is three processes of `causeway run` between three clusters. The processes have no configured ID and no
+// state directory, so each restart replaces a process with a new one.
+type deployment struct {
+	clusters  [3]*kafkatest.Cluster
+	processes []*actor
+	feeds     []*feed
+	faults    sync.RWMutex // held for reading during a fault of one process, and for writing during a fault of all
+}
+
+// TestChaosOnKafka kills, pauses and replaces the processes of a deployment on the Kafka backend. Every record of every
+// route must be mirrored once and in order.
+func TestChaosOnKafka(t *testing.T) {
+	testkit.Integration(t)
+	seed, duration := settings(t, "kafka")
+	t.Logf("CHAOS_BACKEND=kafka CHAOS_SEED=%d CHAOS_FOR=%v", seed, duration)
+	d := newDeployment(t)
+	runFaults(t, seed, duration, deploymentSubjects(), d.inject)
+	// Even the shortest run includes the loss of all processes.
+	require.NoError(t, d.inject(t.Context(), action{subject: allProcesses, kind: killed}))
+	for _, f := range d.feeds {
+		require.NoError(t, f.end())
+	}
+	started := time.Now()
+	d.awaitCaughtUp(t)
+	t.Logf("caught up %v after the last fault", time.Since(started))
+	for _, p := range d.processes {
+		require.NoError(t, terminate(t.Context(), p))
+		files, err := os.ReadDir(p.Dir)
+		require.NoError(t, err)
+		require.Len(t, files, 2, "%s may have only its configuration and its log", p.id)
+	}
+	for _, r := range chaosRoutes() {
+		diff := kafkatest.Compare(t, d.clusters[r.source].Bootstrap(), d.clusters[r.target].Bootstrap(), r.topic, r.topic+".copy")
+		t.Log(r.name(), diff.String())
+		if !diff.Equal() || diff.Records == 0 {
+			t.Errorf("%s: the target differs from the source: %s", r.name(), diff)
+		}
+	}
+}
+
+func deploymentSubjects() []subject {
+	process := []kind{{killed, 0, 2 * time.Second}, {terminated, 0, 2 * time.Second}, {paused, time.Second, 2 * session}}
+	all := []subject{{allProcesses, process, time.Minute}}
+	for i := range 3 {
+		// After a kill, the group cannot rebalance until the session has expired. With more frequent faults, the
+		// processes would rarely mirror anything.
+		all = append(all, subject{fmt.Sprint("process-", i), process, 20 * time.Second}, subject{fmt.Sprint("links-", i), linkFaults(), 40 * time.Second})
+	}
+	return all
+}
+
+// newDeployment starts all components and returns when all routes are mirroring.
+func newDeployment(t *testing.T) *deployment {
+	t.Helper()
+	d := &deployment{}
+	for i := range d.clusters {
+		d.clusters[i] = kafkatest.Start(t, kafkatest.Options{
+			Version: kafkatest.Kafka4, Proxy: true, Heap: "256m", Config: map[string]string{"group.min.session.timeout.ms": "1000"},
+		})
+	}
+	fed := map[string]bool{}
+	for _, r := range chaosRoutes() {
+		if fed[r.topic] {
+			continue
+		}
+		fed[r.topic] = true
+		d.clusters[r.source].CreateTopic(t, r.topic, partitions, nil)
+		f := &feed{
+			topic: r.topic, bootstrap: d.clusters[r.source].Bootstrap(), rate: 200, ledger: map[int32][]entry{},
+			txn: r.topic == transactional, tiny: r.topic == plain,
+		}
+		f.start(t.Context())
+		t.Cleanup(func() { _ = f.end() }) // the producer has already stopped, unless the test failed
+		d.feeds = append(d.feeds, f)
+	}
+	for i := range 3 {
+		p := newProcess(t, fmt.Sprint("process-", i), d.file, "causeway", "run")
+		require.NoError(t, p.Start())
+		d.processes = append(d.processes, p)
+	}
+	d.awaitCaughtUp(t)
+	return d
+}
+
+func (d *deployment) file(listen string) string {
+	var text strings.Builder
+	text.WriteString("clusters:\n")
+	for i, c := range d.clusters {
+		fmt.Fprintf(&text, "  %s: {bootstrap: [%s]}\n", clusterName(i), strings.Join(c.ProxyBootstrap(), ", "))
+	}
+	text.WriteString("routes:\n")
+	for _, r := range chaosRoutes() {
+		fmt.Fprintf(&text, "  - {name: %s, source: %s, target: %s, topics: {include: [%s], rename: \"{topic}.copy\"}}\n",
+			r.name(), clusterName(r.source), clusterName(r.target), r.topic)
+	}
+	fmt.Fprintf(&text, `coordination: {backend: kafka, name: %s, kafka: {cluster: b}, session_timeout: %s}
+worker: {commit_interval: 1s}
+controller: {lag_interval: 1s}
+server: {listen: %q}
+`, group, session, listen)
+	return text.String()
+}
+
+// awaitCaughtUp waits until every route reports that it has mirrored the records that are in its source now.
+func (d *deployment) awaitCaughtUp(t *testing.T) {
+	t.Helper()
+	for _, r := range chaosRoutes() {
+		require.NoError(t, kafkad.Poll(t.Context(), recoveryTimeout, func(ctx context.Context) error {
+			return callAPI(ctx, http.MethodGet, d.processes[0].base+"/api/v1/wait?lag=0&timeout=5s&route="+r.name()+"&topic="+r.topic, "", nil)
+		}), r.name())
+	}
+}
+
+// inject injects a fault and returns after the fault has been reverted.
+func (d *deployment) inject(ctx context.Context, a action) error {
+	class, number, _ := strings.Cut(a.subject, "-")
+	switch class {
+	case "links":
+		return injectClusterLinkFault(ctx, d.clusters[number[0]-'0'].Brokers(), a)
+	case "process":
+		d.faults.RLock()
+		defer d.faults.RUnlock()
+		return injectProcessFault(ctx, d.processes[number[0]-'0'], a)
+	}
+	d.faults.Lock()
+	defer d.faults.Unlock()
+	a.duration = max(a.duration, time.Second) // no process may be replaced before the last one has been killed
+	var all errgroup.Group
+	for _, p := range d.processes {
+		all.Go(func() error { return injectProcessFault(ctx, p, a) })
+	}
+	return all.Wait()
+}
