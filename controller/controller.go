@@ -67,7 +67,7 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 		return nil, err
 	}
 	if deps.Pool == nil {
-		deps.Pool = NewPool()
+		deps.Pool = &Pool{}
 	}
 	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), counters: &counters{}, elected: make(chan struct{})}
 	c.SetDiscovery(cfg.Discovery)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// electionPause is how long balancing pauses in all routes after this process has become the leader of one route.
-	// The routes of a new leader start one after another, and the first ones would balance against an incomplete load.
+	// electionPause is how long balancing pauses in all routes after the term of one route has begun or ended. A
+	// process gains and loses its terms one after another, and meanwhile the pool has only a part of the load.
 	electionPause = 2 * time.Second
 	// maxShareAge is how long the measured loads in a share are reused. After a change of workers, each route needs the
 	// shares of all other routes within a short time.
@@ -23,7 +23,7 @@ const (
 // Pool lets the routes that one process leads balance their total load over the workers. Each route still assigns only
 // its own partitions, and only to the workers that take part in it. The routes compute their plans one at a time, and
 // each plan includes the loads and the latest plans of the other routes. No lock is held during I/O, so a route whose
-// writes are stalled does not delay the others. A Pool is safe for concurrent use.
+// writes are stalled does not delay the others. A Pool is safe for concurrent use, and its zero value is empty.
 type Pool struct {
 	running atomic.Int32 // the number of running controllers, including those that do not lead
 
@@ -40,19 +40,12 @@ type share struct {
 	planned bool                // parts is a plan that the route is still writing
 }
 
-// NewPool returns a pool without routes.
-func NewPool() *Pool { return &Pool{} }
-
 func (p *Pool) enter(t *Term) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.shares = append(p.shares, &share{term: t})
-	if p.running.Load() == 1 {
-		return
-	}
-	for _, s := range p.shares {
-		s.term.schedule.pause(t.start.Add(electionPause))
-		s.term.wake()
+	if p.running.Load() > 1 {
+		p.pauseLocked()
 	}
 }
 
@@ -60,6 +53,14 @@ func (p *Pool) leave(t *Term) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.shares = slices.DeleteFunc(p.shares, func(s *share) bool { return s.term == t })
+	p.pauseLocked()
+}
+
+func (p *Pool) pauseLocked() {
+	for _, s := range p.shares {
+		s.term.schedule.pause(time.Now().Add(electionPause))
+		s.term.wake()
+	}
 }
 
 // plan calls decide with the partitions of the other routes. The other routes then see the partitions in parts on their

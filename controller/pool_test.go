@@ -58,7 +58,7 @@ func (r *pooledRoute) Rates(context.Context) (map[route.Partition]Rate, error) {
 }
 
 type pooledRoutes struct {
-	pool *Pool
+	pool Pool
 	all  []*pooledRoute
 }
 
@@ -68,7 +68,7 @@ func (p *pooledRoutes) start(t *testing.T, partitions int32, routes ...*pooledRo
 	for _, r := range routes {
 		rig := newRig(t, DefaultConfig(), "w0", "w1", "w2")
 		r.fakeCluster, r.delay = rig.cluster, max(r.delay, 20*time.Millisecond)
-		rig.deps.Coordinator, rig.deps.Workload, rig.deps.Liveness, rig.deps.Pool = r, r, r, p.pool
+		rig.deps.Coordinator, rig.deps.Workload, rig.deps.Liveness, rig.deps.Pool = r, r, r, &p.pool
 		r.term = rig.lead(t)
 	}
 	var adding sync.WaitGroup
@@ -115,7 +115,7 @@ func (p *pooledRoutes) written() (n int) {
 
 func TestSmallRoutesAreSpreadOverThePool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pooledRoutes{pool: NewPool()}
+		p := &pooledRoutes{}
 		p.startIdle(t, 50)
 		require.Equal(t, []int{16, 17, 17}, p.counts())
 		pass(5 * time.Second)
@@ -133,7 +133,7 @@ func TestSmallRoutesAreSpreadOverThePool(t *testing.T) {
 
 func TestHeavyRouteIsAloneOnItsWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heavy := pooledRoutes{pool: NewPool()}, &pooledRoute{rate: 1e8}
+		p, heavy := &pooledRoutes{}, &pooledRoute{rate: 1e8}
 		p.start(t, 1, heavy)
 		p.startIdle(t, 8)
 		pass(3 * time.Minute)
@@ -149,7 +149,7 @@ func TestFailingRouteDoesNotStopTheBalancingOfOthers(t *testing.T) {
 	for name, failing := range map[string]*pooledRoute{"outage": {outage: true}, "stalled writes": {delay: time.Hour}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := pooledRoutes{pool: NewPool()}
+				p := &pooledRoutes{}
 				p.start(t, 3, failing)
 				p.startIdle(t, 9)
 				pass(5 * time.Second)
@@ -166,7 +166,7 @@ func TestFailingRouteDoesNotStopTheBalancingOfOthers(t *testing.T) {
 
 func TestDrainAppliesToAllRoutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pooledRoutes{pool: NewPool()}
+		p := &pooledRoutes{}
 		p.startIdle(t, 6)
 		require.NoError(t, p.all[0].term.Drain(t.Context(), "w1", true))
 		pass(time.Second)

@@ -767,7 +767,7 @@ paths:
     parameters: [{$ref: '#/components/parameters/worker'}]
     post:
       operationId: drainWorker
-      summary: Move all partitions off a worker.
+      summary: Move the partitions of all routes off a worker. The parameter `route` is not needed.
       tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]
@@ -780,7 +780,7 @@ paths:
     parameters: [{$ref: '#/components/parameters/worker'}]
     post:
       operationId: enableWorker
-      summary: Allow partitions to be assigned to a drained worker again.
+      summary: Allow partitions of all routes to be assigned to a drained worker again. The parameter `route` is not needed.
       tags: [write]
       x-roles: [standalone, controller]
       security: [{token: []}]

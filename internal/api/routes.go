@@ -100,8 +100,17 @@ func selectedName(r *http.Request, all []HostedRoute) string {
 		return all[0].Name
 	case !isNative(r) || r.Header.Get(WorkerHeader) != "": // uReplicator's clients and older leaders know only one route
 		return route.DefaultName
+	case isWorkerCommand(r): // any route applies it to all routes
+		if i := slices.IndexFunc(all, func(h HostedRoute) bool { return h.Server != nil }); i >= 0 {
+			return all[i].Name
+		}
 	}
 	return ""
+}
+
+// isWorkerCommand reports whether a request drains or enables a worker.
+func isWorkerCommand(r *http.Request) bool {
+	return r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/api/v1/workers/")
 }
 
 // serverFor returns the server of the route that must handle a request. It returns nil if s handles the request.

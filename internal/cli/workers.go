@@ -43,7 +43,7 @@ func newWorkersList(stdout io.Writer) *cobra.Command {
 
 func newWorkersDrain(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "drain ID", short: "Move all partitions off a worker and assign no new ones to it", args: argsFromUsage,
+		use: "drain ID", short: "Move the partitions of all routes off a worker and assign no new ones to it", args: argsFromUsage,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			if err := c.Send(ctx, http.MethodPost, workerPath(args[0], "drain"), nil, nil); err != nil {
 				return "", err
@@ -60,7 +60,10 @@ func drainOutcome(ctx context.Context, c *client.Client, drained string) string 
 	other := func(w api.Worker) bool {
 		return w.ID != drained && (w.State == api.WorkerActive || w.State == api.WorkerStandby)
 	}
-	if err == nil && !slices.ContainsFunc(workers, other) {
+	if err != nil { // for example, because the workers are listed by route
+		return "its partitions move as soon as another worker is available"
+	}
+	if !slices.ContainsFunc(workers, other) {
 		return "it keeps its partitions until another worker is available"
 	}
 	return "its partitions are moving to other workers"

@@ -35,8 +35,11 @@ type Deps struct {
 	// Routes are all routes of the deployment, including this one.
 	Routes Routes
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
-	Pool *controller.Pool
+	Pool *Pool
 }
+
+// Pool balances the routes of a process over the same workers.
+type Pool = controller.Pool
 
 // Backend reports the health of a coordination backend. Its String method names the backend in messages.
 type Backend interface {

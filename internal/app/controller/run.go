@@ -68,6 +68,7 @@ type deployment struct {
 
 	settings *settings
 	election *zookeeper.Election // nil on the Kafka backend
+	pool     Pool
 }
 
 // open builds the process. served holds the process-wide dependencies of the API server. The caller must call Run or Close.
@@ -159,7 +160,7 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 	if err != nil {
 		return routes.Instance{}, err
 	}
-	deps.Routes = RoutesOf(d.Host)
+	deps.Routes, deps.Pool = RoutesOf(d.Host), &d.pool
 	c, err := newController(p, s, deps)
 	if err != nil {
 		return routes.Instance{}, err

@@ -24,14 +24,18 @@ type Config struct {
 }
 
 // Node is a process of a deployment.
-type Node struct{ *backend.Deployment }
+type Node struct {
+	*backend.Deployment
+
+	pool controller.Pool
+}
 
 // Open opens the port and starts to read the state topic. It succeeds even if Kafka is down. The caller must call Run
 // or Close.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Node, error) {
 	f := cfg.File
 	// The role is controller, because the API of every process is that of a controller.
-	n := &Node{backend.NewDeployment(process.Config{Role: "controller", ID: f.WorkerID("causeway")}, f, log)}
+	n := &Node{Deployment: backend.NewDeployment(process.Config{Role: "controller", ID: f.WorkerID("causeway")}, f, log)}
 	err := n.Listen(ctx)
 	if err != nil && cfg.AnyPort {
 		err = listenNextToPeer(ctx, n.Process, f, err)
@@ -59,7 +63,7 @@ func (n *Node) build(_ context.Context, p *process.Route, f *config.File) (route
 		return routes.Instance{}, err
 	}
 	inputs := controller.OnKafka(p, kafka)
-	inputs.Routes = controller.RoutesOf(n.Host)
+	inputs.Routes, inputs.Pool = controller.RoutesOf(n.Host), &n.pool
 	c, err := controller.New(p, f, inputs)
 	if err != nil {
 		return routes.Instance{}, err

@@ -34,7 +34,8 @@ type Mirror struct {
 	// Route provides the status of the default route. It is nil if there is no such route.
 	Route api.Mirror
 
-	cfg Config
+	cfg  Config
+	pool controller.Pool
 }
 
 // Open opens the port and the state directory, and reports all errors at once. The caller must call Run or Close.
@@ -76,7 +77,7 @@ func (m *Mirror) build(ctx context.Context, p *process.Route, f *config.File) (r
 	}
 	c, err := controller.New(p, f, controller.Deps{
 		Coordinator: files.Coordinator(p.ID(), ""), Checkpoints: store, Worker: w, ResetError: m.cfg.ResetError,
-		Routes: controller.RoutesOf(m.Host),
+		Routes: controller.RoutesOf(m.Host), Pool: &m.pool,
 	})
 	if err != nil {
 		return routes.Instance{}, err
