@@ -2,6 +2,7 @@ package chaos_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafkad"
@@ -117,7 +119,15 @@ func newDeployment(t *testing.T) *deployment {
 		require.NoError(t, p.Start())
 		d.processes = append(d.processes, p)
 	}
-	d.awaitCaughtUp(t)
+	for _, r := range chaosRoutes() {
+		require.NoError(t, admin(t.Context(), d.clusters[r.target], func(ctx context.Context, adm *kadm.Client) error {
+			ends, err := adm.ListEndOffsets(ctx, r.topic+".copy")
+			if end, _ := ends.Lookup(r.topic+".copy", 0); err == nil && end.Offset <= 0 {
+				err = errors.New("the target has no records")
+			}
+			return err
+		}), r.name())
+	}
 	return d
 }
 
