@@ -105,7 +105,7 @@ func (w *worker) log() string { return w.run.Log()[w.seen:] }
 // api waits until the process logs its API address, and returns the address.
 func (w *worker) api(t *testing.T) string {
 	t.Helper()
-	address := regexp.MustCompile(`(?:api=|API and UI at )(http://[^ ]+:[0-9]+)`)
+	address := regexp.MustCompile(`(?:api=|API and UI at )(http://\S+:[0-9]+)`)
 	var found []string
 	require.Eventually(t, func() bool {
 		found = address.FindStringSubmatch(w.log())
