@@ -150,13 +150,3 @@ func (l *testEnv) wrongOffsets(ctx context.Context, prefix string, topics []stri
 	}
 	return wrong, nil
 }
-
-// ownTable is like table, for features that uReplicator does not have.
-func (g *metricLog) ownTable() table {
-	t := g.table()
-	t.head = t.head[:len(t.head)-1]
-	for i, row := range t.rows {
-		t.rows[i] = row[:len(t.head)]
-	}
-	return t
-}
