@@ -255,6 +255,25 @@ func TestCopyOfAnotherMirrorIsContinuedAndNeverRepeated(t *testing.T) {
 	r.requireTarget(numbers(0, 150))
 }
 
+// Regression test: retention empties idle partitions on both clusters, and they must not halt when Causeway replaces
+// another mirror.
+func TestStartTargetContinuesAPartitionThatIsEmptyOnBothClusters(t *testing.T) {
+	t.Parallel()
+	r := newRecovery(t, "other-mirror-expired", nil)
+	deleted := kadm.Offsets{}
+	for _, topic := range []string{r.part.Topic, r.part.Topic + "-copy"} {
+		r.writeTo(topic, 0, 10)
+		deleted.AddOffset(topic, 0, 10, -1)
+	}
+	_, err := kadm.NewClient(r.writer).DeleteRecords(t.Context(), deleted)
+	require.NoError(t, err)
+	r.start(connector.StartTarget)
+	awaitState(t, r.c, r.part, mirror.Mirroring)
+	r.write(10, 20)
+	caughtUp(t, r.c, r.part.Topic)
+	require.Equal(t, numbers(10, 20), values(t, r.k, r.part.Topic, 10))
+}
+
 func TestUnrelatedRecordsOnTheTargetDoNotHaltANewPartition(t *testing.T) {
 	t.Parallel()
 	r := newRecovery(t, "unrelated", nil)

@@ -164,7 +164,8 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	noMatch := func(format string, args ...any) error {
 		return &NoMatchError{Source: s.from, Target: s.to, Reason: fmt.Sprintf(format, args...)}
 	}
-	if s.target.End == 0 {
+	// If retention has emptied both logs of an idle partition, there is nothing to match and only one place to resume.
+	if s.target.End == 0 || s.target.Start == s.target.End && s.source.Start == s.source.End {
 		result.resume = s.source.Start
 		return result, nil
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func newConfig(stdout io.Writer) *cobra.Command {
-	return group("config", "Validate or print the configuration of a mirror", newConfigValidate(stdout), newConfigShow(stdout))
+	return group("config", "Validate, print or import the configuration of a mirror", newConfigValidate(stdout), newConfigShow(stdout), newConfigImport(stdout))
 }
 
 func newConfigValidate(stdout io.Writer) *cobra.Command {

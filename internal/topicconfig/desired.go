@@ -30,7 +30,7 @@ const rewriteHeadroom = 64 << 10
 func (p Policy) Desired(sources []Source, target Target) map[string]string {
 	desired := merge(sources, target.Partitions)
 	for _, key := range p.Include {
-		if value := commonValue(sources, key); value != "" && !slices.Contains(copiedKeys(), key) {
+		if value := commonValue(sources, key); value != "" && !slices.Contains(CopiedKeys(), key) {
 			desired[key] = value
 		}
 	}
@@ -100,7 +100,7 @@ func merge(sources []Source, partitions int32) map[string]string {
 		merged[CleanupPolicy] = "delete"
 	}
 	for _, s := range sources {
-		for _, key := range copiedKeys() {
+		for _, key := range CopiedKeys() {
 			mergeKey(merged, key, s, partitions)
 		}
 	}

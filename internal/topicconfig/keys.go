@@ -39,8 +39,8 @@ const (
 	batchFormat = "0.11.0"
 )
 
-// copiedKeys are the configs whose values come from the source.
-func copiedKeys() []string {
+// CopiedKeys are the configs whose values come from the source.
+func CopiedKeys() []string {
 	return []string{
 		CleanupPolicy, RetentionMs, RetentionBytes, DeleteRetentionMs, MinCompactionLagMs, MaxCompactionLagMs,
 		MaxMessageBytes, CompressionType,
@@ -53,7 +53,7 @@ func timestampBounds() []string {
 
 // Keys lists every config that Desired and Conflicts read, for use in a DescribeConfigs request.
 func Keys() []string {
-	return slices.Concat(copiedKeys(), timestampBounds(), []string{SegmentBytes, TimestampType, MessageFormatVersion})
+	return slices.Concat(CopiedKeys(), timestampBounds(), []string{SegmentBytes, TimestampType, MessageFormatVersion})
 }
 
 // BrokerDefaults returns the configs that a topic gets from a broker with the given broker configs.

@@ -59,7 +59,7 @@ func (p Policy) invalidInclude(key string) string {
 	switch {
 	case p.excludes(key):
 		return "the config is also listed in exclude; remove one of the two entries"
-	case slices.Contains(copiedKeys(), key):
+	case slices.Contains(CopiedKeys(), key):
 		return ""
 	case neverCopied.MatchString(key):
 		return "the config is never copied, because the right value depends on the target cluster; set it in overrides"
@@ -119,7 +119,7 @@ func (p Policy) excludes(key string) bool { return slices.Contains(p.Exclude, ke
 // NeedsSource reports whether any config of the target topic is copied from the source topic. If none is copied, the
 // source's configs need not be read.
 func (p Policy) NeedsSource() bool {
-	return slices.ContainsFunc(append(copiedKeys(), p.Include...), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
+	return slices.ContainsFunc(append(CopiedKeys(), p.Include...), func(key string) bool { return p.Overrides[key] == "" && !p.excludes(key) })
 }
 
 // RetainedSince returns the oldest record timestamp, in milliseconds, that the target's time-based retention must keep.

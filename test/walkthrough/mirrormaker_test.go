@@ -1,90 +1,134 @@
 package walkthrough_test
 
 import (
-	"os"
-	"regexp"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// runMirrorMaker runs the real MirrorMaker 2 with the document's properties on a single broker until it has mirrored
-// the topic bills. The offsets that MirrorMaker 2 stores must match those in the document.
-func runMirrorMaker(t *testing.T, kafka *kafkatest.Cluster, records int64) {
+// startMirrorMaker starts the real MirrorMaker 2 with a properties file, and adds the settings for a single broker.
+func startMirrorMaker(t *testing.T, path string) *kafkatest.Program {
 	t.Helper()
-	kafkatest.RequireMirrorMaker(t, kafkatest.Kafka4)
-	text := documentText(t, "migrate-from-mirrormaker2.md")
-	propertiesBlock := regexp.MustCompile("(?s)\n```\n(clusters = .*?)```").FindStringSubmatch(text)
-	require.NotNil(t, propertiesBlock, "the document has no properties of MirrorMaker 2")
-	properties := map[string]string{}
-	for line := range strings.Lines(propertiesBlock[1]) {
-		key, value, found := strings.Cut(strings.TrimSpace(line), " = ")
-		require.True(t, found, line)
-		properties[key] = strings.NewReplacer("kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0]).Replace(value)
+	properties, err := cluster.LoadProperties(path)
+	require.NoError(t, err)
+	for key, value := range properties {
+		properties[key] = strings.ReplaceAll(value, `\`, `\\`) // the harness writes the values without escaping them
 	}
-	for _, of := range []string{"", "offset-syncs.topic.", "checkpoints.topic.", "heartbeats.topic.", "config.storage.", "offset.storage.", "status.storage."} {
+	for _, of := range []string{"offset-syncs.topic.", "checkpoints.topic.", "heartbeats.topic.", "config.storage.", "offset.storage.", "status.storage."} {
 		properties[of+"replication.factor"] = "1"
 	}
-	dir := t.TempDir()
-	require.NoError(t, os.MkdirAll(dir, 0o750))
-	mm2, err := kafkatest.MirrorMaker(kafkatest.Kafka4, dir, properties)
+	// These two settings only shorten the start. Without heartbeats, no Connect worker starts for the opposite direction.
+	properties["emit.heartbeats.enabled"], properties["offset.storage.partitions"] = "false", "1"
+	mm2, err := kafkatest.MirrorMaker(kafkatest.Kafka3, t.TempDir(), properties)
 	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, mm2.Kill()) })
 	require.NoError(t, mm2.Start())
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.bills", records, 2*waitTimeout)
-	require.NoError(t, mm2.Stop())
-
-	stored := map[string]string{}
-	for _, partition := range kafkatest.Records(t, kafka.Bootstrap(), "mm2-offsets.sjc1.internal") {
-		for _, r := range partition {
-			if strings.Contains(string(r.Key), `"topic":"bills"`) {
-				stored[string(r.Key)] = string(r.Value)
-			}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(mm2.Tail())
 		}
-	}
-	shown := regexp.MustCompile(`(?m)^ *(\["MirrorSourceConnector",.*\])\t(.*)$`).FindAllStringSubmatch(text, -1)
-	require.Len(t, stored, len(shown))
-	for _, line := range shown {
-		require.Equal(t, line[2], stored[line[1]], "stored offset of %s", line[1])
-	}
+		require.NoError(t, mm2.Kill())
+	})
+	return mm2
 }
 
-// TestMirrorMakerIsReplaced follows docs/migrate-from-mirrormaker2.md after MirrorMaker 2 has mirrored the first 30
-// records of each partition. Causeway must mirror only the later records. Running MirrorMaker 2 takes half a minute, so
-// short test runs write those 30 records to the target themselves.
-func TestMirrorMakerIsReplaced(t *testing.T) {
-	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	s := newSite(t, "migrate-from-mirrormaker2.md", "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0], "mirror-1:8080", kafkad.Loopback(ports[0]))
-	s.useToken(t)
-	kafka.CreateTopic(t, "bills", 2, nil)
-	kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", Records: 60})
-	if testkit.Long() {
-		runMirrorMaker(t, kafka, 60)
-	} else {
-		kafka.CreateTopic(t, "sjc1.bills", 2, nil)
-		kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "sjc1.bills", Records: 60})
+// uncommitted returns the first n records of a topic by partition, including aborted records.
+func uncommitted(t *testing.T, kafka *kafkatest.Cluster, topic string, n int) map[int32][]string {
+	t.Helper()
+	client := kafka.Client(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
+	found := map[int32][]string{}
+	for n > 0 {
+		fetches := client.PollFetches(t.Context())
+		require.NoError(t, fetches.Err())
+		for _, r := range fetches.Records() {
+			found[r.Partition] = append(found[r.Partition], fmt.Sprintf("%d %q %q %q", r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers))
+			n--
+		}
 	}
-	kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", First: 60, Records: 40})
+	return found
+}
 
-	blocks := s.tagged(t, "resume", 2)
-	require.Empty(t, s.blocks, "commands that no test runs")
-	s.start(t, "mirror-1", blocks[0][0])
-	s.write(t, ".")
-	s.do(t, blocks[1][:1])
-	require.EqualValues(t, 60, records(t, kafka, "sjc1.bills"), "nothing is copied before the import")
-	s.do(t, blocks[1][1:])
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.bills", 100, waitTimeout)
-	require.EqualValues(t, 100, records(t, kafka, "sjc1.bills"))
-	d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
-		Source: kafka.Bootstrap(), Target: kafka.Bootstrap(), Topic: "bills", ToTopic: "sjc1.bills", IgnoreTimestamps: !testkit.Long(),
-	})
+// TestMirrorMakerIsReplaced follows docs/migrate-from-mirrormaker2.md with the real MirrorMaker 2. The topic bills is
+// written during the switch. The last record that MirrorMaker 2 copies from payments.txn is aborted. The records of
+// payments.eu are all equal, so that partition needs the documented reset.
+func TestMirrorMakerIsReplaced(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	kafkatest.RequireMirrorMaker(t, kafkatest.Kafka3)
+	source, target, listen := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4), freeAddress(t)
+	s := newSite(t, "migrate-from-mirrormaker2.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0], "mirror-1:8080", listen)
+	for topic, partitions := range map[string]int{"bills": 2, "payments.txn": 2, "payments.eu": 1, "payments.replica": 1, "payments.x-internal": 1} {
+		source.CreateTopic(t, topic, partitions, nil)
+	}
+	writer, stamp := source.Client(t), time.Now()
+	writeEqual := func(n int) {
+		for range n {
+			require.NoError(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: "payments.eu", Value: []byte("same"), Timestamp: stamp}).FirstErr())
+		}
+	}
+	transactions := kafkatest.LoadOptions{Topic: "payments.txn", Records: 100, TxnRecords: 10, AbortEvery: 2}
+	mm2 := startMirrorMaker(t, filepath.Join(s.write(t, "."), "mm2.properties"))
+	writeEqual(30)
+	kafkatest.Load(t, source.Bootstrap(), transactions)
+
+	words := s.tagged(t, "import", 1)[0][0].words
+	importer := exec.CommandContext(t.Context(), s.binary(t, words[0]), words[1:len(words)-2]...) // without the redirection
+	importer.Dir = s.dir
+	imported, err := importer.Output()
 	require.NoError(t, err)
-	require.True(t, d.Equal(), d.String())
+	s.files[words[len(words)-1]] = string(imported)
+	s.write(t, ".")
+
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.eu", 30, 3*waitTimeout)
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.txn", 100, waitTimeout)
+	s.do(t, s.tagged(t, "check", 1)[0])
+	loaded := make(chan error, 1)
+	go func() {
+		_, err := kafkatest.Generate(t.Context(), source.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", Records: 6000, Rate: 2000, Headers: 1})
+		loaded <- err
+	}()
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.bills", 500, waitTimeout)
+	require.NoError(t, mm2.Stop())
+	require.Equal(t, map[int32]int64{0: 29}, kafkatest.MirrorMakerOffsets(t, target.Bootstrap(), "mm2-offsets.sjc1.internal")["payments.eu"])
+	copied := mirroredTopics(t, target)
+	writeEqual(20)
+	transactions.First = 100
+	kafkatest.Load(t, source.Bootstrap(), transactions)
+
+	s.start(t, "mirror-1", s.tagged(t, "start", 1)[0][0])
+	require.NoError(t, <-loaded)
+	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", First: 6000, Records: 100})
+	require.Eventually(t, func() bool {
+		_, body := fetch(t, http.MethodGet, listen+"/api/v1/partitions?topic=payments.eu", "")
+		return strings.Contains(body, `"state":"halted"`)
+	}, waitTimeout, pollInterval)
+	s.do(t, s.tagged(t, "reset", 1)[0])
+	s.do(t, s.tagged(t, "verify", 1)[0])
+	require.Empty(t, s.blocks, "commands that no test runs")
+
+	for topic, n := range map[string]int{"bills": 6100, "payments.txn": 200, "payments.eu": 50} {
+		require.EqualValues(t, n, records(t, target, "sjc1."+topic), topic)
+		require.Equal(t, uncommitted(t, source, topic, n), uncommitted(t, target, "sjc1."+topic, n), topic)
+	}
+	require.Equal(t, copied, mirroredTopics(t, target), "Causeway must select the same topics as MirrorMaker 2")
+}
+
+// mirroredTopics returns the sorted names of the copies of the test's topics.
+func mirroredTopics(t *testing.T, target *kafkatest.Cluster) []string {
+	t.Helper()
+	topics, err := kadm.NewClient(target.Client(t)).ListTopics(t.Context())
+	require.NoError(t, err)
+	return slices.DeleteFunc(topics.Names(), func(name string) bool { return !strings.HasPrefix(name, "sjc1.payments.") })
 }

@@ -30,6 +30,16 @@ func LoadProperties(path string) (map[string]string, error) {
 // All errors are reported together, under their Java property names. bootstrap.servers is optional here, because the
 // brokers are often configured elsewhere; Validate requires them.
 func FromProperties(name string, p map[string]string) (Config, error) {
+	cfg, invalid := ParseProperties(name, p)
+	var errs []error
+	for _, err := range invalid {
+		errs = append(errs, err)
+	}
+	return cfg, errors.Join(append(errs, cfg.check())...)
+}
+
+// ParseProperties is like FromProperties, but does not validate the result. It reads no key store or other file.
+func ParseProperties(name string, p map[string]string) (Config, []*ConfigError) {
 	r := &javaReader{cfg: Config{Name: name, java: true}, given: p}
 	keys := javaKeys()
 	for _, key := range slices.Sorted(maps.Keys(p)) {
@@ -44,10 +54,7 @@ func FromProperties(name string, p map[string]string) (Config, error) {
 		}
 	}
 	r.finish()
-	if err := r.cfg.check(); err != nil {
-		r.errs = append(r.errs, err)
-	}
-	return r.cfg, errors.Join(r.errs...)
+	return r.cfg, r.errs
 }
 
 func isSecurityKey(key string) bool {
@@ -58,7 +65,7 @@ func isSecurityKey(key string) bool {
 type javaReader struct {
 	cfg   Config
 	given map[string]string
-	errs  []error
+	errs  []*ConfigError
 
 	encrypted, authenticated bool // from security.protocol
 	unknownProtocol          bool // security.protocol has an unknown value

@@ -27,6 +27,7 @@ func run(out io.Writer) error {
 		{kafkatest.Libs, kafkatest.Kafka2},
 		{kafkatest.Libs, kafkatest.Kafka3},
 		{kafkatest.Libs, kafkatest.Kafka4},
+		{kafkatest.MirrorMakerLibs, kafkatest.Kafka3},
 		{peers.Libs, peers.Helix06},
 		{peers.Libs, peers.Helix14},
 	} {

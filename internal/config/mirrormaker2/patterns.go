@@ -1,0 +1,92 @@
+package mirrormaker2
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+)
+
+// rewriteMarker makes a pattern or a rename template invalid, so that Causeway does not start with a value that could
+// not be converted. Leaving the value out would silently select other topics.
+const rewriteMarker = "(?REWRITE)"
+
+// patterns selects names with RE2 expressions.
+type patterns struct {
+	Include []string `yaml:"include"`
+	Exclude []string `yaml:"exclude,omitempty"`
+}
+
+var (
+	// innerComma matches a comma in an expression, and the repetitions such as {1,3} whose comma must be kept.
+	innerComma = regexp.MustCompile(`\{\d+,\d*\}|\s*,\s*`)
+	inlineFlag = regexp.MustCompile(`\(\?[a-zA-Z-]+\)`)
+	escaped    = regexp.MustCompile(`\\.`)
+	// classOperation matches Java's union and intersection of character classes. RE2 reads them as plain characters.
+	classOperation = regexp.MustCompile(`\[[^\]]*(\[|&&)`)
+	// leadingLookahead matches (?!a|b)rest, the usual way to exclude names in an include pattern.
+	leadingLookahead = regexp.MustCompile(`^\^?\(\?!((?:[^()]|\([^()]*\))*)\)([^|]*)$`)
+	plainName        = regexp.MustCompile(`^([\w-]|\\?\.|\\-)+$`)
+)
+
+// patterns converts a pair of lists of Java expressions.
+func (s *source) patterns(include, exclude setting) patterns {
+	var p patterns
+	// An exclude pattern applies to all include patterns, so a lookahead can become one only if it is alone.
+	if m := leadingLookahead.FindStringSubmatch(include.value); m != nil && len(config.SplitPatterns(include.value)) == 1 {
+		p.Exclude = s.expressions(setting{key: include.key, value: "(?:" + m[1] + ").*"})
+		include.value = m[2]
+	}
+	p.Include = s.expressions(include)
+	if exclude.set {
+		p.Exclude = append(p.Exclude, s.expressions(exclude)...)
+	} else {
+		p.addExcludes(s.expressions(exclude))
+	}
+	return p
+}
+
+// expressions converts a list of Java expressions to RE2. MirrorMaker 2 replaces every comma of the list with "|", and
+// compiles the result as one expression.
+func (s *source) expressions(list setting) (converted []string) {
+	items := config.SplitPatterns(list.value)
+	if inlineFlag.MatchString(list.value) { // a flag such as (?i) also applies to the later items
+		items = []string{list.value}
+	}
+	for _, item := range items {
+		item = innerComma.ReplaceAllStringFunc(item, func(found string) string {
+			if strings.HasPrefix(found, "{") {
+				return found
+			}
+			return "|"
+		})
+		if _, err := regexp.Compile(item); err != nil || classOperation.MatchString(escaped.ReplaceAllString(item, "")) {
+			s.note(Unconverted, list.key, item+" is not valid RE2, or has another meaning in RE2; rewrite the pattern that starts with "+rewriteMarker)
+			item = rewriteMarker + item
+		}
+		if item != "" {
+			converted = append(converted, item)
+		}
+	}
+	return converted
+}
+
+// addExcludes adds the exclude patterns that MirrorMaker 2 applies by itself. If the include list has only plain names,
+// the patterns that match none of the names are left out.
+func (p *patterns) addExcludes(excludes []string) {
+	for _, exclude := range excludes {
+		needed := slices.ContainsFunc(p.Include, func(include string) bool {
+			return !plainName.MatchString(include) || matches(exclude, strings.ReplaceAll(include, `\`, ""))
+		})
+		if needed && !slices.Contains(p.Exclude, exclude) {
+			p.Exclude = append(p.Exclude, exclude)
+		}
+	}
+}
+
+// matches reports whether a pattern matches the whole name. An invalid pattern matches nothing.
+func matches(pattern, name string) bool {
+	matched, err := regexp.MatchString(`^(?:`+pattern+`)$`, name)
+	return err == nil && matched
+}
