@@ -7,7 +7,7 @@ PKG      ?= ./...
 BUILDAH  ?= buildah
 CERTIFICATES ?= /etc/ssl/certs
 CAUSEWAY_KUBERNETES_HOME ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/causeway-kubernetes
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION  ?= $(shell sed -n 's/^var version, revision = "\(.*\)", ""$$/\1/p' internal/app/program/program.go)
 REVISION ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 PROGRAM  := github.com/causeway-mirror/causeway/internal/app/program
 UI       := internal/api/ui
@@ -139,6 +139,38 @@ image-buildah: build ## build the same image from bin/ and this machine's CA cer
 kubernetes: ## install Kubernetes, etcd and Helm for test/kubernetes from conda-forge (needs micromamba)
 	[ -x $(CAUSEWAY_KUBERNETES_HOME)/bin/kube-apiserver ] || micromamba create -q -y -p $(CAUSEWAY_KUBERNETES_HOME) -c conda-forge \
 		kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-node=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16
+
+IMAGE ?= causeway
+.PHONY: notices chart-package image-push release-check release-snapshot release
+
+notices: ## write the licences and NOTICE files of all dependencies to bin/THIRD_PARTY_NOTICES
+	@mkdir -p bin
+	CGO_ENABLED=0 $(GO) run -trimpath ./deploy/notices > bin/THIRD_PARTY_NOTICES
+
+# The packaged chart refers to the image of the release, and carries the licence.
+chart-package: ## package the Helm chart into bin/chart (needs helm)
+	rm -rf bin/chart && mkdir -p bin/chart && cp -R charts/causeway bin/chart/ && cp LICENSE bin/chart/causeway/
+	sed 's|^  repository: causeway\( .*\)*$$|  repository: $(IMAGE)|' charts/causeway/values.yaml > bin/chart/causeway/values.yaml
+	grep -qx '  repository: $(IMAGE)' bin/chart/causeway/values.yaml
+	helm package bin/chart/causeway --version $(VERSION) --app-version $(VERSION) --destination bin/chart
+
+image-push: ## build IMAGE:VERSION for amd64 and arm64, and push it (needs docker buildx)
+	docker buildx build --platform linux/amd64,linux/arm64 --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) --push -t $(IMAGE):$(VERSION) .
+
+release-check: ## check the release configuration and the GitHub workflows (needs goreleaser and actionlint)
+	goreleaser check
+	actionlint .github/workflows/*.yml
+
+release-snapshot: ## build the archives, SBOMs, checksums and chart of a release into bin/ (needs goreleaser, syft and helm)
+	VERSION=$(VERSION) goreleaser release --snapshot --clean
+
+release: ## publish the checked-out tag as a draft release; the release workflow runs this
+	@[ "$$(git describe --tags --exact-match)" = v$(VERSION) ] || { echo "HEAD must have the tag v$(VERSION), the version in internal/app/program" >&2; exit 1; }
+	@grep -q '^## $(VERSION) ([0-9-]*)$$' CHANGELOG.md || { echo "CHANGELOG.md must have the heading '## $(VERSION) (YYYY-MM-DD)'" >&2; exit 1; }
+	@mkdir -p bin
+	awk '/^## / {section = $$2; next} section == "$(VERSION)"' CHANGELOG.md | \
+		sed 's|](docs/|](https://github.com/causeway-mirror/causeway/blob/v$(VERSION)/docs/|g' > bin/release-notes.md
+	IMAGE=$(IMAGE) goreleaser release --clean --release-notes bin/release-notes.md
 
 clean: ## remove build output (keeps the Kafka jars)
 	rm -rf bin

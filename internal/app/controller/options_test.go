@@ -40,7 +40,7 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 	}{
 		{"nothing", nil, program.OK, []string{"-helixClusterName", "-c3Port"}},
 		{"help", []string{"-help"}, program.OK, []string{"usage: causeway-controller --config causeway.yaml\n"}},
-		{"version", []string{"--version"}, program.OK, []string{"causeway-controller dev "}},
+		{"version", []string{"--version"}, program.OK, []string{"causeway-controller " + program.Version() + " "}},
 		{"a file without config", []string{"causeway.yaml"}, program.Usage, []string{`unexpected argument "causeway.yaml"; use --config to pass a configuration file: try -help`}},
 		{"a configuration file and more", []string{"--config", "causeway.yaml", "extra"}, program.Usage, []string{"-config causeway.yaml cannot be combined with other options or arguments"}},
 		{"a configuration file and options", minimalArgs("--config", "causeway.yaml"), program.Usage, []string{"-config causeway.yaml cannot be combined"}},

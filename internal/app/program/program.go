@@ -97,10 +97,11 @@ func PrintError(stderr io.Writer, name string, err error) {
 	}
 }
 
-// The Makefile sets version and revision with the linker's -X flag.
-var version, revision = "dev", ""
+// version is the version of the source code. The Makefile reads it from this line. Builds set both variables with the
+// linker's -X flag.
+var version, revision = "0.1.0", ""
 
-// Version returns the release that this program was built as, or "dev".
+// Version returns the release that this program was built as.
 func Version() string { return version }
 
 // Revision returns the commit that this program was built from, or "unknown".

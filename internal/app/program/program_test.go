@@ -20,7 +20,7 @@ func TestExitCodes(t *testing.T) {
 		code     int
 		out, err string
 	}{
-		"version":           {[]string{"--version"}, nil, OK, "causeway-test dev ", ""},
+		"version":           {[]string{"--version"}, nil, OK, "causeway-test " + Version() + " ", ""},
 		"usage":             {[]string{"-help"}, nil, OK, "usage: causeway-test", ""},
 		"success":           {[]string{"-x"}, func() error { return nil }, OK, "", ""},
 		"failures":          {[]string{"-x"}, func() error { return errors.Join(errors.New("a"), errors.New("b")) }, Failure, "", "causeway-test: a\ncauseway-test: b\n"},

@@ -173,7 +173,7 @@ func TestVersion(t *testing.T) {
 	for _, word := range []string{"-version", "--version"} {
 		var out, errs bytes.Buffer
 		require.Equal(t, program.OK, Run(t.Context(), []string{word}, &out, &errs))
-		require.Regexp(t, `^causeway-worker dev \S+ go1\.\S+\n$`, out.String())
+		require.Regexp(t, `^causeway-worker \d+\.\d+\.\d+\S* \S+ go1\.\S+\n$`, out.String())
 		require.Empty(t, errs.String())
 	}
 }

@@ -1,0 +1,69 @@
+# The release of Causeway. `make release-check` validates this file, and `make release-snapshot` builds everything except
+# the images into bin/dist without publishing it. CONTRIBUTING.md describes the procedure.
+version: 2
+project_name: causeway
+dist: bin/dist
+
+before:
+  hooks:
+    - make notices chart-package VERSION={{ .Version }}
+
+# The flags equal those of `make build`, so both use the same build cache.
+builds:
+  - &program
+    id: causeway
+    binary: causeway
+    main: ./cmd/causeway
+    goos: [linux, darwin]
+    goarch: [amd64, arm64]
+    env: [CGO_ENABLED=0]
+    flags: [-trimpath, -buildvcs=false]
+    ldflags:
+      - -s -w
+      - -X github.com/causeway-mirror/causeway/internal/app/program.version={{ .Version }}
+      - -X github.com/causeway-mirror/causeway/internal/app/program.revision={{ printf "%.12s" .FullCommit }}
+    mod_timestamp: "{{ .CommitTimestamp }}"
+  - {<<: *program, id: worker, binary: causeway-worker, main: ./cmd/worker}
+  - {<<: *program, id: controller, binary: causeway-controller, main: ./cmd/controller}
+  - {<<: *program, id: manager, binary: causeway-manager, main: ./cmd/manager}
+
+archives:
+  - formats: [tar.gz]
+    name_template: "causeway_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
+    wrap_in_directory: true
+    files:
+      - LICENSE
+      - {src: bin/THIRD_PARTY_NOTICES, strip_parent: true}
+      - README.md
+      - CHANGELOG.md
+      - deploy/grafana/causeway.json
+      - deploy/prometheus/alerts.yaml
+      - deploy/systemd/*
+
+# One SPDX document for each archive, made by syft.
+sboms:
+  - artifacts: archive
+
+checksum:
+  name_template: checksums.txt
+  extra_files:
+    - glob: bin/chart/causeway-{{ .Version }}.tgz
+
+# The images come from the Dockerfile that the tests build, instead of from a second one that only releases would use.
+# The filters select checksums.txt and no other artifact, so the command runs once.
+publishers:
+  - name: images
+    ids: [none]
+    checksum: true
+    cmd: make image-push VERSION={{ .Version }} IMAGE={{ .Env.IMAGE }}
+
+snapshot:
+  version_template: "{{ .Env.VERSION }}-snapshot.g{{ .ShortCommit }}"
+
+# `make release` passes the section of CHANGELOG.md as the release notes.
+release:
+  github: {owner: causeway-mirror, name: causeway}
+  draft: true
+  prerelease: auto
+  extra_files:
+    - glob: bin/chart/causeway-{{ .Version }}.tgz
