@@ -45,6 +45,9 @@ func (a *audit) begin(r *http.Request) (finish func(status int, admitted bool)) 
 	}
 	method, uri := r.Method[:min(len(r.Method), maxLoggedPath)], r.URL.RequestURI()
 	return func(status int, admitted bool) {
+		if admitted && isCommit(r) {
+			return
+		}
 		suppressed, ok := a.shouldLog(admitted)
 		if !ok {
 			return

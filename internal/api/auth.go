@@ -53,7 +53,7 @@ func (g *guard) allows(w http.ResponseWriter, r *http.Request) bool {
 		writeError(w, http.StatusForbidden, "cross_origin", "cross-origin write requests are not allowed")
 		return false
 	}
-	if g.readOnly {
+	if g.readOnly && !isCommit(r) {
 		writeError(w, http.StatusForbidden, "read_only", "the API is read-only because server.read_only is set")
 		return false
 	}

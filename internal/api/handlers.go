@@ -46,6 +46,9 @@ func (s *Server) routes() *router {
 	mux.HandleFunc("GET /api/v1/history", s.onLeader(s.getHistory))
 	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
 	mux.HandleFunc("GET /api/v1/config", s.getConfig)
+	if s.deps.CommitCheckpoints != nil {
+		mux.HandleFunc("POST "+CommitPath, s.commitCheckpoints)
+	}
 	if s.deps.Translator != nil {
 		mux.HandleFunc("GET /api/v1/offsets/translate", s.onLeader(s.translate))
 	}
@@ -63,6 +66,7 @@ func (s *Server) processRoutes() *router {
 	mux.HandleFunc("POST /api/v1/routes", s.addRoute)
 	mux.HandleFunc("DELETE /api/v1/routes/{name}", s.removeRoute)
 	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
+	diagnostics{id: s.deps.Identity.Worker, log: s.deps.Log, guard: s.guard, cfg: s.cfg}.register(mux)
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.GathererFunc(s.gather), promhttp.HandlerOpts{}))
@@ -127,14 +131,6 @@ func (s *Server) topic(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) partitions(w http.ResponseWriter, r *http.Request) {
-	commit, err := parseFlag(r.URL.Query(), "commit")
-	if err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
-	}
-	if commit && s.deps.CommitCheckpoints != nil {
-		s.deps.CommitCheckpoints(r.Context())
-	}
 	switch page, ok := pageOf(w, r, partitionLister(), s.partitionsOf(r.URL.Query().Get("topic"))); {
 	case !ok:
 	case r.Header.Get(WorkerHeader) != "":

@@ -51,6 +51,11 @@ paths:
       responses:
         '200':
           description: The process is alive.
+          headers:
+            Causeway-Deployment:
+              description: Identifies the deployment. Only a process of `causeway run` sends this header.
+              required: false
+              schema: {type: string}
           content: {application/json: {schema: {type: object, required: [status], properties: {status: {type: string, enum: [alive]}}}}}
   /readyz:
     get:
@@ -69,6 +74,45 @@ paths:
       x-roles: [standalone, worker, controller]
       responses:
         '200': {description: Metrics in the Prometheus text format., content: {text/plain: {schema: {type: string}}}}
+  /api/v1/log-level:
+    get:
+      operationId: getLogLevel
+      summary: Get the log level of the responding process.
+      tags: [process]
+      x-roles: [standalone, worker, controller]
+      responses:
+        '200': {description: The log level., content: {application/json: {schema: {$ref: '#/components/schemas/LogLevel'}}}}
+    put:
+      operationId: setLogLevel
+      summary: Set the log level of the responding process, until its next restart or reload. The request is not forwarded.
+      tags: [process]
+      x-roles: [standalone, worker, controller]
+      security: [{token: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [level], properties: {level: {type: string, enum: [trace, debug, info, warn, error]}}, additionalProperties: false}
+      responses:
+        '200': {description: The new log level., content: {application/json: {schema: {$ref: '#/components/schemas/LogLevel'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '422': {$ref: '#/components/responses/Invalid'}
+  /debug/pprof/{profile}:
+    get:
+      operationId: getProfile
+      summary: Get a Go profile of the responding process. The request needs server.pprof and the token.
+      tags: [process]
+      x-roles: [standalone, worker, controller]
+      parameters:
+        - {name: profile, in: path, required: true, description: The kind of profile. The name profile means CPU., schema: {type: string, enum: [profile, heap, allocs, goroutine]}}
+        - {name: seconds, in: query, description: How long to record a CPU profile., allowEmptyValue: true, schema: {type: integer, minimum: 1, maximum: 120, default: 30}}
+        - {name: debug, in: query, description: '0 returns the pprof format, and 1 or 2 returns text. A CPU profile ignores it.', allowEmptyValue: true, schema: {type: integer, minimum: 0, default: 0}}
+      responses:
+        '200': {description: The profile., content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '422': {$ref: '#/components/responses/Invalid'}
   /api/v1/openapi.yaml:
     get:
       operationId: getOpenAPI
@@ -483,10 +527,6 @@ paths:
       x-roles: [standalone, worker, controller]
       parameters:
         - {name: topic, in: query, description: Return only the partitions of this topic., schema: {type: string}}
-        - name: commit
-          in: query
-          description: If true, a worker commits its checkpoints before it responds. Other roles ignore the parameter.
-          schema: {type: boolean, default: false}
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
@@ -503,6 +543,16 @@ paths:
         '200': {description: A page of partitions., content: {application/json: {schema: {$ref: '#/components/schemas/PartitionList'}}}}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/NoLeader'}
+  /api/v1/checkpoints/commit:
+    post:
+      operationId: commitCheckpoints
+      summary: Make a worker commit its checkpoints now. The leader sends this request for group sync, so it is allowed with server.read_only.
+      tags: [write]
+      x-roles: [worker]
+      security: [{token: []}]
+      responses:
+        '204': {description: The worker has attempted the commit.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
   /api/v1/excluded-topics:
     get:
       operationId: listExcludedTopics
@@ -852,6 +902,12 @@ components:
       content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}
 
   schemas:
+    LogLevel:
+      type: object
+      required: [id, level]
+      properties:
+        id: {type: string, description: The process that responded.}
+        level: {type: string}
     Failure:
       type: object
       required: [code, message]

@@ -152,8 +152,10 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		if deps.Cutovers = (fakeCutovers{admin.err}); admin.err == nil {
 			deps.SyncPlanner = fakeSyncPlanner{}
 		}
+	} else {
+		deps.CommitCheckpoints = func(context.Context) {}
 	}
-	deps.Translator, deps.Groups = fakeTranslator{}, fakeGroups{}
+	deps.Translator, deps.Groups, deps.Deployment = fakeTranslator{}, fakeGroups{}, "causeway"
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	s.deps.Routes = fakeRoutes{onlyRoute{s}, lead}
@@ -334,7 +336,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 			response, err := d.resolve(node.(map[string]any))
 			require.NoError(t, err)
 			for _, role := range o.roles {
-				if role != "controller" && needsLeader(o, status) {
+				if testedInDiagnostics(o) || role != "controller" && needsLeader(o, status) {
 					continue
 				}
 				t.Run(role+" "+o.method+" "+o.path+" "+text, func(t *testing.T) {

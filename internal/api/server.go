@@ -33,6 +33,7 @@ type Config struct {
 	CertFile, KeyFile string // PEM files, reloaded when they change; if empty, TLS is disabled
 	TokenFile         string // file with the bearer token for writes; if empty, no token is required
 	ReadOnly          bool   // reject all writes
+	Pprof             bool   // serve profiles to requests that have the token
 	ProtectReads      bool   // require the token for reads too
 
 	// AllowedHosts are the patterns for NewHostFilter. The Host header is checked if there is no token or if the list is
@@ -316,7 +317,7 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 func isNative(r *http.Request) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch first {
-	case "api", "healthz", "readyz", "metrics", "ui":
+	case "api", "healthz", "readyz", "metrics", "ui", "debug":
 		return true
 	}
 	return r.URL.Path == "/" && PreferredType(r) == "text/html"

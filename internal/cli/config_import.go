@@ -16,7 +16,7 @@ import (
 func newConfigImport(stdout io.Writer) *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
-		Use: "import", Short: "Print the configuration that is equivalent to the properties file of MirrorMaker 2", 
+		Use: "import", Short: "Print the configuration that is equivalent to the properties file of MirrorMaker 2",
 		Args: requireFlags(argsFromUsage, "mirrormaker2"),
 		Long: "Print the configuration that is equivalent to the properties file of MirrorMaker 2.\n\n" +
 			"Comments at the top list the properties that have no equivalent. Secrets are replaced with references to\n" +

@@ -111,6 +111,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newPromote(stdout, stderr), newFailover(stdout, stderr), newFailback(stdout, stderr), newCutovers(stdout),
 		newWorkers(stdout), newDeadLetters(stdout), newOffsets(stdout), newBackup(stdout), newRestore(stdout), newEvents(stdout), newWait(stdout),
 		newSync(stdout), newVerify(stdout, stderr), newCheck(stdout, stderr), newConfig(stdout), newState(stdout, stderr), newZooKeeper(stdout), newVersion(stdout),
+		newLogLevel(stdout), newSupportBundle(stdout),
 	)
 	return root
 }

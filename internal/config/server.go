@@ -25,6 +25,7 @@ type Server struct {
 	TLS                      ServerTLS      `yaml:"tls"`
 	Auth                     ServerAuth     `yaml:"auth"`
 	ReadOnly                 bool           `yaml:"read_only"`                   // reject all write requests, even with a valid token
+	Pprof                    bool           `yaml:"pprof"`                       // serve [profiles](troubleshooting.md#profiles) at /debug/pprof/ to requests that have the token
 	AllowedHosts             []string       `yaml:"allowed_hosts"`               // additional values that are accepted in the Host header: NAME, *.DOMAIN or *
 	MaxConnections           int            `yaml:"max_connections"`             // maximum number of open connections
 	MaxConnectionsPerAddress int            `yaml:"max_connections_per_address"` // maximum number of open connections per client IP address
@@ -63,6 +64,9 @@ func (f *File) ValidateServer() error {
 		AtLeastOne("server.max_connections_per_address", s.MaxConnectionsPerAddress), Positive("server.idle_timeout", s.IdleTimeout),
 		ValidateHosts("server.allowed_hosts", s.AllowedHosts),
 		validateHost("server.advertise", s.Advertise), validateHost("server.tls.peer_name", s.TLS.PeerName),
+	}
+	if s.Pprof && s.Auth.TokenFile == "" {
+		errs = append(errs, InvalidValue("server.pprof", "true", "requires server.auth.token_file"))
 	}
 	if s.Auth.ProtectReads && s.Auth.TokenFile == "" {
 		errs = append(errs, InvalidValue("server.auth.protect_reads", "true", "requires server.auth.token_file"))

@@ -82,7 +82,8 @@ func (c *Client) ForRoute(name string) *Client {
 	return &other
 }
 
-// Get decodes the JSON response into v. An error response is returned as an *Error.
+// Get decodes the JSON response into v. If v is a *[]byte, it receives the body of any media type. An error
+// response is returned as an *Error.
 func (c *Client) Get(ctx context.Context, path string, query url.Values, v any) error {
 	return c.do(ctx, request{method: http.MethodGet, path: path, query: query}, v)
 }

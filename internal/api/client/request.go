@@ -81,6 +81,10 @@ func (c *Client) do(ctx context.Context, req request, v any) error {
 	case v == nil:
 		return nil
 	}
+	if raw, ok := v.(*[]byte); ok {
+		*raw = got.body
+		return nil
+	}
 	if err = json.Unmarshal(got.body, v); err != nil {
 		return fmt.Errorf("failed to decode the response from %s: %w", req.path, err)
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
+	"net/http"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
@@ -103,8 +103,16 @@ func (m mirroredRoute) Refine(ctx context.Context, p route.Partition, offset rou
 	return route.Offset(t.TargetOffset), err == nil && t.Exact && t.TargetOffset >= 0
 }
 
-// CommitCheckpoints implements workerClient. Workers of older releases ignore the query parameter.
+// CommitCheckpoints implements workerClient.
 func (c httpClient) CommitCheckpoints(ctx context.Context) {
-	query := url.Values{"commit": {"true"}, "limit": {"1"}}
-	_ = c.get(ctx, workerTimeout, "/api/v1/partitions?"+query.Encode(), &api.List[api.Partition]{})
+	ctx, cancel := context.WithTimeout(ctx, workerTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.endpoint.Address+api.CommitPath, http.NoBody)
+	if err != nil {
+		return
+	}
+	req.Header.Set(api.WorkerHeader, "true")
+	if resp, err := c.client.Do(req); err == nil {
+		_ = resp.Body.Close()
+	}
 }

@@ -23,6 +23,7 @@ func APIConfig(s config.Server) api.Config {
 	}
 	cfg.CertFile, cfg.KeyFile, cfg.TokenFile = s.TLS.CertFile, s.TLS.KeyFile, s.Auth.TokenFile
 	cfg.ReadOnly, cfg.ProtectReads, cfg.AllowedHosts = s.ReadOnly, s.Auth.ProtectReads, s.AllowedHosts
+	cfg.Pprof = s.Pprof
 	cfg.ListenHost, _, _ = net.SplitHostPort(s.Listen) // the address was validated
 	return cfg
 }

@@ -227,9 +227,12 @@ func (f flow) groupSync() groupSync {
 // checkClasses reports the plugins that change which records are copied, or their content.
 func (f flow) checkClasses() {
 	for _, known := range [][2]string{
-		{"topic.filter.class", "DefaultTopicFilter"}, {"group.filter.class", "DefaultGroupFilter"},
+		{"topic.filter.class", "DefaultTopicFilter"},
+		{"group.filter.class", "DefaultGroupFilter"},
 		{"config.property.filter.class", "DefaultConfigPropertyFilter"},
-		{"key.converter", "ByteArrayConverter"}, {"value.converter", "ByteArrayConverter"}, {"header.converter", "ByteArrayConverter"},
+		{"key.converter", "ByteArrayConverter"},
+		{"value.converter", "ByteArrayConverter"},
+		{"header.converter", "ByteArrayConverter"},
 	} {
 		if class := f.get(known[1], known[0]); simpleName(class.value) != known[1] {
 			f.note(Unconverted, class.key, "Java classes cannot be loaded; the route behaves as with "+known[1])

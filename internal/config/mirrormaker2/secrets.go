@@ -23,7 +23,9 @@ var (
 	leadingDigit = regexp.MustCompile(`^\d`)
 )
 
-func scalar(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value} }
+func scalar(value string) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
+}
 
 // quoted returns a string that stays a string when ${NAME} is replaced with a number or with "null".
 func quoted(value string) *yaml.Node {

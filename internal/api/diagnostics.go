@@ -1,0 +1,119 @@
+package api
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+)
+
+// LogLevelPath is the path of the log level of the responding process.
+const LogLevelPath = "/api/v1/log-level"
+
+// ProfilePath is followed by the name of a profile. The path is the one of net/http/pprof, which profiling agents expect.
+const ProfilePath = "/debug/pprof/"
+
+// CodeProfilingDisabled is the error code of a request for a profile without server.pprof.
+const CodeProfilingDisabled = "pprof_disabled"
+
+const (
+	// MaxProfileTime is the longest CPU profile that a client may request.
+	MaxProfileTime     = 2 * time.Minute
+	defaultProfileTime = 30 * time.Second
+	maxLogLevelBody    = 1 << 10
+)
+
+// LogLevel is the response of the requests for LogLevelPath.
+type LogLevel struct {
+	ID    string `json:"id"` // the process that responded
+	Level string `json:"level"`
+}
+
+// LogLevels returns the levels that can be set at run time. The level off is missing, because it would also stop the
+// audit log, including the entry for the request itself.
+func LogLevels() []string { return []string{"trace", "debug", "info", "warn", "error"} }
+
+// diagnostics serves the log level and the profiles. Both belong to the process, so requests are never forwarded.
+//
+// The package net/http/pprof is not used, because it also serves the command line, which can contain credentials.
+type diagnostics struct {
+	id    string
+	log   hclog.Logger // SetLevel applies to all loggers of the process
+	guard *guard
+	cfg   Config
+}
+
+func (d diagnostics) register(mux *router) {
+	mux.HandleFunc("GET "+LogLevelPath, d.getLogLevel)
+	mux.HandleFunc("PUT "+LogLevelPath, d.setLogLevel)
+	mux.HandleFunc("GET "+ProfilePath+"{profile}", d.profile)
+}
+
+func (d diagnostics) getLogLevel(w http.ResponseWriter, _ *http.Request) {
+	respond(w, http.StatusOK, LogLevel{ID: d.id, Level: d.log.GetLevel().String()})
+}
+
+func (d diagnostics) setLogLevel(w http.ResponseWriter, r *http.Request) {
+	var body struct {
+		Level string `json:"level"`
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, maxLogLevelBody)
+	err := decode(r, &body)
+	if err == nil && !slices.Contains(LogLevels(), body.Level) {
+		err = fmt.Errorf("level %q: must be one of %s", body.Level, strings.Join(LogLevels(), ", "))
+	}
+	if err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+		return
+	}
+	d.log.SetLevel(hclog.LevelFromString(body.Level))
+	d.getLogLevel(w, r)
+}
+
+// profile needs the token although it is a read, because a profile costs CPU time.
+func (d diagnostics) profile(w http.ResponseWriter, r *http.Request) {
+	if !d.cfg.Pprof || d.guard.tokenFile == "" {
+		writeError(w, http.StatusNotFound, CodeProfilingDisabled, "profiling is disabled; set server.pprof and server.auth.token_file")
+		return
+	}
+	if !d.guard.authenticate(w, r) {
+		return
+	}
+	seconds, secondsErr := parseNumber(r.URL.Query(), "seconds", int64(defaultProfileTime/time.Second))
+	if limit := int64(MaxProfileTime / time.Second); secondsErr == nil && (seconds < 1 || seconds > limit) {
+		secondsErr = fmt.Errorf("query parameter seconds \"%d\": must be between 1 and %d", seconds, limit)
+	}
+	debug, debugErr := parseNumber(r.URL.Query(), "debug", 0)
+	if err := errors.Join(secondsErr, debugErr); err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+		return
+	}
+	var out bytes.Buffer
+	switch name := r.PathValue("profile"); name {
+	case "profile":
+		if err := pprof.StartCPUProfile(&out); err != nil {
+			writeError(w, http.StatusConflict, "conflict", "another CPU profile is being recorded; retry later")
+			return
+		}
+		duration := time.Duration(seconds) * time.Second
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(duration + d.cfg.WriteTimeout)) // fails only in tests
+		backoff.Sleep(r.Context(), duration)
+		pprof.StopCPUProfile()
+	case "heap", "allocs", "goroutine":
+		_ = pprof.Lookup(name).WriteTo(&out, int(min(debug, 2))) // writing to memory cannot fail
+	default:
+		writeError(w, http.StatusNotFound, "not_found", fmt.Sprintf("no such profile: %q; use profile (CPU), heap, allocs or goroutine", name))
+		return
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Cache-Control", "no-store")
+	_, _ = out.WriteTo(w)
+}

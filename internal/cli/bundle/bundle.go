@@ -1,0 +1,162 @@
+package bundle
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/redact"
+)
+
+// Bundle holds the collected files.
+type Bundle struct {
+	// Failures describes each request that failed, with the name of the file that is therefore missing.
+	Failures []string
+
+	files []file
+}
+
+type file struct {
+	name    string
+	content []byte
+}
+
+// Collect reads the state of every route, or only of c.Route if that is set. cpuTime is the length of the CPU profile,
+// and 0 omits that profile. Collect returns an error only if the API is unreachable or ctx ends.
+func Collect(ctx context.Context, c *client.Client, cpuTime time.Duration) (*Bundle, error) {
+	process := c.ForRoute("")
+	if err := process.Get(ctx, "/healthz", nil, nil); err != nil {
+		return nil, err
+	}
+	b := &Bundle{}
+	b.addProfiles(ctx, process, cpuTime) // first, so that the profiles do not show the work for this bundle
+	b.addJSON(ctx, process, "log-level.json", api.LogLevelPath)
+	var metrics []byte
+	if b.get(ctx, process, "metrics.txt", "/metrics", &metrics) == nil {
+		b.add("metrics.txt", []byte(redact.Text(string(metrics))))
+	}
+	for _, name := range b.addRoutes(ctx, c) {
+		b.addRoute(ctx, c.ForRoute(name))
+	}
+	if len(b.Failures) > 0 {
+		b.add("failures.txt", []byte(strings.Join(b.Failures, "\n")+"\n"))
+	}
+	return b, ctx.Err()
+}
+
+// addRoutes adds the list of routes, and returns the names of the routes to collect.
+func (b *Bundle) addRoutes(ctx context.Context, c *client.Client) (names []string) {
+	var list struct{ Routes []struct{ Name string } }
+	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list) // a failure is already recorded
+	if c.Route != "" || len(list.Routes) == 0 {
+		return []string{c.Route}
+	}
+	for _, r := range list.Routes {
+		names = append(names, r.Name)
+	}
+	return names
+}
+
+func (b *Bundle) addRoute(ctx context.Context, c *client.Client) {
+	dir := strings.TrimSuffix("route-"+url.PathEscape(c.Route), "-") + "/"
+	var config api.ConfigResponse
+	if b.get(ctx, c, dir+"config.yaml", "/api/v1/config", &config) == nil {
+		b.add(dir+"config.yaml", []byte(redact.Text(config.YAML)))
+	}
+	b.addJSON(ctx, c, dir+"status.json", "/api/v1/status")
+	b.addJSON(ctx, c, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
+	// Dead letters and stranded records are left out, because they describe or contain the users' records.
+	for _, list := range []string{"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions"} {
+		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+"?limit=100000")
+	}
+}
+
+func (b *Bundle) addProfiles(ctx context.Context, c *client.Client, cpuTime time.Duration) {
+	profiles := [][2]string{{"heap.pprof", "heap"}, {"goroutines.txt", "goroutine?debug=2"}}
+	if cpuTime > 0 {
+		profiles = append(profiles, [2]string{"cpu.pprof", "profile?seconds=" + strconv.Itoa(int(max(cpuTime/time.Second, 1)))})
+	}
+	for _, p := range profiles {
+		var content []byte
+		err := b.get(ctx, c.Waiting(cpuTime), "profiles/"+p[0], api.ProfilePath+p[1], &content)
+		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code == api.CodeProfilingDisabled {
+			return
+		}
+		if err == nil {
+			b.add("profiles/"+p[0], content)
+		}
+	}
+}
+
+// get sends a request and records its failure. A 404 for an optional list, such as the workers on a worker, is not
+// recorded.
+func (b *Bundle) get(ctx context.Context, c *client.Client, name, path string, into any) error {
+	err := c.Get(ctx, path, nil, into)
+	failed, ok := errors.AsType[*client.Error](err)
+	if optional := strings.HasSuffix(path, "?limit=100000"); err != nil && !(optional && ok && failed.Status == http.StatusNotFound) {
+		b.Failures = append(b.Failures, name+": "+redact.Text(err.Error()))
+	}
+	return err
+}
+
+// addJSON adds the masked and indented response to a request, and returns it. It returns nil after a failure.
+func (b *Bundle) addJSON(ctx context.Context, c *client.Client, name, path string) []byte {
+	var raw json.RawMessage
+	if b.get(ctx, c, name, path, &raw) != nil {
+		return nil
+	}
+	var value any
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()                                  // a float64 cannot hold every offset
+	_ = decoder.Decode(&value)                           // the client has checked the syntax
+	text, _ := json.MarshalIndent(mask(value), "", "  ") // a decoded value can be encoded
+	b.add(name, append(text, '\n'))
+	return text
+}
+
+// mask masks the credentials in all strings of a JSON value. Masking the encoded text could break its quoting.
+func mask(value any) any {
+	switch v := value.(type) {
+	case string:
+		return redact.Text(v)
+	case []any:
+		for i := range v {
+			v[i] = mask(v[i])
+		}
+	case map[string]any:
+		for key := range v {
+			v[key] = mask(v[key])
+		}
+	}
+	return value
+}
+
+func (b *Bundle) add(name string, content []byte) { b.files = append(b.files, file{name, content}) }
+
+// Archive returns the files as a tar.gz archive with one top-level directory.
+func (b *Bundle) Archive(dir string, now time.Time) ([]byte, error) {
+	var out bytes.Buffer
+	compressed := gzip.NewWriter(&out)
+	archive := tar.NewWriter(compressed)
+	var errs []error
+	for _, f := range b.files {
+		errs = append(errs, archive.WriteHeader(&tar.Header{Name: dir + "/" + f.name, Mode: 0o600, Size: int64(len(f.content)), ModTime: now}))
+		_, err := archive.Write(f.content)
+		errs = append(errs, err)
+	}
+	if err := errors.Join(append(errs, archive.Close(), compressed.Close())...); err != nil {
+		return nil, fmt.Errorf("failed to create the archive: %w", err)
+	}
+	return out.Bytes(), nil
+}
