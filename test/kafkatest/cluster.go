@@ -35,6 +35,8 @@ type Options struct {
 	Heap string
 	// JavaOptions are added to the command line of each broker's JVM.
 	JavaOptions []string
+	// Snapshot is a directory that Cluster.Snapshot wrote. The cluster starts with its data.
+	Snapshot string
 }
 
 // Cluster is a running Kafka cluster.
@@ -107,6 +109,9 @@ func open(ctx context.Context, opts Options, archive classArchive) (*Cluster, er
 }
 
 func (c *Cluster) open(ctx context.Context) error {
+	if err := c.restore(); err != nil {
+		return fmt.Errorf("restore the snapshot: %w", err)
+	}
 	if c.useZooKeeper() {
 		zk, err := openZooKeeper(ctx, c.root, c.archive)
 		if err != nil {

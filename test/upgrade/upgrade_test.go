@@ -149,6 +149,7 @@ type deployment struct {
 	admin    *kadm.Client
 	prefix   string
 	api      string
+	route    string // the route that partitions reads; empty if there is only one
 	commands map[string][]string // by the process's directory
 	programs string              // the directory of the running programs
 	running  []*kafkatest.Program
@@ -239,7 +240,7 @@ type partition struct {
 // partitions lists a topic's partitions. The list is empty if the API does not respond or does not know the topic.
 func (d *deployment) partitions(t *testing.T, topic string) []partition {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, d.api+"/api/v1/topics/"+d.name(topic), http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, d.api+"/api/v1/topics/"+d.name(topic)+"?route="+d.route, http.NoBody)
 	require.NoError(t, err)
 	request.Close = true
 	response, err := http.DefaultClient.Do(request)
