@@ -6,7 +6,7 @@ dist: bin/dist
 
 before:
   hooks:
-    - make notices chart-package VERSION={{ .Version }}
+    - make notices
 
 # The flags equal those of `make build`, so both use the same build cache.
 builds:
@@ -47,7 +47,7 @@ sboms:
 checksum:
   name_template: checksums.txt
   extra_files:
-    - glob: bin/chart/causeway-{{ .Version }}.tgz
+    - glob: bin/*.tgz # from `make chart-package`
 
 # The images come from the Dockerfile that the tests build, instead of from a second one that only releases would use.
 # The filters select checksums.txt and no other artifact, so the command runs once.
@@ -58,7 +58,7 @@ publishers:
     cmd: make image-push VERSION={{ .Version }} IMAGE={{ .Env.IMAGE }}
 
 snapshot:
-  version_template: "{{ .Env.VERSION }}-snapshot.g{{ .ShortCommit }}"
+  version_template: 0.1.0-snapshot
 
 # `make release` passes the section of CHANGELOG.md as the release notes.
 release:
@@ -66,4 +66,4 @@ release:
   draft: true
   prerelease: auto
   extra_files:
-    - glob: bin/chart/causeway-{{ .Version }}.tgz
+    - glob: bin/*.tgz # from `make chart-package`

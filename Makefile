@@ -148,11 +148,11 @@ notices: ## write the licences and NOTICE files of all dependencies to bin/THIRD
 	CGO_ENABLED=0 $(GO) run -trimpath ./deploy/notices > bin/THIRD_PARTY_NOTICES
 
 # The packaged chart refers to the image of the release, and carries the licence.
-chart-package: ## package the Helm chart into bin/chart (needs helm)
-	rm -rf bin/chart && mkdir -p bin/chart && cp -R charts/causeway bin/chart/ && cp LICENSE bin/chart/causeway/
+chart-package: ## package the Helm chart into bin/ (needs helm)
+	rm -rf bin/chart bin/*.tgz && mkdir -p bin/chart && cp -RL charts/causeway bin/chart/ && cp LICENSE bin/chart/causeway/
 	sed 's|^  repository: causeway\( .*\)*$$|  repository: $(IMAGE)|' charts/causeway/values.yaml > bin/chart/causeway/values.yaml
 	grep -qx '  repository: $(IMAGE)' bin/chart/causeway/values.yaml
-	helm package bin/chart/causeway --version $(VERSION) --app-version $(VERSION) --destination bin/chart
+	helm package bin/chart/causeway --version $(VERSION) --app-version $(VERSION) --destination bin
 
 image-push: ## build IMAGE:VERSION for amd64 and arm64, and push it (needs docker buildx)
 	docker buildx build --platform linux/amd64,linux/arm64 --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) --push -t $(IMAGE):$(VERSION) .
@@ -161,10 +161,10 @@ release-check: ## check the release configuration and the GitHub workflows (need
 	goreleaser check
 	actionlint .github/workflows/*.yml
 
-release-snapshot: ## build the archives, SBOMs, checksums and chart of a release into bin/ (needs goreleaser, syft and helm)
-	VERSION=$(VERSION) goreleaser release --snapshot --clean
+release-snapshot: chart-package ## build the archives, SBOMs, checksums and chart of a release into bin/ (needs goreleaser, syft and helm)
+	goreleaser release --snapshot --clean
 
-release: ## publish the checked-out tag as a draft release; the release workflow runs this
+release: chart-package ## publish the checked-out tag as a draft release; the release workflow runs this
 	@[ "$$(git describe --tags --exact-match)" = v$(VERSION) ] || { echo "HEAD must have the tag v$(VERSION), the version in internal/app/program" >&2; exit 1; }
 	@grep -q '^## $(VERSION) ([0-9-]*)$$' CHANGELOG.md || { echo "CHANGELOG.md must have the heading '## $(VERSION) (YYYY-MM-DD)'" >&2; exit 1; }
 	@mkdir -p bin

@@ -24,6 +24,7 @@ func TestAllFilesHaveTheVersionOfThePrograms(t *testing.T) {
 	for _, key := range []string{"version", "appVersion"} {
 		require.Regexp(t, `(?m)^`+key+`: "?`+regexp.QuoteMeta(program.Version())+`"?$`, repositoryFile(t, "charts/causeway/Chart.yaml"))
 	}
+	require.Contains(t, repositoryFile(t, ".goreleaser.yaml"), "version_template: "+program.Version()+"-snapshot")
 	require.FileExists(t, filepath.Join("..", "upgrade", "testdata", program.Version()+".zip"), "see the release steps in CONTRIBUTING.md")
 }
 
