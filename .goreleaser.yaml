@@ -47,7 +47,7 @@ sboms:
 checksum:
   name_template: checksums.txt
   extra_files:
-    - glob: bin/*.tgz # from `make chart-package`
+    - glob: bin/chart*/*.tgz # from `make chart-package`
 
 # The images come from the Dockerfile that the tests build, instead of from a second one that only releases would use.
 # The filters select checksums.txt and no other artifact, so the command runs once.
@@ -66,4 +66,4 @@ release:
   draft: true
   prerelease: auto
   extra_files:
-    - glob: bin/*.tgz # from `make chart-package`
+    - glob: bin/chart*/*.tgz # from `make chart-package`

@@ -1,9 +1,6 @@
-# The image contains only the static programs and CA certificates. It has no base image, shell or package manager.
+# The image contains only the static programs, their licences and CA certificates. It has no base image and no shell.
 #   docker build -t causeway . && docker run --rm -p 8080:8080 causeway
 # `make image-buildah` replaces the stages programs and certificates with local directories, and pulls no image.
-
-# source compiles the programs. prebuilt takes them from the build context, such as linux/amd64/causeway.
-ARG PROGRAMS=source
 
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS toolchain
 
@@ -12,19 +9,13 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=dev
+ARG VERSION=0.1.0
 ARG REVISION=unknown
 ARG TARGETARCH
-RUN GOARCH="$TARGETARCH" make build VERSION="$VERSION" REVISION="$REVISION"
+RUN make notices && GOARCH="$TARGETARCH" make build VERSION="$VERSION" REVISION="$REVISION"
 
-FROM scratch AS source
-COPY --from=build /src/bin/causeway* /
-
-FROM scratch AS prebuilt
-ARG TARGETPLATFORM
-COPY $TARGETPLATFORM/causeway* /
-
-FROM $PROGRAMS AS programs
+FROM scratch AS programs
+COPY --from=build /src/bin/causeway* /src/bin/LICENSE /src/bin/THIRD_PARTY_NOTICES /
 
 FROM scratch AS certificates
 COPY --from=toolchain /etc/ssl/certs/ca-certificates.crt /
@@ -34,7 +25,7 @@ FROM scratch AS directories
 WORKDIR /empty
 
 FROM scratch
-ARG VERSION=dev
+ARG VERSION=0.1.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="causeway" \
       org.opencontainers.image.description="Mirrors topics from one Kafka cluster to another, exactly once" \
@@ -44,6 +35,7 @@ LABEL org.opencontainers.image.title="causeway" \
       org.opencontainers.image.revision="$REVISION"
 COPY --from=certificates /ca-certificates.crt /etc/ssl/certs/
 COPY --from=programs /causeway* /usr/local/bin/
+COPY --from=programs /LICENSE /THIRD_PARTY_NOTICES /usr/share/doc/causeway/
 COPY --from=directories --chown=65532:65532 /empty /tmp
 ENV PATH=/usr/local/bin
 # Standalone mode stores its checkpoints here, in ./causeway-state. Mount a volume, or they are lost with the container.

@@ -133,7 +133,7 @@ IMAGE_ARGS = --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t 
 image: ## build the container image causeway:VERSION (needs docker)
 	docker build $(IMAGE_ARGS) .
 
-image-buildah: build ## build the same image from bin/ and this machine's CA certificates, without pulling any image
+image-buildah: build notices ## build the same image from bin/ and this machine's CA certificates, without pulling any image
 	$(BUILDAH) build --format docker --pull-never --build-context programs=bin --build-context certificates=$(CERTIFICATES) $(IMAGE_ARGS) .
 
 kubernetes: ## install Kubernetes, etcd and Helm for test/kubernetes from conda-forge (needs micromamba)
@@ -143,16 +143,16 @@ kubernetes: ## install Kubernetes, etcd and Helm for test/kubernetes from conda-
 IMAGE ?= causeway
 .PHONY: notices chart-package image-push release-check release-snapshot release
 
-notices: ## write the licences and NOTICE files of all dependencies to bin/THIRD_PARTY_NOTICES
-	@mkdir -p bin
+notices: ## write LICENSE, and the licences and NOTICE files of all dependencies, to bin/
+	@mkdir -p bin && cp LICENSE bin/
 	CGO_ENABLED=0 $(GO) run -trimpath ./deploy/notices > bin/THIRD_PARTY_NOTICES
 
 # The packaged chart refers to the image of the release, and carries the licence.
-chart-package: ## package the Helm chart into bin/ (needs helm)
-	rm -rf bin/chart bin/*.tgz && mkdir -p bin/chart && cp -RL charts/causeway bin/chart/ && cp LICENSE bin/chart/causeway/
+chart-package: ## package the Helm chart into bin/chart (needs helm)
+	rm -rf bin/chart && mkdir -p bin/chart && cp -RL charts/causeway bin/chart/ && cp LICENSE bin/chart/causeway/
 	sed 's|^  repository: causeway\( .*\)*$$|  repository: $(IMAGE)|' charts/causeway/values.yaml > bin/chart/causeway/values.yaml
 	grep -qx '  repository: $(IMAGE)' bin/chart/causeway/values.yaml
-	helm package bin/chart/causeway --version $(VERSION) --app-version $(VERSION) --destination bin
+	helm package bin/chart/causeway --version $(VERSION) --app-version $(VERSION) --destination bin/chart
 
 image-push: ## build IMAGE:VERSION for amd64 and arm64, and push it (needs docker buildx)
 	docker buildx build --platform linux/amd64,linux/arm64 --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) --push -t $(IMAGE):$(VERSION) .

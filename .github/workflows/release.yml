@@ -33,7 +33,6 @@ jobs:
           install-only: true
       - uses: anchore/sbom-action/download-syft@v0
       - uses: azure/setup-helm@v4
-      - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
       - uses: docker/login-action@v3
         with:

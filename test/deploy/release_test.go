@@ -1,9 +1,9 @@
 package deploy_test
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,20 +11,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/program"
 )
 
-func repositoryFile(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", name))
-	require.NoError(t, err)
-	return string(text)
-}
-
 func TestAllFilesHaveTheVersionOfThePrograms(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, program.Version(), regexp.MustCompile(`(?m)^## (\d\S*)`).FindStringSubmatch(repositoryFile(t, "CHANGELOG.md"))[1])
+	require.Equal(t, program.Version(), regexp.MustCompile(`(?m)^## (\d\S*)`).FindStringSubmatch(read(t, "CHANGELOG.md"))[1])
 	for _, key := range []string{"version", "appVersion"} {
-		require.Regexp(t, `(?m)^`+key+`: "?`+regexp.QuoteMeta(program.Version())+`"?$`, repositoryFile(t, "charts/causeway/Chart.yaml"))
+		require.Regexp(t, `(?m)^`+key+`: "?`+regexp.QuoteMeta(program.Version())+`"?$`, read(t, "charts/causeway/Chart.yaml"))
 	}
-	require.Contains(t, repositoryFile(t, ".goreleaser.yaml"), "version_template: "+program.Version()+"-snapshot")
+	require.Contains(t, read(t, ".goreleaser.yaml"), "version_template: "+program.Version()+"-snapshot")
+	require.Equal(t, 2, strings.Count(read(t, "Dockerfile"), "ARG VERSION="+program.Version()+"\n"))
 	require.FileExists(t, filepath.Join("..", "upgrade", "testdata", program.Version()+".zip"), "see the release steps in CONTRIBUTING.md")
 }
 
@@ -34,6 +28,6 @@ func TestEveryProgramIsReleased(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, programs)
 	for _, path := range programs {
-		require.Regexp(t, `main: \./cmd/`+filepath.Base(filepath.Dir(path))+`\b`, repositoryFile(t, ".goreleaser.yaml"))
+		require.Regexp(t, `main: \./cmd/`+filepath.Base(filepath.Dir(path))+`\b`, read(t, ".goreleaser.yaml"))
 	}
 }
