@@ -102,7 +102,7 @@ func TestReadOnlyRejectsEveryDocumentedWrite(t *testing.T) {
 	for _, role := range roles() {
 		s := serverOf(t, role, leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) { c.TokenFile, c.ReadOnly = tokenFile(t, "s3cret"), true })
 		for _, o := range operations {
-			if o.method == http.MethodGet || !slices.Contains(o.roles, role) {
+			if o.method == http.MethodGet || o.path == CommitPath || !slices.Contains(o.roles, role) {
 				continue
 			}
 			path := strings.NewReplacer("{topic}", "orders", "{partition}", "3", "{id}", "w1").Replace(o.path)

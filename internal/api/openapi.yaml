@@ -8,8 +8,8 @@ info:
     Responses are JSON with snake_case names. The body of an error response is a `Failure`. In addition to the listed statuses, the server returns
     404 for an unknown path, 405 for an unsupported method, and 503 with `Retry-After` if there are too many concurrent requests.
 
-    A deployment can have several routes. Every path under `/api/v1`, except `/api/v1/routes` and this document, belongs to one route, which the
-    query parameter `route=NAME` selects. The parameter is optional if there is one route. Otherwise a request without it returns 400
+    A deployment can have several routes. Every path under `/api/v1`, except `/api/v1/routes`, `/api/v1/log-level` and this document, belongs to one
+    route, which the query parameter `route=NAME` selects. The parameter is optional if there is one route. Otherwise a request without it returns 400
     `route_required`. An unknown route returns 404, and a route that is not running returns 503. `/readyz` accepts the parameter too.
 
     A standby controller forwards every request under `/api/v1` to the leader, and responds 503 `no_leader` while there is no leader or the

@@ -66,7 +66,9 @@ server: {listen: "127.0.0.1:0", pprof: true, auth: {token_file: %[4]q}}
 	api, path := p.api(t), filepath.Join(t.TempDir(), "bundle.tar.gz")
 	runOK(t, api, "wait --route healthy --timeout 60s")
 	runOK(t, api, "log-level set debug --token-file "+token)
-	require.Contains(t, runOK(t, api, "log-level get"), "debug")
+	code, stdout, stderr := command(t.Context(), "log-level", "get", "--api", api)
+	require.Equal(t, 0, code, stderr)
+	require.Contains(t, stdout, "debug")
 
 	runOK(t, api, "support-bundle --cpu-profile 1s -o "+path+" --token-file "+token)
 	files := readBundle(t, path)
@@ -83,7 +85,9 @@ server: {listen: "127.0.0.1:0", pprof: true, auth: {token_file: %[4]q}}
 	}
 
 	// Without the token, the configuration and the profiles are missing, and the command says so.
-	require.Contains(t, runOK(t, api, "support-bundle --route healthy -o "+path), "route-healthy/config.yaml")
+	code, stdout, stderr = command(t.Context(), "support-bundle", "--route", "healthy", "-o", path, "--api", api)
+	require.Equal(t, 0, code, stderr)
+	require.Contains(t, stdout, "route-healthy/config.yaml")
 	files = readBundle(t, path)
 	require.Contains(t, files, "route-healthy/status.json")
 	require.NotContains(t, files, "route-broken/status.json")

@@ -28,7 +28,7 @@ type command struct {
 }
 
 var (
-	fence            = regexp.MustCompile("(?s)\n *```(sh|properties|yaml|json)(?: (?:test=)?([a-z.-]+))?\n(.*?\n) *```")
+	fence            = regexp.MustCompile("(?s)\n *```(sh|properties|yaml|json)(?: (?:test=)?([a-z0-9.-]+))?\n(.*?\n) *```")
 	expectedResponse = regexp.MustCompile(`^([1-5][0-9][0-9])(?: (.*))?$`)
 	word             = regexp.MustCompile(`'([^']*)'|(\S+)`)
 )

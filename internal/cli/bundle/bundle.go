@@ -19,6 +19,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
+// wholeList selects the largest page that the API allows.
+const wholeList = "?limit=100000"
+
 // Bundle holds the collected files.
 type Bundle struct {
 	// Failures describes each request that failed, with the name of the file that is therefore missing.
@@ -78,7 +81,7 @@ func (b *Bundle) addRoute(ctx context.Context, c *client.Client) {
 	b.addJSON(ctx, c, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
 	// Dead letters and stranded records are left out, because they describe or contain the users' records.
 	for _, list := range []string{"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions"} {
-		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+"?limit=100000")
+		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+wholeList)
 	}
 }
 
@@ -99,12 +102,13 @@ func (b *Bundle) addProfiles(ctx context.Context, c *client.Client, cpuTime time
 	}
 }
 
-// get sends a request and records its failure. A 404 for an optional list, such as the workers on a worker, is not
-// recorded.
+// get sends a request and records its failure. A 404 for a list is not a failure, because the lists that a process
+// serves depend on its role and its configuration.
 func (b *Bundle) get(ctx context.Context, c *client.Client, name, path string, into any) error {
 	err := c.Get(ctx, path, nil, into)
 	failed, ok := errors.AsType[*client.Error](err)
-	if optional := strings.HasSuffix(path, "?limit=100000"); err != nil && !(optional && ok && failed.Status == http.StatusNotFound) {
+	notServed := ok && failed.Status == http.StatusNotFound && strings.HasSuffix(path, wholeList)
+	if err != nil && !notServed {
 		b.Failures = append(b.Failures, name+": "+redact.Text(err.Error()))
 	}
 	return err
