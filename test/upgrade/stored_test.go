@@ -51,8 +51,9 @@ func TestStoredStateIsResumed(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, os.CopyFS(dir, archive))
 		require.NoError(t, archive.Close())
-		// The archive gets older every day. The broker forgets its producers at once, so that every run behaves alike.
-		kafka := startBroker(t, dir, map[string]string{"producer.id.expiration.ms": "1", "producer.id.expiration.check.interval.ms": "3600000"})
+		// The archive gets older every day. The broker expires its producer IDs after a minute instead of a day, so that a
+		// later run behaves like the runs of today.
+		kafka := startBroker(t, dir, map[string]string{"producer.id.expiration.ms": "60000"})
 		eachBackend(t, filepath.Base(path), kafka, dir, resume)
 	}
 }
