@@ -149,7 +149,7 @@ type deployment struct {
 	admin    *kadm.Client
 	prefix   string
 	api      string
-	route    string // the route that partitions reads; empty if there is only one
+	route    string              // the route that partitions reads; empty if there is only one
 	commands map[string][]string // by the process's directory
 	programs string              // the directory of the running programs
 	running  []*kafkatest.Program

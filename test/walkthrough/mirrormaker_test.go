@@ -32,6 +32,8 @@ func startMirrorMaker(t *testing.T, path string) *kafkatest.Program {
 	}
 	// These two settings only shorten the start. Without heartbeats, no Connect worker starts for the opposite direction.
 	properties["emit.heartbeats.enabled"], properties["offset.storage.partitions"] = "false", "1"
+	// A task must commit its offsets when it stops, even on a busy machine. Otherwise MirrorMaker 2 writes duplicates.
+	properties["task.shutdown.graceful.timeout.ms"], properties["dca1.offset.flush.timeout.ms"] = "60000", "60000"
 	mm2, err := kafkatest.MirrorMaker(kafkatest.Kafka3, t.TempDir(), properties)
 	require.NoError(t, err)
 	require.NoError(t, mm2.Start())

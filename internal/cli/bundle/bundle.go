@@ -79,7 +79,7 @@ func (b *Bundle) addRoute(ctx context.Context, c *client.Client) {
 	}
 	b.addJSON(ctx, c, dir+"status.json", "/api/v1/status")
 	b.addJSON(ctx, c, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
-	// Dead letters and stranded records are left out, because they describe or contain the users' records.
+	// Dead letters and stranded records are omitted, because they describe or contain the users' records.
 	for _, list := range []string{"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions"} {
 		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+wholeList)
 	}

@@ -126,7 +126,8 @@ func (f flow) route(source, target string) route {
 	r.Sync.Configs, r.Sync.Groups = f.configSync(), f.groupSync()
 	r.Sync.ACLs.Enabled = f.get("true", "sync.topic.acls.enabled").isTrue()
 	if r.Sync.ACLs.Enabled {
-		f.note(Difference, "sync.topic.acls.enabled", "is on, and Causeway also copies the ACLs of consumer groups; `causeway sync plan` lists the changes")
+		f.note(Difference, "sync.topic.acls.enabled", "is on, and Causeway also copies the ACLs of consumer groups; "+
+			"set sync.acls.enabled to false if a cluster has no authorizer")
 	}
 	f.checkClasses()
 	return r
@@ -163,7 +164,7 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 	for _, alias := range f.aliases {
 		aliases = append(aliases, regexp.QuoteMeta(alias))
 	}
-	exclude = []string{internalSuffix, `__.*`, `\..*`, `((` + strings.Join(aliases, "|") + `)` + quoted + `)*heartbeats`}
+	exclude = []string{internalSuffix, `__.*`, `((` + strings.Join(aliases, "|") + `)` + quoted + `)*heartbeats`}
 	if !slices.Contains([]string{"", ".", "-"}, separator) {
 		exclude = append(exclude, `.*`+quoted+`internal`)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // rewriteMarker makes a pattern or a rename template invalid, so that Causeway does not start with a value that could
-// not be converted. Leaving the value out would silently select other topics.
+// not be converted. Omitting the value would silently select other topics.
 const rewriteMarker = "(?REWRITE)"
 
 // patterns selects names with RE2 expressions.
@@ -73,7 +73,7 @@ func (s *source) expressions(list setting) (converted []string) {
 }
 
 // addExcludes adds the exclude patterns that MirrorMaker 2 applies by itself. If the include list has only plain names,
-// the patterns that match none of the names are left out.
+// the patterns that match none of the names are omitted.
 func (p *patterns) addExcludes(excludes []string) {
 	for _, exclude := range excludes {
 		needed := slices.ContainsFunc(p.Include, func(include string) bool {

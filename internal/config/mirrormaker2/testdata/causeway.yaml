@@ -13,7 +13,7 @@
 #   topics.exclude: topics that end with -internal or .internal are excluded, as in Kafka 3; if you run MirrorMaker 2 of Kafka 4, replace that pattern with mm2.*\.internal and .*\.checkpoints\.internal
 #   sync.topic.configs.enabled: is on, and Causeway syncs retention, compaction, compression and max.message.bytes; list other configs in sync.configs.include
 #   emit.checkpoints.enabled: Causeway writes no checkpoints topic, so RemoteClusterUtils no longer translates offsets
-#   sync.topic.acls.enabled: is on, and Causeway also copies the ACLs of consumer groups; `causeway sync plan` lists the changes
+#   sync.topic.acls.enabled: is on, and Causeway also copies the ACLs of consumer groups; set sync.acls.enabled to false if a cluster has no authorizer
 #   isolation.level: the default of MirrorMaker 2 also copies aborted transactions, and is kept; change isolation to read_committed after the switch
 #   emit.checkpoints.enabled: Causeway writes no checkpoints topic, so RemoteClusterUtils no longer translates offsets; set sync.groups.include if consumers must be able to fail over
 #   dca1.producer.compression.type: batches keep the compression of the source; target_codecs selects other codecs
@@ -68,7 +68,6 @@ routes:
         - .*[\-\.]internal
         - .*\.replica
         - __.*
-        - \..*
         - ((sjc1|dca1|old)\.)*heartbeats
         - (.*\.)?dca1\..+
       rename: '{source}.{topic}'
