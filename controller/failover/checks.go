@@ -325,6 +325,10 @@ func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 		case o.target.missing(route.Partition{Topic: one.Target}) || one.TargetID.Differs(o.target.topics[one.Target].ID):
 			f.add(recreated, name, "on the target")
 		default:
+			if n := len(o.source.topics[name].Partitions); n > len(one.Partitions) {
+				f.add(rule{StrandedRecords, warns, false, "topics have partitions on the source that were never mirrored", "the report and the export omit them"},
+					name, fmt.Sprintf("from partition %d on", len(one.Partitions)))
+			}
 			for n, c := range one.Partitions {
 				p := route.Partition{Topic: name, Partition: int32(n)}
 				if r, detail := failbackObstacle(c, p.Partition, o.source.of(p), o.target.of(route.Partition{Topic: one.Target, Partition: p.Partition})); r.code != "" {

@@ -209,11 +209,10 @@ func (r *run) findCopies(ctx context.Context, o *observation, p route.Partition,
 		return o.target.err
 	case log.err != nil:
 		return fmt.Errorf("list the offsets of target partition %s: %w", target, log.err)
-	case log.End <= at.TargetOffset:
+	case log.End <= at.TargetOffset, at.Foreign, at.TargetOffset < 0 && !at.Idempotent(): // the last two have no target offset
 		c.Target = log.End
 		return nil
 	case !at.Idempotent(): // nothing distinguishes the copies from the records of applications
-		c.Target = max(c.Target, 0)
 		return nil
 	}
 	end, err := r.deps.Target.endOfCopies(ctx, target, &at)

@@ -1,6 +1,7 @@
 package groupsync
 
 import (
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,8 +15,8 @@ type metrics struct {
 	failures     *prometheus.CounterVec
 	roundSeconds prometheus.Histogram
 
-	status                 func() *Status // returns nil unless this controller is the leader
-	age, groups, unmatched *prometheus.Desc
+	status                       func() *Status // returns nil unless this controller is the leader
+	age, groups, unmatched, kept *prometheus.Desc
 }
 
 func newMetrics(reg prometheus.Registerer, route string, status func() *Status) *metrics {
@@ -37,6 +38,8 @@ func newMetrics(reg prometheus.Registerer, route string, status func() *Status) 
 		age: prometheus.NewDesc("causeway_group_sync_age_seconds",
 			"The longest time for which a selected consumer group has not been handled without a failure.", nil, labels),
 		groups: prometheus.NewDesc("causeway_group_sync_groups", "Number of selected consumer groups, by sync state.", []string{"state"}, labels),
+		kept: prometheus.NewDesc("causeway_group_sync_target_offset_wins_groups",
+			"Number of consumer groups that are not synced in a partition, because another client has committed the offset on the target.", nil, labels),
 		unmatched: prometheus.NewDesc("causeway_group_sync_unmatched_patterns",
 			"Number of patterns in route.sync.groups.include that select no consumer group.", nil, labels),
 	}
@@ -52,6 +55,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	out <- m.age
 	out <- m.groups
 	out <- m.unmatched
+	out <- m.kept
 }
 
 // Collect implements prometheus.Collector.
@@ -62,10 +66,14 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 	out <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, time.Since(status.Current).Seconds())
 	out <- prometheus.MustNewConstMetric(m.unmatched, prometheus.GaugeValue, float64(len(status.Unmatched)))
-	counts := map[State]int{}
+	counts, kept := map[State]int{}, 0
 	for i := range status.Groups {
 		counts[status.Groups[i].State]++
+		if slices.ContainsFunc(status.Groups[i].Partitions, func(p Partition) bool { return p.Problem == TargetOffsetWins }) {
+			kept++
+		}
 	}
+	out <- prometheus.MustNewConstMetric(m.kept, prometheus.GaugeValue, float64(kept))
 	for _, state := range States() {
 		out <- prometheus.MustNewConstMetric(m.groups, prometheus.GaugeValue, float64(counts[state]), string(state))
 	}

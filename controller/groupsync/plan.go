@@ -72,7 +72,7 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 		switch s := p.partition(source); {
 		case s.target.Partition >= 0:
 			out[s.target], topics[source.Topic] = append(out[s.target], source), true
-		case !c.synced || s.obstacle.Problem != TopicNotMirrored: // otherwise the topic is another route's copy
+		case !c.synced || s.obstacle.Problem != TopicNotMirrored && s.obstacle.Problem != CopyOfTarget: // otherwise the topic is another route's copy
 			p.addRow(source, c, route.NoOffset, s.obstacle)
 		}
 	}

@@ -160,7 +160,7 @@ func (r reported) update(problems map[Problem]Result, now time.Time, grace time.
 		}
 		o := r[problem]
 		o.last = now
-		if !o.emitted && problem != CameFromTarget && (!problem.transient() || now.Sub(o.first) >= grace) {
+		if !o.emitted && !problem.Expected() && (!problem.transient() || now.Sub(o.first) >= grace) {
 			o.emitted, due = true, append(due, result)
 		}
 	}

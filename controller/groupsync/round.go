@@ -76,15 +76,17 @@ type round struct {
 	req   Request
 	start time.Time
 
-	names          []string // the groups of this round, sorted
-	source, target side
-	topics         map[string]Topic // the mirrored topics on which the groups have offsets
-	checkpoints    map[route.Partition]offsets.Checkpoint
-	loadErr        error
-	cutovers       Cutovers
-	cutoversErr    error
-	partitions     map[route.Partition]*sourcePartition // filled on demand
-	inexact        map[refinement]bool
+	names           []string // the groups of this round, sorted
+	source, target  side
+	topics          map[string]Topic // the mirrored topics on which the groups have offsets
+	checkpoints     map[route.Partition]offsets.Checkpoint
+	loadErr         error
+	readsUnmirrored bool            // a group has an offset in a topic that is not mirrored
+	copies          map[string]bool // the source topics that another route copies from the target
+	cutovers        Cutovers
+	cutoversErr     error
+	partitions      map[route.Partition]*sourcePartition // filled on demand
+	inexact         map[refinement]bool
 }
 
 // run reads both clusters, and commits the offsets that have to change.
@@ -100,6 +102,7 @@ func (r *round) run(ctx context.Context) {
 	r.names = slices.DeleteFunc(r.names, func(name string) bool { return !r.track(name) })
 
 	furthest := r.furthestOffsets()
+	r.findCopies(ctx)
 	r.loadCheckpoints(ctx, furthest)
 	var sourceTopics, targetTopics []string
 	for name, topic := range r.topics {
@@ -221,6 +224,7 @@ func (r *round) furthestOffsets() map[route.Partition]route.Offset {
 		names[p.Topic] = true
 	}
 	r.topics = r.deps.Mirror.Topics(slices.Collect(maps.Keys(names)))
+	r.readsUnmirrored = len(r.topics) < len(names)
 	maps.DeleteFunc(furthest, func(p route.Partition, _ route.Offset) bool { _, mirrored := r.topics[p.Topic]; return !mirrored })
 	for name, topic := range r.topics { // a partition without a commit may share its target partition with one that has
 		for n := range topic.Partitions {

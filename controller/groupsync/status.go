@@ -37,6 +37,7 @@ const (
 	TopicNotMirrored Problem = "topic_not_mirrored"
 	NotMirroring     Problem = "partition_not_mirroring" // the partition has not started, is padding or is halted
 	CameFromTarget   Problem = "came_from_target"        // the opposite route wrote the source offset
+	CopyOfTarget     Problem = "copy_of_target"          // the opposite route writes the source topic
 )
 
 // The problems of failed partitions.
@@ -73,8 +74,11 @@ func resultOf(problem Problem, reason string) Result {
 	return Result{Skipped, problem, reason}
 }
 
-// worse reports whether r has a worse state than other.
+// worse reports whether r has a worse state than other. An expected problem must not hide another one of the same state.
 func (r Result) worse(other Result) bool {
+	if r.State == other.State {
+		return other.Problem.Expected() && !r.Problem.Expected()
+	}
 	return slices.Index(States(), r.State) > slices.Index(States(), other.State)
 }
 

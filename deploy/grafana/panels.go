@@ -58,7 +58,7 @@ func from(value any, color string) object { return object{"value": value, "color
 
 // rows returns the dashboard's rows in display order.
 func rows() []row {
-	return []row{health(), overview(), topics(), workers(), dataPath(), spill(), groupSync(), metaSync(), coordination(), process(), gateway()}
+	return []row{health(), overview(), topics(), workers(), dataPath(), spill(), groupSync(), metaSync(), cutover(), coordination(), process(), gateway()}
 }
 
 func overview() row {
@@ -195,11 +195,24 @@ func groupSync() row {
 			query{"sum by (state) (causeway_group_sync_groups" + ofRoute + ")", "{{state}}"}).absent("Group sync is off").stack(),
 		graph("Group sync failures", "short", "Failures per interval by reason, and patterns that match no group. Alert: CausewayGroupPatternUnmatched.",
 			query{"sum by (reason) (increase(causeway_group_sync_failures_total" + ofRoute + rate + "))", "{{reason}}"},
-			query{"sum(causeway_group_sync_unmatched_patterns" + ofRoute + ")", "unmatched patterns"}).orZero(),
+			query{"sum(causeway_group_sync_unmatched_patterns" + ofRoute + ")", "unmatched patterns"},
+			query{"sum(causeway_group_sync_target_offset_wins_groups" + ofRoute + ")", "groups whose target offset wins"}).orZero(),
 		graph("Synced offsets per second", "short", "Offsets committed on the target.",
 			query{"sum by (route) (rate(causeway_group_sync_commits_total" + ofRoute + rate + "))", "{{route}}"}).wide(),
 		graph("Group sync round duration", "s", "A round should take less than the sync interval.",
 			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_group_sync_round_seconds_bucket" + ofRoute + rate + "))) >= 0", "p99"}).absent("Group sync is off").wide(),
+	}}
+}
+
+func cutover() row {
+	return row{"Promoted topics", []panel{
+		graph("Promoted topics and running cutovers", "short", "A promoted topic is no longer mirrored. Alert: CausewayCutoverStalled.",
+			query{"max by (route) (causeway_promoted_topics" + ofRoute + ")", "topics of {{route}}"},
+			query{"max by (route) (causeway_cutover_running" + ofRoute + ")", "cutovers of {{route}}"}),
+		graph("Stranded records", "short", "Offsets on the old source that were not mirrored.",
+			query{"max by (route, topic) (causeway_stranded_records" + ofRoute + ")", "{{topic}} ({{route}})"}).absent("No topic is promoted"),
+		graph("Written after the cutover", "short", "Growth on the old source. Alert: CausewaySourceWrittenAfterCutover.",
+			query{"max by (route, topic) (causeway_source_written_after_cutover_records" + ofRoute + ")", "{{topic}} ({{route}})"}).absent("No topic is promoted"),
 	}}
 }
 

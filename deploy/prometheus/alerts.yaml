@@ -37,6 +37,15 @@ groups:
         annotations:
           summary: "Another producer is writing to a target topic of route {{ $labels.route }}. The target has records that are not in the source."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayforeignwriter
+      - alert: CausewaySourceWrittenAfterCutover
+        expr: >-
+          max by (route, topic) (causeway_source_written_after_cutover_records) > 0
+          unless max by (route, topic) (causeway_source_written_after_cutover_records offset 1h)
+          >= max by (route, topic) (causeway_source_written_after_cutover_records)
+        labels: {severity: critical}
+        annotations:
+          summary: "Promoted topic {{ $labels.topic }} of route {{ $labels.route }} has grown on the old source. These records are not mirrored."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaysourcewrittenaftercutover
       - alert: CausewayDuplicatesPossible
         expr: >-
           sum by (route, instance) (increase(causeway_events_total{type="duplicates_possible"}[15m]) > 0
@@ -232,6 +241,20 @@ groups:
         annotations:
           summary: "A consumer group pattern of route {{ $labels.route }} matches no group. The groups that it was meant to select have no offsets on the target."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygrouppatternunmatched
+      - alert: CausewayGroupTargetOffsetWins
+        expr: causeway_group_sync_target_offset_wins_groups > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} consumer groups of route {{ $labels.route }} are not synced, because another client has committed their offsets on the target. After a failover, they may skip records."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygrouptargetoffsetwins
+      - alert: CausewayCutoverStalled
+        expr: max by (route) (causeway_cutover_running) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A promote, failover or failback of route {{ $labels.route }} has been running for 15 minutes."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaycutoverstalled
       - alert: CausewayControllerTaskFails
         expr: sum by (route, instance, task) (increase(causeway_controller_job_errors_total[10m])) > 1
         for: 10m

@@ -42,6 +42,34 @@ tests:
         exp_samples:
           - {labels: '{alertname="CausewayRoutePaused"}', value: 1}
 
+  - name: a producer writes to a promoted topic for ten minutes, and the leader changes afterwards
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="c2"}', values: "1x120"}
+      - {series: 'causeway_source_written_after_cutover_records{route="r",instance="c1",topic="t"}', values: "0x5 1+1x9 10x20 stale"}
+      - {series: 'causeway_source_written_after_cutover_records{route="r",instance="c2",topic="t"}', values: "_x36 10x84"}
+    promql_expr_test:
+      - {eval_time: 4m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - eval_time: 7m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewaySourceWrittenAfterCutover"}', value: 1}
+      - {eval_time: 90m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+
+  - name: an offset on the target blocks group sync, and a cutover does not finish
+    interval: 1m
+    input_series:
+      - {series: 'causeway_build_info{route="r",instance="c1"}', values: "1x30"}
+      - {series: 'causeway_group_sync_target_offset_wins_groups{route="r",instance="c1"}', values: "1x30"}
+      - {series: 'causeway_cutover_running{route="r",instance="c1"}', values: "1x30"}
+    promql_expr_test:
+      - {eval_time: 10m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: []}
+      - eval_time: 20m
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        exp_samples:
+          - {labels: '{alertname="CausewayGroupTargetOffsetWins"}', value: 1}
+          - {labels: '{alertname="CausewayCutoverStalled"}', value: 1}
+
   - name: a healthy cluster fires no alerts
     interval: 1m
     input_series:

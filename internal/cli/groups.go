@@ -94,7 +94,7 @@ func newGroupsSync(stdout io.Writer) *cobra.Command {
 				return "", err
 			}
 			result := fmt.Sprintf("%s: %s", g.Group, groupState(&g))
-			if g.Problem != "" {
+			if g.Problem != "" && !g.Problem.Expected() {
 				return "", errors.New(result)
 			}
 			return result, nil

@@ -26,6 +26,9 @@ type claim struct {
 // are never empty.
 const claimSeparator = "@@"
 
+// IsClaim reports whether a consumer group with GroupPrefix stores only a producer ID.
+func IsClaim(group string) bool { return strings.Contains(group, claimSeparator) }
+
 func (c claim) group() string {
 	name := Group(c.route) + claimSeparator + strconv.FormatInt(c.id, 10)
 	if c.from.Topic != c.target { // source topics that are merged into one target topic need separate groups

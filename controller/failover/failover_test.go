@@ -1,0 +1,249 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/bolt"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+func orders() route.Partition { return route.Partition{Topic: "orders"} }
+
+// newCluster returns a cluster whose topic orders has n records of a size in bytes.
+func newCluster(t *testing.T, n, size int) *Cluster {
+	t.Helper()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(fake.Close)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0))
+	require.NoError(t, err)
+	defer producer.Close()
+	for range n {
+		require.NoError(t, producer.ProduceSync(t.Context(), kgo.SliceRecord(make([]byte, size))).FirstErr())
+	}
+	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return &Cluster{ReadCommitted: true, Metadata: func(ctx context.Context, topics ...string) (*wire.Client, *wire.Metadata, error) {
+		m, err := client.Metadata(ctx, topics...)
+		return client, m, err
+	}}
+}
+
+// fakeRoute is the durable state of a route. It implements Store and Mirror, and calls wrote after each write.
+type fakeRoute struct {
+	*bolt.Store
+
+	wrote    func()
+	assigned atomic.Bool
+	manager  *Manager
+}
+
+func (r *fakeRoute) write(ctx context.Context, do func() error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	defer r.wrote()
+	return do()
+}
+
+func (r *fakeRoute) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	return r.write(ctx, func() error { return r.Store.SwapDocument(ctx, name, old, next) })
+}
+
+func (r *fakeRoute) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
+	return r.write(ctx, func() error { return r.Store.BeginAll(ctx, all) })
+}
+
+func (r *fakeRoute) Stop(ctx context.Context, _ []string) error {
+	return r.write(ctx, func() error { r.assigned.Store(false); return nil })
+}
+
+func (r *fakeRoute) Resume(ctx context.Context, _ map[string]int32) error {
+	return r.write(ctx, func() error { r.assigned.Store(true); return nil })
+}
+
+func (r *fakeRoute) Topics(context.Context) (map[string]Topic, error) {
+	topics := map[string]Topic{"orders": {Target: "orders", Partitions: 1}}
+	maps.DeleteFunc(topics, func(string, Topic) bool { return !r.assigned.Load() })
+	return topics, nil
+}
+
+func (r *fakeRoute) Status(context.Context) (map[route.Partition]Status, error) {
+	return map[route.Partition]Status{orders(): {Running: r.assigned.Load(), SourceEnd: -1}}, nil
+}
+
+func (*fakeRoute) Discover(context.Context) ([]string, error)               { return nil, nil }
+func (*fakeRoute) CommitCheckpoints(context.Context)                        {}
+func (*fakeRoute) Stopped(context.Context, []string) error                  { return nil }
+func (*fakeRoute) DeleteLoopMarkers(context.Context, []string) error        { return nil }
+func (*fakeRoute) Prepare(context.Context, string, map[string]string) error { return nil }
+func (r *fakeRoute) Manager(string) *Manager                                { return r.manager }
+
+func (*fakeRoute) Choose(context.Context, string, map[string]string) (string, error) {
+	return "back", nil
+}
+
+// pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse route.
+type pair struct {
+	t                *testing.T
+	a, b             *Cluster
+	forward, reverse *fakeRoute
+	writesLeft       atomic.Int64 // the leader is killed when this reaches 0
+	kill             func()
+}
+
+func newPair(t *testing.T, a, b *Cluster) *pair {
+	t.Helper()
+	p := &pair{t: t, a: a, b: b}
+	open := func() *fakeRoute {
+		store, err := bolt.Open(t.TempDir())
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, store.Close()) })
+		return &fakeRoute{Store: store, wrote: func() {
+			if p.writesLeft.Add(-1) == 0 {
+				p.kill()
+			}
+		}}
+	}
+	p.forward, p.reverse = open(), open()
+	p.forward.assigned.Store(true)
+	var m offsets.MapBuilder
+	m.Add(2, 0, 3)
+	require.NoError(t, p.forward.Begin(t.Context(), nil, offsets.Checkpoint{Partition: orders(), SourceOffset: 5, TargetOffset: 3, Clean: true}.WithMap(&m)))
+	return p
+}
+
+// lead runs a cutover with a new leader. It returns false if the leader was killed.
+func (p *pair) lead(req Request) (Plan, bool) {
+	ctx, kill := context.WithCancel(p.t.Context())
+	var leader sync.WaitGroup
+	defer leader.Wait()
+	defer kill()
+	p.kill = kill
+	cfg := DefaultConfig()
+	cfg.Quiet, cfg.Poll, cfg.ReadTimeout = 0, time.Millisecond, time.Minute
+	manage := func(r, other *fakeRoute, source, target *Cluster) {
+		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
+		r.manager = New(cfg, Deps{
+			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
+			Store: r, Mirror: r, Routes: other, Source: source, Target: target,
+		})
+	}
+	manage(p.forward, p.reverse, p.a, p.b)
+	manage(p.reverse, p.forward, p.b, p.a)
+	runs := []func(context.Context) error{p.forward.manager.Lead(ctx), p.reverse.manager.Lead(ctx)}
+	for _, run := range runs {
+		leader.Go(func() { _ = run(ctx) })
+	}
+	plan, err := p.forward.manager.Start(ctx, req)
+	require.Eventually(p.t, func() bool {
+		if err == nil && plan.State == Running {
+			plan, err = p.forward.manager.Plan(ctx, plan.ID)
+		}
+		return err != nil || plan.State.Finished()
+	}, time.Minute, time.Millisecond)
+	if ctx.Err() != nil {
+		return plan, false
+	}
+	require.NoError(p.t, err)
+	return plan, true
+}
+
+func TestNextLeaderFinishesAfterEveryWrite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("opens many stores")
+	}
+	t.Parallel()
+	a, b := newCluster(t, 5, 1), newCluster(t, 3, 1)
+	for writes := int64(1); ; writes++ {
+		p := newPair(t, a, b)
+		p.writesLeft.Store(writes)
+		for _, kind := range []Kind{Promote, Failback} {
+			plan, survived := p.lead(Request{Kind: kind})
+			if !survived {
+				plan, _ = p.lead(Request{Kind: kind})
+			}
+			at := fmt.Sprintf("%s, killed after write %d", kind, writes)
+			require.Equal(t, Done, plan.State, at)
+			require.Len(t, plan.Steps, len(stepsOf(kind)), at)
+			require.Equal(t, []Partition{{Topic: "orders", TargetTopic: "orders", SourceOffset: 5, TargetOffset: 3, SourceEnd: 5}}, plan.Partitions, at)
+			require.False(t, p.forward.assigned.Load(), at)
+			require.Equal(t, kind == Failback, p.reverse.assigned.Load(), at)
+		}
+		stored, err := p.reverse.Load(t.Context(), []route.Partition{orders()})
+		require.NoError(t, err)
+		require.EqualValues(t, 3, stored[orders()].SourceOffset)
+		require.Equal(t, offsets.Translation{Offset: 3, Precision: offsets.Exact}, stored[orders()].Translate(1))
+		if p.writesLeft.Load() > 0 {
+			require.Greater(t, writes, int64(len(stepsOf(Promote))+len(stepsOf(Failback))))
+			return
+		}
+	}
+}
+
+func TestReverseRouteStartsAtTheCutover(t *testing.T) {
+	t.Parallel()
+	var b offsets.MapBuilder
+	b.Add(10, 0, 5) // source offset 15 is a transaction marker
+	b.Add(16, 5, 4)
+	forward := offsets.Checkpoint{SourceOffset: 20, TargetOffset: 9}.WithMap(&b)
+	log := func(start, end route.Offset) partitionLog {
+		return partitionLog{LogOffsets: route.LogOffsets{Start: start, End: end}}
+	}
+	for name, c := range map[string]struct {
+		at             cutover
+		source, target partitionLog
+		blocker        Code
+		start          route.Offset                  // on the old target
+		back           map[route.Offset]route.Offset // exact translations from the old target to the old source
+	}{
+		"promote":               {cutover{Source: 20, Target: 9}, log(0, 20), log(0, 50), "", 9, map[route.Offset]route.Offset{0: 10, 4: 14, 5: 16, 9: 20}},
+		"stranded tail":         {cutover{Source: 20, Target: 9}, log(0, 30), log(0, 50), StrandedRecords, 9, map[route.Offset]route.Offset{8: 19, 9: 30}},
+		"crashed worker":        {cutover{Source: 23, Target: 12}, log(0, 23), log(0, 50), "", 12, map[route.Offset]route.Offset{10: 21, 12: 23}},
+		"truncated source":      {cutover{Source: 20, Target: 9}, log(0, 18), log(0, 50), LogTruncated, 7, map[route.Offset]route.Offset{6: 17, 7: 18}},
+		"expired on the target": {cutover{Source: 20, Target: 9}, log(0, 20), log(40, 50), LogTruncated, 40, map[route.Offset]route.Offset{40: 20}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, _ := failbackObstacle(c.at, 0, c.source, c.target)
+			require.Equal(t, c.blocker, r.code)
+			seed := seedOf(forward, c.at, c.source, c.target)
+			require.Equal(t, []route.Offset{c.start, c.source.End}, []route.Offset{seed.SourceOffset, seed.TargetOffset})
+			for from, to := range c.back {
+				require.Equal(t, offsets.Translation{Offset: to, Precision: offsets.Exact}, seed.Translate(from), "offset %d", from)
+			}
+		})
+	}
+}
+
+func TestStrandedTailIsReadInPages(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 12, pageBytes/8)
+	var pages [][]route.Offset
+	for from := route.Offset(1); from >= 0; {
+		page, err := c.read(t.Context(), orders(), route.TopicID{}, from, 11)
+		require.NoError(t, err)
+		pages, from = append(pages, []route.Offset{page.Records[0].Offset, page.Records[len(page.Records)-1].Offset}), page.Next
+	}
+	require.Equal(t, [][]route.Offset{{1, 8}, {9, 10}}, pages)
+}
