@@ -105,7 +105,7 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 		}
 	}
 	for _, name := range saved.Excluded {
-		if err := t.cluster.Exclude(ctx, name, true); err != nil {
+		if err := t.cluster.Exclude(ctx, true, name); err != nil {
 			return fmt.Errorf("restore the exclusion of topic %s: %w", name, err)
 		}
 	}

@@ -256,8 +256,8 @@ func TestSilentClusterIsNamedWithinSeconds(t *testing.T) {
 // crashAfterDrop simulates a leader that crashes immediately after it has dropped a topic.
 type crashAfterDrop struct{ coordination.Cluster }
 
-func (c crashAfterDrop) Drop(ctx context.Context, topic string) error {
-	if err := c.Cluster.Drop(ctx, topic); err != nil {
+func (c crashAfterDrop) Drop(ctx context.Context, topics ...string) error {
+	if err := c.Cluster.Drop(ctx, topics...); err != nil {
 		return err
 	}
 	return errFake

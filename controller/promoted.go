@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
@@ -63,49 +61,36 @@ func (t *Term) withoutPromoted(ctx context.Context, found []coordination.Topic, 
 	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] }), nil
 }
 
-// concurrentWrites limits the writes to the coordination backend that are in flight for a list of topics.
-const concurrentWrites = 32
-
-func eachTopic(topics []string, write func(topic string) error) error {
-	var group errgroup.Group
-	group.SetLimit(concurrentWrites)
-	for _, name := range topics {
-		group.Go(func() error { return write(name) })
-	}
-	return group.Wait()
-}
-
 // StopTopics excludes topics from discovery and removes them from the assignment. It is idempotent.
 func (t *Term) StopTopics(ctx context.Context, topics []string) error {
 	return t.change(ctx, func(s *coordination.State) error {
-		return eachTopic(topics, func(name string) error {
-			if err := t.cluster.Exclude(ctx, name, true); err != nil {
-				return fmt.Errorf("exclude topic %s: %w", name, err)
-			}
-			if _, mirrored := s.Topics[name]; !mirrored && !s.Unreadable[name] {
-				return nil
-			}
-			return t.cluster.Drop(ctx, name)
-		})
+		if err := t.cluster.Exclude(ctx, true, topics...); err != nil {
+			return fmt.Errorf("exclude the topics from discovery: %w", err)
+		}
+		assigned := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return isNotFound(s.CheckTopic(name)) })
+		if len(assigned) == 0 {
+			return nil
+		}
+		return t.cluster.Drop(ctx, assigned...)
 	})
+}
+
+func resumeAll(settings *control.Topic) {
+	settings.Paused = false
+	for n := range settings.Partitions {
+		settings.Pause(n, false)
+	}
 }
 
 // ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. It is idempotent.
 func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error {
 	return t.change(ctx, func(s *coordination.State) error {
-		err := eachTopic(sortedKeys(counts), func(name string) error {
-			if err := t.cluster.Exclude(ctx, name, false); err != nil || s.Settings[name].IsZero() {
-				return err
-			}
-			return t.cluster.Configure(ctx, name, func(settings *control.Topic) {
-				settings.Paused = false
-				for n := range settings.Partitions {
-					settings.Pause(n, false)
-				}
-			})
-		})
+		err := t.cluster.Exclude(ctx, false, sortedKeys(counts)...)
 		var topics []coordination.Topic
 		for _, name := range sortedKeys(counts) {
+			if err == nil && !s.Settings[name].IsZero() {
+				err = t.cluster.Configure(ctx, name, resumeAll)
+			}
 			origin := coordination.OriginManual
 			if t.discovers() && t.discovery.config.Load().unselected(name) == "" {
 				origin = coordination.OriginDiscovered

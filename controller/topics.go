@@ -62,7 +62,7 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 		return err
 	}
 	if t.cluster.State().Excluded[name] {
-		if err := t.cluster.Exclude(ctx, name, false); err != nil {
+		if err := t.cluster.Exclude(ctx, false, name); err != nil {
 			return err
 		}
 	}
@@ -180,7 +180,7 @@ func (t *Term) Expand(ctx context.Context, name string, partitions int32) error 
 func (t *Term) Delete(ctx context.Context, name string) error {
 	discoverable := checkTopic(name, 0) == nil // another tool may have created an ideal state with an invalid topic name
 	if discoverable && t.discovers() && !t.cluster.State().Excluded[name] {
-		if err := t.cluster.Exclude(ctx, name, true); err != nil {
+		if err := t.cluster.Exclude(ctx, true, name); err != nil {
 			return err
 		}
 	}
@@ -202,7 +202,7 @@ func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 			return err
 		}
 	}
-	return t.cluster.Exclude(ctx, name, on)
+	return t.cluster.Exclude(ctx, on, name)
 }
 
 // Blacklist stops mirroring one partition if off is true, and resumes it otherwise. Errors: *control.NotFoundError,

@@ -53,17 +53,17 @@ type Cluster interface {
 	// differs, it returns control.ErrConflict. Some topics may then have been written, and State shows the other
 	// writer's change.
 	Write(ctx context.Context, topics []Topic) error
-	// Drop removes a topic, together with its pending commands, its partition pins and its entry in Route.Topics. The
+	// Drop removes each topic, with its pending commands, its partition pins and its entry in Route.Topics. The
 	// workers stop the topic's partitions and discard their state. The topic's settings are kept, because they include
 	// the pause state. Without the settings, a paused partition would briefly be mirrored again before its worker
 	// stops.
-	Drop(ctx context.Context, topic string) error
+	Drop(ctx context.Context, topics ...string) error
 	// Drain sets Worker.Draining. It returns *control.NotFoundError if the worker has never joined.
 	Drain(ctx context.Context, worker string, on bool) error
 	// SetBalancing enables or disables partition moves.
 	SetBalancing(ctx context.Context, on bool) error
-	// Exclude adds a topic to State.Excluded or removes it. It is idempotent.
-	Exclude(ctx context.Context, topic string, on bool) error
+	// Exclude adds topics to State.Excluded or removes them. It is idempotent.
+	Exclude(ctx context.Context, on bool, topics ...string) error
 	// Pin pins a partition to a worker, or unpins it if worker is empty. It is idempotent.
 	Pin(ctx context.Context, p route.Partition, worker string) error
 	// Configure changes the settings of a topic. It may call change more than once.

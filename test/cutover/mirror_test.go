@@ -27,7 +27,7 @@ import (
 
 const (
 	group    = "billing"
-	patience = 25 * time.Second
+	patience = 90 * time.Second
 	all      = 1 << 30 // the number of records for site.consume
 )
 

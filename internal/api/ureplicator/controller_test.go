@@ -36,7 +36,7 @@ func (d *deposed) State() *coordination.State                        { return d.
 func (*deposed) Changed() <-chan struct{}                            { return nil }
 func (*deposed) Create(context.Context, ...coordination.Topic) error { return control.ErrNotLeader }
 func (*deposed) Write(context.Context, []coordination.Topic) error   { return control.ErrNotLeader }
-func (*deposed) Drop(context.Context, string) error                  { return control.ErrNotLeader }
+func (*deposed) Drop(context.Context, ...string) error               { return control.ErrNotLeader }
 func (*deposed) Drain(context.Context, string, bool) error           { return control.ErrNotLeader }
 func (*deposed) SetBalancing(context.Context, bool) error            { return control.ErrNotLeader }
 

@@ -142,7 +142,7 @@ func subtract[K comparable, V any](what string, wanted, existing map[K]V, equal 
 // writeCluster stores the operators' changes. It adds the topics last, so that no topic exists without its pause.
 func (s *state) writeCluster(ctx context.Context, c coordination.Cluster) error {
 	for name := range s.excluded {
-		if err := c.Exclude(ctx, name, true); err != nil {
+		if err := c.Exclude(ctx, true, name); err != nil {
 			return err
 		}
 	}

@@ -81,7 +81,7 @@ func adminState(t *testing.T, b Backend) {
 	require.ErrorIs(t, c.Drain(ctx, "unknown", true), control.ErrNotFound)
 	for _, pin := range []string{"w1", "w1", "", ""} { // apply each change twice, to check that it is idempotent
 		on := pin != ""
-		require.NoError(t, c.Exclude(ctx, "orders", on))
+		require.NoError(t, c.Exclude(ctx, on, "orders"))
 		require.NoError(t, c.Pin(ctx, orders(0), pin))
 		require.NoError(t, c.Drain(ctx, "w1", on))
 		require.NoError(t, c.SetBalancing(ctx, !on))
@@ -331,7 +331,7 @@ func restart(t *testing.T, open func() Backend) {
 	require.NoError(t, c.Create(ctx, newTopic("orders", 2)))
 	c.assign(t, "w1", coordination.Offline)
 	require.NoError(t, c.Configure(ctx, "orders", pause))
-	require.NoError(t, c.Exclude(ctx, "removed", true))
+	require.NoError(t, c.Exclude(ctx, true, "removed"))
 	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "5")))
 	queue := receive(t, w.commands)
 	require.NoError(t, queue.SaveFrom(ctx, new(awaitPending(t, queue, "reset to 5")), from))

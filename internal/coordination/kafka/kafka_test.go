@@ -205,8 +205,8 @@ func TestNodesThatAreCutOffKeepMirroringAndAreReplaced(t *testing.T) {
 
 	require.NoError(t, k.Broker(0).Proxy().Heal())
 	require.Eventually(t, func() bool { return w1.online.Load() == 0 && leader.State().Workers["w1"].Live }, timeout, poll)
-	require.ErrorIs(t, oldLeader.Exclude(ctx, "orders", true), control.ErrNotLeader)
-	require.NoError(t, leader.Exclude(ctx, "orders", true), "the returning controller took the leadership back")
+	require.ErrorIs(t, oldLeader.Exclude(ctx, true, "orders"), control.ErrNotLeader)
+	require.NoError(t, leader.Exclude(ctx, true, "orders"), "the returning controller took the leadership back")
 }
 
 func TestSecondProcessWithTheSameIDIsRefused(t *testing.T) {

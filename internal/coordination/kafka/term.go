@@ -61,9 +61,9 @@ func write[V any](ctx context.Context, t *term, keys []string, change func(key s
 	})
 }
 
-// setFlag creates or deletes a record whose presence is its meaning.
-func (t *term) setFlag(ctx context.Context, key string, on bool) error {
-	return write(ctx, t, []string{key}, func(string, *bool) (next *bool, _ error) {
+// setFlag creates or deletes records whose presence is their meaning.
+func (t *term) setFlag(ctx context.Context, on bool, keys ...string) error {
+	return write(ctx, t, keys, func(string, *bool) (next *bool, _ error) {
 		if on {
 			next = &on
 		}
@@ -117,10 +117,10 @@ func (t *term) Write(ctx context.Context, topics []coordination.Topic) error {
 
 // Drop implements coordination.Cluster. It deletes the assignment last, so that the call can be repeated after a
 // failure.
-func (t *term) Drop(ctx context.Context, topic string) error {
-	keys := []string{keyPins + topic}
+func (t *term) Drop(ctx context.Context, topics ...string) error {
+	keys := prefixed(keyPins, topics)
 	for p := range t.route.refresh().commands {
-		if p.Topic == topic {
+		if slices.Contains(topics, p.Topic) {
 			keys = append(keys, commandKey(p))
 		}
 	}
@@ -130,14 +130,24 @@ func (t *term) Drop(ctx context.Context, topic string) error {
 	}
 	err := write(ctx, t, []string{keyRoute}, func(_ string, record *coordination.Route) (*coordination.Route, error) {
 		if record != nil {
-			delete(record.Topics, topic)
+			for _, topic := range topics {
+				delete(record.Topics, topic)
+			}
 		}
 		return record, nil
 	})
 	if err != nil {
 		return err
 	}
-	return write(ctx, t, []string{keyTopic + topic}, remove)
+	return write(ctx, t, prefixed(keyTopic, topics), remove)
+}
+
+func prefixed(prefix string, names []string) []string {
+	keys := make([]string, len(names))
+	for i, name := range names {
+		keys[i] = prefix + name
+	}
+	return keys
 }
 
 // Drain implements coordination.Cluster.
@@ -145,17 +155,17 @@ func (t *term) Drain(ctx context.Context, worker string, on bool) error {
 	if _, known := t.State().Workers[worker]; !known {
 		return &control.NotFoundError{What: "worker", Name: worker}
 	}
-	return t.setFlag(ctx, keyDraining+worker, on)
+	return t.setFlag(ctx, on, keyDraining+worker)
 }
 
 // SetBalancing implements coordination.Cluster.
 func (t *term) SetBalancing(ctx context.Context, on bool) error {
-	return t.setFlag(ctx, keyFrozen, !on)
+	return t.setFlag(ctx, !on, keyFrozen)
 }
 
 // Exclude implements coordination.Cluster.
-func (t *term) Exclude(ctx context.Context, topic string, on bool) error {
-	return t.setFlag(ctx, keyExcluded+topic, on)
+func (t *term) Exclude(ctx context.Context, on bool, topics ...string) error {
+	return t.setFlag(ctx, on, prefixed(keyExcluded, topics)...)
 }
 
 // Pin implements coordination.Cluster.

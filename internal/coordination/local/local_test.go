@@ -106,7 +106,7 @@ func TestMirroredTopicThatIsExcludedFromDiscoverySurvivesARestart(t *testing.T) 
 	t.Parallel()
 	dir := t.TempDir()
 	c := lead(t, open(t, dir))
-	require.NoError(t, c.Exclude(t.Context(), "orders", true))
+	require.NoError(t, c.Exclude(t.Context(), true, "orders"))
 	require.NoError(t, c.Create(t.Context(), discovered("orders", 1), discovered("clicks", 1)))
 	require.Equal(t, []string{"orders"}, lead(t, open(t, dir)).State().TopicNames())
 }

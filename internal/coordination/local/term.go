@@ -68,13 +68,15 @@ func (t *term) Write(_ context.Context, topics []coordination.Topic) error {
 }
 
 // Drop implements coordination.Cluster.
-func (t *term) Drop(_ context.Context, topic string) error {
+func (t *term) Drop(_ context.Context, topics ...string) error {
 	return t.update(func(d *data) error {
-		delete(d.Topics, topic)
-		delete(d.route.Topics, topic)
-		deleteTopic(d.Pins, topic)
-		deleteTopic(d.commands, topic)
-		deleteTopic(d.rejections, topic)
+		for _, topic := range topics {
+			delete(d.Topics, topic)
+			delete(d.route.Topics, topic)
+			deleteTopic(d.Pins, topic)
+			deleteTopic(d.commands, topic)
+			deleteTopic(d.rejections, topic)
+		}
 		return nil
 	})
 }
@@ -101,9 +103,11 @@ func (t *term) SetBalancing(_ context.Context, on bool) error {
 }
 
 // Exclude implements coordination.Cluster.
-func (t *term) Exclude(_ context.Context, topic string, on bool) error {
+func (t *term) Exclude(_ context.Context, on bool, topics ...string) error {
 	return t.update(func(d *data) error {
-		setOrDelete(d.Excluded, topic, on)
+		for _, topic := range topics {
+			setOrDelete(d.Excluded, topic, on)
+		}
 		return nil
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -529,12 +530,30 @@ func (c *cluster) each(ctx context.Context, topics []coordination.Topic, write f
 }
 
 // Drop implements coordination.Cluster.
-func (c *cluster) Drop(ctx context.Context, topic string) error {
-	if err := c.term.Admin().DropResource(ctx, topic); err != nil {
-		return translate(err)
+func (c *cluster) Drop(ctx context.Context, topics ...string) error {
+	err := eachTopic(topics, func(topic string) error {
+		if err := c.term.Admin().DropResource(ctx, topic); err != nil {
+			return translate(err)
+		}
+		c.recordWrites(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	c.recordWrites(ownWrite{topic: coordination.Topic{Name: topic}, gone: true})
-	return c.forget(ctx, topic)
+	return c.forget(ctx, topics)
+}
+
+// concurrentTopics limits the topics for which writes are in flight.
+const concurrentTopics = 32
+
+func eachTopic(topics []string, write func(topic string) error) error {
+	var group errgroup.Group
+	group.SetLimit(concurrentTopics)
+	for _, topic := range topics {
+		group.Go(func() error { return write(topic) })
+	}
+	return group.Wait()
 }
 
 // Drain implements coordination.Cluster.
@@ -569,7 +588,11 @@ func (c *cluster) SetBalancing(ctx context.Context, on bool) error {
 }
 
 // Exclude implements coordination.Cluster.
-func (c *cluster) Exclude(ctx context.Context, topic string, on bool) error {
+func (c *cluster) Exclude(ctx context.Context, on bool, topics ...string) error {
+	return eachTopic(topics, func(topic string) error { return c.exclude(ctx, topic, on) })
+}
+
+func (c *cluster) exclude(ctx context.Context, topic string, on bool) error {
 	at := c.excludedPath() + "/" + topic
 	op, done := zkconn.DeleteOp(at, helix.AnyVersion), helix.ErrNotFound
 	if on {

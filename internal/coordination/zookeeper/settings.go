@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination/helix"
@@ -65,23 +66,26 @@ func (c *cluster) update(ctx context.Context, change func(*helix.Record) error, 
 	return c.term.Admin().UpdateProperty(ctx, change, at...)
 }
 
-// forget removes a dropped topic's pending commands, its pinned partitions and its entry in the route record.
-func (c *cluster) forget(ctx context.Context, topic string) error {
+// forget removes the pending commands and the pins of dropped topics, and their entries in the route record.
+func (c *cluster) forget(ctx context.Context, topics []string) error {
 	err := c.update(ctx, func(r *helix.Record) error {
-		delete(r.Map[fieldTopics], topic)
+		for _, topic := range topics {
+			delete(r.Map[fieldTopics], topic)
+		}
 		return nil
 	}, propertyNode, routeNode)
 	if err != nil {
 		return translate(err)
 	}
 	for _, node := range []string{commandsNode, rejectionsNode, pinsNode} {
-		if err := c.term.Admin().RemoveProperty(ctx, propertyNode, node, topic); err != nil {
+		remove := func(topic string) error { return c.term.Admin().RemoveProperty(ctx, propertyNode, node, topic) }
+		if err := eachTopic(topics, remove); err != nil {
 			return translate(err)
 		}
 	}
 	c.publish(func() {
 		c.pins = maps.Clone(c.pins)
-		maps.DeleteFunc(c.pins, func(p route.Partition, _ string) bool { return p.Topic == topic })
+		maps.DeleteFunc(c.pins, func(p route.Partition, _ string) bool { return slices.Contains(topics, p.Topic) })
 	})
 	return nil
 }
