@@ -13,7 +13,8 @@ const routeHealth = "(4 + (min by (route) (causeway_route_running" + ofRoute + "
 // routeRecoveryPoint is the recovery point of each route in seconds, or -1 if it is unknown.
 const routeRecoveryPoint = "(-1 * sgn(max by (route) (causeway_recovery_point_unknown_partitions" + ofRoute + ") > 0)" +
 	" or max by (route) (causeway_recovery_point_seconds" + ofRoute + ")" +
-	" or max by (route) (causeway_recovery_point_unknown_partitions" + ofRoute + ")" + // a route without partitions
+	" or max by (route) (causeway_recovery_point_unknown_partitions" + ofRoute + ") and " +
+	"min by (route) (causeway_route_healthy" + ofRoute + ") == 1" + // without partitions; an unhealthy route may not know its topics
 	" or -1 * " + routes + ")"
 
 func healthCodes() object {
@@ -28,7 +29,7 @@ func label(text, color string) object { return object{"text": text, "color": col
 // mappings makes Grafana show the given labels instead of their values.
 func mappings(labels object) []object { return []object{{"type": "value", "options": labels}} }
 
-// health is the first row. It answers three questions: is every route healthy, how old is the copy, and what is halted.
+// health is the first row. It shows whether every route is healthy, how old the copy is, and what is halted.
 func health() row {
 	good, bad := from(nil, "green"), from(1, "red")
 	ages := []object{good, from(60, "orange"), from(300, "red")}

@@ -134,6 +134,9 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	if s.Clustered() && v.from == "checkpoint" {
 		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper or Kafka; use --from earliest"))
 	}
+	if s.Clustered() && v.routes.api.route == "" && !v.flags.isSet("topics") { // a file for cluster mode may list no topics
+		errs = append(errs, requireTopics(&s))
+	}
 	if err = errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -147,10 +150,7 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	v.routes.noteScope(v.stderr, &s)
 	for _, f := range routes {
 		v.flags.applySelection(f)
-		// A route may list no topics in cluster mode or if it was added at run time, but verify needs them.
-		if err = requireTopics(f); err != nil && len(routes) > 1 {
-			return nil, config.PrefixEach(err, "route "+routeName(f)+": ")
-		} else if err != nil {
+		if err = requireTopics(f); err != nil { // the route of --route may list no topics
 			return nil, err
 		}
 	}

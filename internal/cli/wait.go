@@ -63,8 +63,8 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 	}
 	deadline := time.Now().Add(w.timeout)
 	result, err := w.waitFor(ctx, c, deadline)
-	// With --topic, the user must select the route. A route that has not discovered the topic yet cannot be told from a
-	// route that does not mirror it.
+	// With --topic, the user must select the route. A route that has not discovered the topic yet looks the same as a
+	// route that does not mirror the topic.
 	if routeRequired(err) && w.topic == "" {
 		return w.waitForAll(ctx, c, deadline)
 	}

@@ -178,9 +178,7 @@ func uses(expr string) (all []use, grouped []string) {
 		all = append(all, u)
 	}
 	for _, m := range grouping.FindAllStringSubmatch(expr, -1) {
-		for label := range strings.SplitSeq(m[1], ",") {
-			grouped = append(grouped, strings.TrimSpace(label))
-		}
+		grouped = append(grouped, strings.Fields(strings.ReplaceAll(m[1], ",", " "))...)
 	}
 	return all, grouped
 }

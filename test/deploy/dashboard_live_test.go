@@ -165,13 +165,13 @@ func TestDashboardInPrometheus(t *testing.T) {
 	d.await(t, "Halted partitions", "not-scraped", "", map[string]float64{}) // 0 would be a false all-clear
 
 	causeway("routes pause b-a")
-	causeway("routes add a-c --source a --target c --topics orders")
+	causeway("routes add c-a --source c --target a --topics audit")
 	// The target topic would have a name of more than 249 characters.
 	causeway("routes add halted --source a --target b --topics payments --rename {topic}" + strings.Repeat("x", 245))
-	d.await(t, "Routes", ".*", "name", map[string]float64{"a-b": 0, "halted": 1, "b-a": 2, "a-c": 4})
+	d.await(t, "Routes", ".*", "name", map[string]float64{"a-b": 0, "halted": 1, "b-a": 2, "c-a": 4})
 	d.await(t, "Routes that are not healthy", ".*", "", map[string]float64{"": 3})
 	d.await(t, "Halted topics", ".*", "topic", map[string]float64{"payments": 4})
-	d.await(t, "Oldest missing record", ".*", "", map[string]float64{"": -1}) // unknown
+	d.await(t, "Oldest missing record", ".*", "", map[string]float64{"": -1}) // unknown, because the source of c-a is down
 	for _, expr := range expressions(t) {
 		d.query(t, expr, ".*", "")
 	}
