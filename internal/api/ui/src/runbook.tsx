@@ -34,6 +34,7 @@ const eventAlerts: Record<string, string> = {
   pattern_matches_nothing: "CausewayDataAtRisk",
   acl_sync_failed: "CausewaySyncStale",
   group_sync_failed: "CausewayGroupSyncStale",
+  source_written_after_cutover: "CausewaySourceWrittenAfterCutover",
   worker_lost: "CausewayWorkerLost",
   lease_lost: "CausewaySuspended",
   spill_failed: "CausewaySpillFails",
