@@ -232,6 +232,9 @@ func TestJavaGroupProcessesEveryRecordOnceOverTwoRoundTrips(t *testing.T) {
 func TestJavaGroupProcessesEveryRecordOnceOverARoundTripWithZooKeeper(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
+	if !testkit.Long() {
+		t.Skip("runs only with CAUSEWAY_LONG=1; test/cutover makes this trip with in-memory clusters")
+	}
 	tr := newTrip(t, kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4))
 	cluster := fmt.Sprintf("coordination: {zookeeper: %q, cluster: %[2]s}\noffsets: {group: %[2]s}", kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
 	tr.startMember(t, cluster, "controller")
