@@ -78,7 +78,7 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		return plan(f.result)
 	})
 	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any { return failover.Readiness{RecoveryPointRecords: 1234} })
-	handle("GET /api/v1/promotions/orders/partitions/0/stranded", func(_ http.ResponseWriter, r *http.Request) any {
+	handle("POST /api/v1/promotions/orders/partitions/0/stranded", func(_ http.ResponseWriter, r *http.Request) any {
 		if r.URL.Query().Get("offset") == "" {
 			return failover.StrandedPage{Records: []failover.StrandedRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
 		}

@@ -209,14 +209,22 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 	s.start(t, "mirror", command{words: []string{"causeway", "standalone", "--config", "causeway.yaml"}})
 	s.awaitAPI(t, "/api/v1/groups/billing", `"exact_count":4`)
 
-	browser := exec.CommandContext(t.Context(), "node", "../ui/promote.mjs", "http://"+s.api, "orders", siteToken)
-	browser.Env, browser.Stderr = append(os.Environ(), "CHROMIUM="+chromium), t.Output()
-	saved, err := browser.Output()
-	require.NoError(t, err)
+	browse := func(script string) []byte {
+		browser := exec.CommandContext(t.Context(), "node", "../ui/"+script, "http://"+s.api, "orders", siteToken)
+		browser.Env, browser.Stderr = append(os.Environ(), "CHROMIUM="+chromium), t.Output()
+		saved, err := browser.Output()
+		require.NoError(t, err)
+		return saved
+	}
 	var report failover.Plan
-	require.NoError(t, json.Unmarshal(saved, &report))
+	require.NoError(t, json.Unmarshal(browse("promote.mjs"), &report))
 	require.Equal(t, failover.Done, report.State)
 	require.Equal(t, failover.Totals{Topics: 1, Partitions: 4, Groups: 1, ExactGroups: 1}, report.Totals)
 	s.awaitAPI(t, "/api/v1/topics/orders", `"promoted":4`)
 	s.awaitAPI(t, "/api/v1/topics/payments", `"mirroring":4`)
+
+	kafkatest.Load(t, []string{source}, kafkatest.LoadOptions{Topic: "orders", First: 200, Records: 6})
+	s.awaitAPI(t, "/api/v1/promotions", `"stranded":6`)
+	require.Equal(t, 6, strings.Count(string(browse("failback.mjs")), `"topic":"orders"`))
+	s.awaitAPI(t, "/api/v1/topics/orders?route=dca1-sjc1", `"mirroring":4`)
 }

@@ -1,5 +1,5 @@
 // The API types of promote, failover and failback, and the downloads of their reports.
-import { read } from "./api";
+import { post } from "./api";
 
 export type Kind = "promote" | "failover" | "failback";
 export type PlanState = "planned" | "running" | "done" | "timed_out" | "failed" | "canceled";
@@ -101,7 +101,7 @@ export async function saveStranded(of: Promotion): Promise<number> {
   for (const p of of.partitions.filter((p) => p.missing !== 0)) {
     const path = `promotions/${encodeURIComponent(p.topic)}/partitions/${p.partition}/stranded`;
     for (let query = ""; ; ) {
-      const page = await read<{ records: unknown[] | null; next: number; deleted: number }>(path + query, undefined, 60_000);
+      const page = await post<{ records: unknown[] | null; next: number; deleted: number }>(path + query, undefined);
       for (const record of page.records ?? []) lines.push(JSON.stringify(record) + "\n");
       deleted += page.deleted;
       if (page.next < 0) break;
