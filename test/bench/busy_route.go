@@ -14,7 +14,7 @@ import (
 // busyRoute measures whether other routes slow down a busy route in the same process.
 func (l *testEnv) busyRoute(ctx context.Context) (rep *report, err error) {
 	const quiet = "quiet"
-	records := l.records(2_000_000, 200_000)
+	records := l.records(4_000_000, 200_000) // many, so that the start of the other routes is a small part of a run
 	defer func() { err = errors.Join(err, l.source.clean(ctx, quiet), l.target.clean(ctx, quiet)) }()
 	var copies []string
 	for n := range manyRoutes {

@@ -121,6 +121,17 @@ func (s *isolation) spilled(t *testing.T, route string) float64 {
 	return bytes
 }
 
+// awaitSpill waits until the route's spill files have a fraction of the limit. A healthy route may briefly spill too.
+func (s *isolation) awaitSpill(t *testing.T, route string, fraction float64) {
+	t.Helper()
+	awaitNoError(t, func() error {
+		if bytes := s.spilled(t, route); bytes < fraction*isolationSpillBytes {
+			return fmt.Errorf("route %s has spilled only %.0f bytes", route, bytes)
+		}
+		return nil
+	})
+}
+
 func TestDeadTargetFullSpillAndWrongPasswordLeaveOtherRoutesRunning(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -130,14 +141,14 @@ func TestDeadTargetFullSpillAndWrongPasswordLeaveOtherRoutesRunning(t *testing.T
 	s.awaitCopy(t, "healthy")
 	s.awaitCopy(t, "later")
 	s.await(t, "/api/v1/events?route=dead", string(events.DiskFull))
-	s.await(t, "/api/v1/routes/denied", "authenticat")
-	require.Greater(t, s.spilled(t, "dead"), 0.6*isolationSpillBytes, "one route can use most of the limit")
+	s.await(t, "/api/v1/routes/denied", "SASL")
+	s.awaitSpill(t, "dead", 0.6) // one route can use most of the limit
 
 	s.links["later"].Refuse()
 	s.write(t, 25)
 	s.requireCopy(t, "healthy")
 	s.await(t, "/api/v1/events?route=later", string(events.DiskFull))
-	require.Greater(t, s.spilled(t, "later"), 0.05*isolationSpillBytes, "the second outage still finds space")
+	s.awaitSpill(t, "later", 0.05) // the second outage still finds space
 	require.LessOrEqual(t, s.spilled(t, "dead")+s.spilled(t, "later"), float64(isolationSpillBytes))
 
 	for _, route := range []string{"dead", "later"} {
@@ -153,8 +164,8 @@ func TestOtherRoutesContinueWhileTheCoordinatingClusterIsDown(t *testing.T) {
 	t.Parallel()
 	s := startIsolation(t, "healthy", "dead")
 	s.links["state"].Refuse()
-	s.links["dead"].Refuse()                                          // by default, the coordinating cluster is also a target
-	s.await(t, "/api/v1/status?route=healthy", `"state":"suspended"`) // the session has expired
+	s.links["dead"].Refuse()                                  // by default, the coordinating cluster is also a target
+	s.await(t, "/api/v1/status?route=healthy", `"no_leader"`) // the session has expired
 	s.write(t, 5)
 	s.requireCopy(t, "healthy")
 
