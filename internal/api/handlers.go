@@ -86,6 +86,9 @@ func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
 			out.Workers = len(slices.DeleteFunc(admin.Loads(), func(l controller.Load) bool { return !l.Live }))
 		}
 	}
+	if err := s.incompleteRoutes(); err != nil {
+		out.Route.Warnings = append(out.Route.Warnings, err.Error())
+	}
 	respond(w, http.StatusOK, s.withIdentity(out))
 }
 
@@ -215,7 +218,7 @@ func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
-	r := s.readiness()
+	r := s.readinessFor(req)
 	if !s.mayRead(req) {
 		r = Readiness{Ready: r.Ready, Halted: []string{}}
 	}

@@ -121,13 +121,39 @@ func (s *Server) serverFor(r *http.Request) *Server {
 	if _, pattern := s.mux.Handler(r); pattern != "" && r.URL.Path != "/readyz" && isNative(r) {
 		return nil
 	}
+	if s.unknownRoutesOfWait(r) != nil {
+		return nil
+	}
 	all := s.deps.Routes.Hosted()
 	hosted, _ := findRoute(all, selectedName(r, all))
 	return hosted.Server
 }
 
+// unknownRoutesOfWait returns an error if a request waits for the whole deployment, but this process may not know all
+// routes. The only known route must then not answer, because its success would stand for the unknown routes too.
+func (s *Server) unknownRoutesOfWait(r *http.Request) error {
+	q := r.URL.Query()
+	if r.URL.Path != "/api/v1/wait" || q.Get(RouteParameter) != "" || q.Get("topic") != "" || r.Header.Get(WorkerHeader) != "" {
+		return nil
+	}
+	return s.incompleteRoutes()
+}
+
+// incompleteRoutes returns an error if the process seems to have one route, but the deployment may have more. With any
+// other number of routes, clients read the list of routes, which reports the problem itself.
+func (s *Server) incompleteRoutes() error {
+	if err := s.deps.Routes.Problem(); err != nil && len(s.deps.Routes.Hosted()) == 1 {
+		return fmt.Errorf("the list of routes may be incomplete: %w", err)
+	}
+	return nil
+}
+
 // rejectUnselected responds to an authorized request for which serverFor found no running route.
 func (s *Server) rejectUnselected(w http.ResponseWriter, r *http.Request) {
+	if err := s.unknownRoutesOfWait(r); err != nil {
+		writeError(w, http.StatusServiceUnavailable, "unavailable", err.Error())
+		return
+	}
 	all := s.deps.Routes.Hosted()
 	name := selectedName(r, all)
 	if name == "" {
@@ -295,11 +321,7 @@ func (s *Server) readinessOfRoutes() Readiness {
 	out := Readiness{Halted: []string{}, NotReady: map[string]string{}}
 	for i := range all {
 		h := &all[i]
-		state, reason := h.stateWithoutServer()
-		one := Readiness{Reason: withReason("route is "+state, reason)}
-		if h.Server != nil {
-			one = h.Server.readiness()
-		}
+		one := h.readiness()
 		if !one.Ready {
 			out.NotReady[h.Name] = one.Reason
 			out.Reason = cmp.Or(out.Reason, h.Name+": "+one.Reason)
@@ -317,6 +339,29 @@ func (s *Server) readinessOfRoutes() Readiness {
 	}
 	out.Ready = len(out.NotReady) < len(all) || len(all) == 0 && problem == nil
 	return out
+}
+
+// readinessFor returns the readiness that a request asks for. The server of a process receives a request that names a
+// route only if that route is not running. The readiness of the other routes must not hide that.
+func (s *Server) readinessFor(r *http.Request) Readiness {
+	name := r.URL.Query().Get(RouteParameter)
+	if name == "" || s.deps.Mirror != nil {
+		return s.readiness()
+	}
+	all := s.deps.Routes.Hosted()
+	hosted, found := findRoute(all, name)
+	if !found {
+		return Readiness{Halted: []string{}, Reason: fmt.Sprintf("route %q is not known to this process; %s", name, routeNames(all))}
+	}
+	return hosted.readiness()
+}
+
+func (h *HostedRoute) readiness() Readiness {
+	if h.Server != nil {
+		return h.Server.readiness()
+	}
+	state, reason := h.stateWithoutServer()
+	return Readiness{Halted: []string{}, Reason: withReason("route is "+state, reason)}
 }
 
 // gather returns the metrics of the process and of its routes.

@@ -1,0 +1,73 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+type listedRoutes struct {
+	onlyRoute
+
+	hosted  []HostedRoute
+	problem error
+}
+
+func (f *listedRoutes) Hosted() []HostedRoute { return f.hosted }
+func (f *listedRoutes) Problem() error        { return f.problem }
+
+// newProcessHarness returns the server of a process that has one healthy route, which is called "good".
+func newProcessHarness(t *testing.T) (harness, *listedRoutes) {
+	t.Helper()
+	h, routes := newHarness(t), &listedRoutes{}
+	var err error
+	h.server, err = New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), Routes: routes})
+	require.NoError(t, err)
+	h.mirror.snapshot.Partitions = []Partition{{Topic: "orders", State: StateMirroring}}
+	good := HostedRoute{Server: h.server.ForRoute(Deps{
+		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(),
+		Identity: Identity{Route: route.Route{Name: "good"}},
+	})}
+	good.Name = "good"
+	routes.hosted = []HostedRoute{good}
+	return h, routes
+}
+
+func TestRouteThatIsNotRunningIsNotReady(t *testing.T) {
+	t.Parallel()
+	h, routes := newProcessHarness(t)
+	failed, starting := HostedRoute{Err: errors.New("unknown cluster")}, HostedRoute{}
+	failed.Name, starting.Name = "failed", "starting"
+	routes.hosted = append(routes.hosted, failed, starting)
+	for name, want := range map[string]int{
+		"": http.StatusOK, "good": http.StatusOK,
+		"failed": http.StatusServiceUnavailable, "starting": http.StatusServiceUnavailable, "typo": http.StatusServiceUnavailable,
+	} {
+		code, _, body := h.do(t, http.MethodGet, "/readyz?route="+name)
+		require.Equal(t, want, code, "%s: %s", name, body)
+	}
+}
+
+func TestOnlyKnownRouteDoesNotHideAnIncompleteListOfRoutes(t *testing.T) {
+	t.Parallel()
+	h, routes := newProcessHarness(t)
+	code, _, body := h.do(t, http.MethodGet, "/api/v1/wait")
+	require.Equal(t, http.StatusOK, code, body)
+
+	routes.problem = errors.New("the stored routes are unreadable")
+	for query, want := range map[string]int{"": http.StatusServiceUnavailable, "route=good": http.StatusOK, "topic=orders": http.StatusOK} {
+		code, _, body = h.do(t, http.MethodGet, "/api/v1/wait?"+query)
+		require.Equal(t, want, code, "%s: %s", query, body)
+	}
+	var status Status
+	_, _, body = h.do(t, http.MethodGet, "/api/v1/status")
+	require.NoError(t, json.Unmarshal([]byte(body), &status))
+	require.Len(t, status.Route.Warnings, 1)
+}
