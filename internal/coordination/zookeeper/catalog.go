@@ -62,13 +62,16 @@ func (c *Catalog) Read(ctx context.Context) ([]byte, error) {
 }
 
 // watch returns the callback for a watch in the given session. No watch fires when a session ends, so that is signaled
-// separately.
+// separately. watch returns nil if the session already has a watch, because each watch uses memory until it fires.
 func (c *Catalog) watch(s *helix.Session) zkconn.Notify {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.watched != s {
 		c.watched = s
 		c.watching.Go(func() { <-s.Done(); c.signal() })
+	}
+	if s.Watches(c.path) > 0 {
+		return nil
 	}
 	return func(zkconn.Event) { c.signal() }
 }
