@@ -48,44 +48,58 @@ func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result R
 	if err != nil {
 		return result, err
 	}
-	stored, err := routes.Stored(ctx, old.catalog)
-	if err != nil {
-		return result, fmt.Errorf("%s: %w", result.From, err)
-	}
-	specs := append(from.RouteSpecs(), slices.DeleteFunc(stored, func(r control.RouteSpec) bool { return from.HasRoute(r.Name) })...)
-	pairs, err := pairRoutes(from, to, specs)
+	pairs, err := old.pairRoutes(ctx, to)
 	if err != nil {
 		return result, err
 	}
 	m := &migration{old: old, result: &result, connect: sync.OnceValues(func() (*deployment, error) { return connect(ctx, to, log) })}
 	defer func() { err = errors.Join(err, m.close()) }()
-	err = m.run(ctx, pairs)
+	err = m.run(ctx, pairs, to)
 	return result, err
 }
 
 // pair holds the configuration of one route on both backends.
 type pair struct{ from, to *config.File }
 
-// pairRoutes checks every route before anything is written.
-func pairRoutes(from, to *config.File, specs []control.RouteSpec) ([]pair, error) {
-	pairs := make([]pair, len(specs))
-	for i := range specs {
-		spec := &specs[i]
-		if from.HasRoute(spec.Name) && !to.HasRoute(spec.Name) {
-			return nil, fmt.Errorf("route %s is missing from --to; a route keeps its state only under the same name", spec.Name)
+// pairRoutes checks every route before anything is written. It includes the removed routes, which continue from their
+// checkpoints if they are added again.
+func (d *deployment) pairRoutes(ctx context.Context, to *config.File) ([]pair, error) {
+	from := d.file
+	stored, err := routes.Stored(ctx, d.catalog)
+	var removed []control.RouteSpec
+	if err == nil {
+		removed, err = routes.Removed(ctx, d.catalog)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", location(from), err)
+	}
+	inFile := func(r control.RouteSpec) bool { return from.HasRoute(r.Name) }
+	active := append(from.RouteSpecs(), slices.DeleteFunc(stored, inFile)...)
+	var pairs []pair
+	for i, spec := range slices.Concat(active, slices.DeleteFunc(removed, inFile)) {
+		p, err := pairRoute(from, to, spec)
+		if err != nil && i >= len(active) { // for example, its cluster is no longer in the files
+			d.Log.Warn("the checkpoints of a removed route are not copied", "route", spec.Name, "error", err)
+			continue
 		}
-		var fromErr, toErr error
-		pairs[i].from, fromErr = from.ForRoute(spec)
-		pairs[i].to, toErr = to.ForRoute(spec)
-		err := errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "))
 		if err == nil {
-			err = requireNoSpill(pairs[i].from.Spill().Dir)
+			err = requireNoSpill(p.from.Spill().Dir)
 		}
 		if err != nil {
 			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
 		}
+		pairs = append(pairs, p)
 	}
 	return pairs, nil
+}
+
+func pairRoute(from, to *config.File, spec control.RouteSpec) (pair, error) {
+	if from.HasRoute(spec.Name) && !to.HasRoute(spec.Name) {
+		return pair{}, errors.New("the route is missing from --to; a route keeps its state only under the same name")
+	}
+	old, fromErr := from.ForRoute(&spec)
+	next, toErr := to.ForRoute(new(routes.ForBackend(spec, to)))
+	return pair{old, next}, errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "))
 }
 
 // migration copies routes. It connects to the new backend only when there is state to copy, because that creates the
@@ -104,20 +118,35 @@ func (m *migration) close() error {
 	return m.next.Close()
 }
 
-// run copies every route that has state, and then the routes that were added at run time.
-func (m *migration) run(ctx context.Context, pairs []pair) error {
-	for _, p := range pairs {
-		switch err := m.copyRoute(ctx, p); {
-		case err == nil:
-			m.result.Routes++
-		case !errors.Is(err, ErrNoState):
-			return config.PrefixEach(err, "route "+p.from.RouteName().Key()+": ")
-		}
+// run copies every route, and then the list of the routes that were added at run time. A route that has mirrored nothing
+// yet may still have a pause or topics. It is copied only after another route has shown that --from is correct.
+func (m *migration) run(ctx context.Context, pairs []pair, to *config.File) error {
+	unused, err := m.copyRoutes(ctx, pairs)
+	if err != nil {
+		return err
 	}
 	if m.result.Routes == 0 {
 		return fmt.Errorf("%s: %w", m.result.From, ErrNoState)
 	}
-	return routes.Copy(ctx, m.old.catalog, m.next.catalog)
+	if _, err = m.copyRoutes(ctx, unused); err != nil {
+		return err
+	}
+	return routes.Copy(ctx, m.old.catalog, m.next.catalog, to)
+}
+
+// copyRoutes returns the routes that it has skipped because of ErrNoState.
+func (m *migration) copyRoutes(ctx context.Context, pairs []pair) (skipped []pair, err error) {
+	for _, p := range pairs {
+		switch err := m.copyRoute(ctx, p); {
+		case err == nil:
+			m.result.Routes++
+		case errors.Is(err, ErrNoState):
+			skipped = append(skipped, p)
+		default:
+			return nil, config.PrefixEach(err, "route "+p.from.RouteName().Key()+": ")
+		}
+	}
+	return skipped, nil
 }
 
 func (m *migration) copyRoute(ctx context.Context, p pair) error {
@@ -127,7 +156,7 @@ func (m *migration) copyRoute(ctx context.Context, p pair) error {
 		}
 	}
 	return m.old.asLeader(ctx, p.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
-		all, err := old.export(ctx, oldCluster)
+		all, err := old.export(ctx, oldCluster, m.result.Routes > 0)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.result.From, err)
 		}
@@ -166,14 +195,14 @@ func (d *deployment) asLeader(ctx context.Context, f *config.File, do func(conte
 	return errors.Join(err, s.Close())
 }
 
-// export reads the state of the old side. Both the checkpoints and the coordination state must exist. Otherwise a typo
-// in coordination.cluster would lose the settings, and would hide a running mirror.
-func (s *side) export(ctx context.Context, c coordination.Cluster) (*state, error) {
+// export reads the state of the old side. Unless mayBeUnused is set, both the checkpoints and the coordination state must
+// exist. Otherwise a typo in coordination.cluster would lose the settings, and would hide a running mirror.
+func (s *side) export(ctx context.Context, c coordination.Cluster, mayBeUnused bool) (*state, error) {
 	all, err := s.read(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if len(all.checkpoints) == 0 || len(all.record.Topics)+len(all.topics) == 0 {
+	if !mayBeUnused && (len(all.checkpoints) == 0 || len(all.record.Topics)+len(all.topics) == 0) {
 		return nil, ErrNoState
 	}
 	if err = s.merge(&all.record, s.identity()); err != nil {

@@ -149,3 +149,84 @@ func TestUnsafeMigrationsAreRefused(t *testing.T) {
 		require.ErrorIs(t, err, ErrRunning)
 	}
 }
+
+// storeRoutes writes a catalog, and gives each of its routes the corresponding state.
+func storeRoutes(t *testing.T, f *config.File, key string, states map[*control.RouteSpec]*state) {
+	t.Helper()
+	var specs []*control.RouteSpec
+	for spec, all := range states {
+		specs = append(specs, spec)
+		one, err := f.ForRoute(spec)
+		require.NoError(t, err)
+		fill(t, one, all)
+	}
+	require.NoError(t, (&local.Catalog{Dir: f.Offsets.Dir}).Update(t.Context(), func([]byte) ([]byte, error) {
+		return json.Marshal(map[string]any{"v": 1, key: specs})
+	}))
+}
+
+func stateOf(t *testing.T, f *config.File, spec *control.RouteSpec) (got *state) {
+	t.Helper()
+	one, err := f.ForRoute(spec)
+	require.NoError(t, err)
+	require.NoError(t, asLeader(t.Context(), one, hclog.NewNullLogger(), func(ctx context.Context, s *side, c coordination.Cluster) error {
+		got, err = s.read(ctx, c)
+		return err
+	}))
+	return got
+}
+
+func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
+	t.Parallel()
+	from, to, paused := directory(t), directory(t), example(t)
+	spec := &control.RouteSpec{Name: "back", Source: "target", Target: "source"}
+	paused.checkpoints = nil
+	storeRoutes(t, from, "routes", map[*control.RouteSpec]*state{spec: paused})
+	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
+	require.ErrorIs(t, err, ErrNoState, "no route has checkpoints")
+
+	fill(t, from, example(t))
+	_, err = Run(t.Context(), from, to, hclog.NewNullLogger())
+	require.NoError(t, err)
+	got := stateOf(t, to, spec)
+	require.Equal(t, example(t).settings, got.settings)
+	require.Equal(t, example(t).topics, got.topics)
+}
+
+func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
+	t.Parallel()
+	from, to := directory(t), directory(t)
+	spec := &control.RouteSpec{Name: "back", Source: "target", Target: "source"}
+	fill(t, from, example(t))
+	storeRoutes(t, from, "removed", map[*control.RouteSpec]*state{spec: example(t)})
+	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
+	require.NoError(t, err)
+	require.Equal(t, example(t), stateOf(t, to, spec))
+
+	withoutCluster := directory(t)
+	withoutCluster.Route.Source.Name = "renamed"
+	_, err = Run(t.Context(), from, withoutCluster, hclog.NewNullLogger())
+	require.NoError(t, err, "a removed route must not prevent the migration")
+}
+
+// The manager stores its routes with uReplicator's offsets group.
+func TestRouteWithAnOffsetsGroupCanLeaveZooKeeper(t *testing.T) {
+	t.Parallel()
+	zookeeper, to := config.Default(), directory(t)
+	spec := control.RouteSpec{Name: "back", Source: "target", Target: "source", OffsetsGroup: "ureplicator-back"}
+	p, err := pairRoute(&zookeeper, to, spec)
+	require.NoError(t, err)
+	require.Equal(t, spec.OffsetsGroup, p.from.Group())
+
+	old, next := &local.Catalog{Dir: t.TempDir()}, &local.Catalog{Dir: to.Offsets.Dir}
+	require.NoError(t, old.Update(t.Context(), func([]byte) ([]byte, error) {
+		return json.Marshal(map[string]any{"v": 1, "routes": []any{spec}})
+	}))
+	for range 2 { // an interrupted migration is repeated
+		require.NoError(t, routes.Copy(t.Context(), old, next, to))
+	}
+	stored, err := routes.Stored(t.Context(), next)
+	require.NoError(t, err)
+	_, err = to.ForRoute(&stored[0])
+	require.NoError(t, err)
+}

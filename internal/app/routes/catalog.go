@@ -27,7 +27,7 @@ const (
 type catalog struct {
 	Version int                 `json:"v"`
 	Routes  []control.RouteSpec `json:"routes,omitempty"`
-	// Removed holds the name and the clusters of each removed route, because its checkpoints are kept.
+	// Removed holds the fields that locate and identify the state of each removed route, because that state is kept.
 	Removed []control.RouteSpec `json:"removed,omitempty"`
 }
 
@@ -47,12 +47,22 @@ func decodeCatalog(text []byte) (catalog, error) {
 
 // Stored returns the routes in a catalog.
 func Stored(ctx context.Context, from coordination.Catalog) ([]control.RouteSpec, error) {
+	c, err := readCatalog(ctx, from)
+	return c.Routes, err
+}
+
+// Removed returns the routes that were removed from a catalog. They have no topics, but may still have checkpoints.
+func Removed(ctx context.Context, from coordination.Catalog) ([]control.RouteSpec, error) {
+	c, err := readCatalog(ctx, from)
+	return c.Removed, err
+}
+
+func readCatalog(ctx context.Context, from coordination.Catalog) (catalog, error) {
 	text, err := from.Read(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read the stored routes: %w", err)
+		return catalog{}, fmt.Errorf("read the stored routes: %w", err)
 	}
-	c, err := decodeCatalog(text)
-	return c.Routes, err
+	return decodeCatalog(text)
 }
 
 func named(name string) func(control.RouteSpec) bool {
@@ -127,11 +137,8 @@ func (h *Host) Check(ctx context.Context, spec control.RouteSpec) error {
 	if h.cfg.Catalog == nil {
 		return control.ErrUnsupported
 	}
-	text, err := h.cfg.Catalog.Read(ctx)
-	if err != nil {
-		return fmt.Errorf("read the stored routes: %w", err)
-	}
-	c, err := decodeCatalog(text)
+	defer signal(h.reread) // this read is not applied, and may have consumed a notification
+	c, err := readCatalog(ctx, h.cfg.Catalog)
 	if err != nil {
 		return err
 	}
@@ -192,7 +199,9 @@ func (c *catalog) remove(name string, f *config.File) (control.RouteSpec, error)
 		return control.RouteSpec{}, &control.NotFoundError{What: "route", Name: name}
 	}
 	spec := c.Routes[i]
-	c.Routes, c.Removed = slices.Delete(c.Routes, i, i+1), append(c.Removed, control.RouteSpec{Name: name, Source: spec.Source, Target: spec.Target})
+	c.Routes, c.Removed = slices.Delete(c.Routes, i, i+1), append(c.Removed, control.RouteSpec{
+		Name: name, Source: spec.Source, Target: spec.Target, Rename: spec.Rename, Like: spec.Like, OffsetsGroup: spec.OffsetsGroup,
+	})
 	return spec, nil
 }
 
@@ -232,10 +241,27 @@ func (h *Host) change(ctx context.Context, name string, change func(*catalog, *c
 	return nil
 }
 
-// Copy copies a catalog to another backend. It fails if that backend already has other routes.
-func Copy(ctx context.Context, from, to coordination.Catalog) error {
-	text, err := from.Read(ctx)
-	if err != nil || text == nil {
+// ForBackend returns a stored route without the fields that the backend of f does not have.
+func ForBackend(spec control.RouteSpec, f *config.File) control.RouteSpec {
+	if f.Offsets.Store != config.StoreZooKeeper {
+		spec.OffsetsGroup = ""
+	}
+	return spec
+}
+
+// Copy copies a catalog to the backend of f. It fails if that backend already has other routes.
+func Copy(ctx context.Context, from, to coordination.Catalog, f *config.File) error {
+	c, err := readCatalog(ctx, from)
+	if err != nil || len(c.Routes)+len(c.Removed) == 0 {
+		return err
+	}
+	for _, specs := range [][]control.RouteSpec{c.Routes, c.Removed} {
+		for i := range specs {
+			specs[i] = ForBackend(specs[i], f)
+		}
+	}
+	text, err := json.Marshal(c)
+	if err != nil {
 		return err
 	}
 	return to.Update(ctx, func(old []byte) ([]byte, error) {
