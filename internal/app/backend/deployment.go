@@ -26,7 +26,7 @@ type Deployment struct {
 
 // Config describes the routes of a process.
 type Config struct {
-	routes.Config // Open sets Catalog, ElsewhereOnly and CheckCount
+	routes.Config // Open sets Catalog, OfOthers and CheckCount
 
 	Roles Roles
 	// Fixed means that the process has no catalog, because it is configured with uReplicator's options for one route.
@@ -59,7 +59,7 @@ func (d *Deployment) Open(ctx context.Context, cfg Config) error {
 		}
 	}
 	if d.Kafka != nil {
-		cfg.ElsewhereOnly = d.Kafka.differingRoutes
+		cfg.OfOthers = d.Kafka.node.RoutesOfOthers
 	}
 	if cfg.Roles.Worker || cfg.Roles.Standalone {
 		d.Resources, cfg.CheckCount = engine.NewResources(cfg.File), cfg.File.CheckMemory

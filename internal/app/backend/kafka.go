@@ -3,7 +3,6 @@ package backend
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -78,13 +77,15 @@ func stateOnTarget(f *config.File) bool {
 	return slices.ContainsFunc(f.RouteSpecs(), func(r control.RouteSpec) bool { return r.Target == name })
 }
 
-// setPatterns passes the topic patterns of the file's routes to the other processes, which compare them with their own.
+// setPatterns passes the names and topic patterns of the file's routes to the other processes, which compare them with
+// their own.
 func (k *Kafka) setPatterns(f *config.File) {
 	if !k.roles.Controller { // only the patterns of the leader select topics
 		return
 	}
-	var all []string
+	var names, all []string
 	for _, r := range f.RouteSpecs() {
+		names = append(names, r.Name)
 		for _, pattern := range r.Topics {
 			if r.Name != route.DefaultName {
 				pattern = r.Name + routeSeparator + pattern
@@ -92,6 +93,7 @@ func (k *Kafka) setPatterns(f *config.File) {
 			all = append(all, pattern)
 		}
 	}
+	k.node.SetRoutes(names)
 	k.node.SetTopics(all)
 }
 
@@ -111,9 +113,6 @@ func (k *Kafka) foreignPatterns() map[string][]string {
 	}
 	return byRoute
 }
-
-// differingRoutes returns the names of the routes for which another process has a pattern that this process lacks.
-func (k *Kafka) differingRoutes() []string { return slices.Sorted(maps.Keys(k.foreignPatterns())) }
 
 // KafkaRoute is one route's connection to the Kafka backend.
 type KafkaRoute struct {

@@ -40,8 +40,8 @@ type Config struct {
 	Catalog coordination.Catalog // if nil, routes cannot be added at run time
 	// Build composes a route, and calls Serve on p. The file f has only that route. Build must do no network I/O.
 	Build func(ctx context.Context, p *process.Route, f *config.File) (Instance, error)
-	// ElsewhereOnly returns the names of the routes that only the files of other processes have. It may be nil.
-	ElsewhereOnly func() []string
+	// OfOthers returns the names of the routes in the files of the other processes. It may be nil.
+	OfOthers func() []string
 	// CheckCount returns an error if the process cannot run that many routes. It may be nil.
 	CheckCount func(routes int) error
 }
@@ -390,13 +390,13 @@ func (h *Host) File() *config.File { return h.listed.Load().file }
 
 // Problem implements api.Routes.
 func (h *Host) Problem() error {
-	if err := h.listed.Load().catalogErr; err != nil || h.cfg.ElsewhereOnly == nil {
+	if err := h.listed.Load().catalogErr; err != nil || h.cfg.OfOthers == nil {
 		return err
 	}
 	isOwn := func(name string) bool {
 		return slices.ContainsFunc(h.Hosted(), func(r api.HostedRoute) bool { return r.Name == name })
 	}
-	if names := slices.DeleteFunc(h.cfg.ElsewhereOnly(), isOwn); len(names) > 0 {
+	if names := slices.DeleteFunc(h.cfg.OfOthers(), isOwn); len(names) > 0 {
 		return fmt.Errorf("the routes %q are in the configuration of other processes, but not in that of process %s; "+
 			"a route is mirrored only if the leader has it", names, h.process.ID())
 	}

@@ -32,7 +32,7 @@ const leaveTimeout = 2 * time.Second
 // ErrDuplicateID means that another live process of the deployment has the same ID and role.
 var ErrDuplicateID = errors.New("the process ID is already in use")
 
-// ErrOtherTopics means that the process has no topic pattern in common with a running process of the deployment.
+// ErrOtherTopics means that the process has no route or no topic pattern in common with a running process of the deployment.
 var ErrOtherTopics = errors.New("the deployment mirrors other topics")
 
 // Config describes one node.
@@ -68,6 +68,7 @@ type Node struct {
 	start    func() // starts run once
 	stop     func()
 	topics   atomic.Pointer[[]string]
+	routes   atomic.Pointer[[]string]
 	running  sync.WaitGroup
 	memberID string // assigned by the group coordinator; used only by the goroutine of run
 
@@ -97,6 +98,7 @@ func NewNode(ctx context.Context, cfg Config, state *statelog.Log, log hclog.Log
 		status: &status{roster: &roster{}, expired: true}, changed: make(chan struct{}),
 	}
 	n.SetTopics(nil)
+	n.SetRoutes(nil)
 	n.start = sync.OnceFunc(func() { n.running.Go(func() { n.run(ctx) }) })
 	return n, nil
 }
@@ -108,6 +110,15 @@ func (n *Node) Join() { n.start() }
 // SetTopics sets the node's topic patterns. A change starts a rebalance, which passes them to the other nodes.
 func (n *Node) SetTopics(patterns []string) {
 	n.topics.Store(new(slices.Sorted(slices.Values(patterns))))
+}
+
+// SetRoutes is like SetTopics, for the names of the routes in the node's configuration.
+func (n *Node) SetRoutes(names []string) { n.routes.Store(new(slices.Sorted(slices.Values(names)))) }
+
+// RoutesOfOthers returns the sorted names of the routes in the configuration of the other nodes.
+func (n *Node) RoutesOfOthers() []string {
+	s, _ := n.snapshot()
+	return s.roster.routesExcept(n.session)
 }
 
 // IgnoredPatterns returns the topic patterns that other nodes have and this node lacks. They select no topics while this
@@ -237,7 +248,7 @@ func (n *Node) rebalance(ctx context.Context) (int32, error) {
 func (n *Node) participant() participant {
 	s, _ := n.snapshot()
 	return participant{
-		ID: n.cfg.ID, Session: n.session, Address: n.cfg.Address, Host: n.cfg.Host, Topics: *n.topics.Load(),
+		ID: n.cfg.ID, Session: n.session, Address: n.cfg.Address, Host: n.cfg.Host, Topics: *n.topics.Load(), Routes: *n.routes.Load(),
 		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Known: s.roster.has(n.session),
 		Admitted: !s.expired, Leading: n.leads(s),
 	}
@@ -302,7 +313,7 @@ func (n *Node) heartbeat(ctx context.Context, generation int32, expiry *time.Tim
 		expiry.Reset(n.cfg.SessionTimeout - time.Since(sent))
 		n.update(func(s *status) { s.expired, s.problem = false, nil })
 		s, _ := n.snapshot()
-		if self, _ := s.roster.find(n.session); !slices.Equal(self.Topics, *n.topics.Load()) {
+		if self, _ := s.roster.find(n.session); !slices.Equal(self.Topics, *n.topics.Load()) || !slices.Equal(self.Routes, *n.routes.Load()) {
 			return kerr.RebalanceInProgress // a JoinGroup request with new metadata starts the rebalance
 		}
 	}

@@ -15,6 +15,7 @@ type participant struct {
 	Address string   `json:"address,omitempty"`
 	Host    string   `json:"host,omitempty"`
 	Topics  []string `json:"topics,omitempty"` // the sorted include patterns of a candidate
+	Routes  []string `json:"routes,omitempty"` // the sorted names of the routes in a candidate's configuration
 	// Worker and Candidate are the node's roles. A worker and a controller may have the same ID.
 	Worker    bool `json:"worker,omitempty"`
 	Candidate bool `json:"candidate,omitempty"`
@@ -73,13 +74,35 @@ func (r *roster) refusal(p participant) error {
 		}
 	}
 	leader, _ := r.find(r.Leader)
-	common := slices.ContainsFunc(p.Topics, func(pattern string) bool { return slices.Contains(leader.Topics, pattern) })
-	if p.Known || common || len(p.Topics) == 0 || len(leader.Topics) == 0 {
+	switch {
+	case p.Known:
+		return nil
+	case disjoint(p.Routes, leader.Routes):
+		return fmt.Errorf("%w: the routes are %q in this process, but %q in process %s; start a separate deployment with "+
+			"another coordination.name (--name), or keep one common route while you replace the processes",
+			ErrOtherTopics, p.Routes, leader.Routes, leader.ID)
+	case !disjoint(p.Topics, leader.Topics):
 		return nil
 	}
 	return fmt.Errorf("%w: route.topics.include (--topics) is %q in this process, but %q in process %s; start a separate "+
 		"deployment with another coordination.name (--name), or keep one common pattern while you replace the processes",
 		ErrOtherTopics, p.Topics, leader.Topics, leader.ID)
+}
+
+// disjoint reports whether both lists have elements, but none in common.
+func disjoint(a, b []string) bool {
+	return len(a) > 0 && len(b) > 0 && !slices.ContainsFunc(a, func(element string) bool { return slices.Contains(b, element) })
+}
+
+// routesExcept returns the sorted names of the routes of the other nodes.
+func (r *roster) routesExcept(session string) (names []string) {
+	for _, p := range r.Nodes {
+		if p.Session != session {
+			names = append(names, p.Routes...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // patternsExcept returns the sorted topic patterns of the other nodes that are not in own.

@@ -30,6 +30,7 @@ func TestNewProcessCannotEvictAProcessWhoseSessionHasExpired(t *testing.T) {
 	n := &Node{cfg: Config{ID: "z", Candidate: true}, session: "z"}
 	n.status = &status{roster: &roster{Leader: "z", Nodes: []participant{{Session: "z"}}}, expired: true}
 	n.SetTopics([]string{"orders"})
+	n.SetRoutes(nil)
 	running, started := n.participant(), participant{ID: "a", Session: "a", Candidate: true, Topics: []string{"users"}}
 	require.Equal(t, roster{Leader: "z", Nodes: []participant{running}}, newRoster([]participant{started, running}))
 
@@ -37,4 +38,16 @@ func TestNewProcessCannotEvictAProcessWhoseSessionHasExpired(t *testing.T) {
 	require.Equal(t, []participant{started, running}, newRoster([]participant{started, running}).Nodes)
 	started.ID = running.ID
 	require.Equal(t, []participant{started}, newRoster([]participant{started, running}).Nodes)
+}
+
+func TestRoutesWithoutPatternsAreComparedByName(t *testing.T) {
+	t.Parallel()
+	node := func(id string, routes ...string) participant {
+		return participant{ID: id, Session: id, Candidate: true, Routes: routes}
+	}
+	leader, extended, empty, other := node("a", "east"), node("b", "east", "west"), node("c"), node("d", "north")
+	r := newRoster([]participant{leader, extended, empty, other})
+	require.Equal(t, []participant{leader, extended, empty}, r.Nodes)
+	require.ErrorIs(t, r.refusal(other), ErrOtherTopics)
+	require.Equal(t, []string{"east", "west"}, r.routesExcept("a"))
 }
