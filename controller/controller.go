@@ -33,6 +33,9 @@ type Deps struct {
 	Jobs           []Job
 	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
 	IgnoredPatterns func() []string
+	// TakenTopics returns, by source topic, another route that was given the topic by hand and copies it to the same
+	// target topic. It may be nil.
+	TakenTopics func(ctx context.Context) map[string]string
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.

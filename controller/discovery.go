@@ -177,7 +177,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
 		}
 	}
-	if found, err = t.withoutPromoted(ctx, found, report); err == nil {
+	if found, err = t.withoutPromoted(ctx, t.withoutTaken(ctx, found, report), report); err == nil {
 		err = t.saveFirstDiscovery(ctx, s, source, found)
 	}
 	if err == nil && len(found) > 0 {

@@ -61,6 +61,9 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if err := t.rejectPromoted(ctx, name); err != nil {
 		return err
 	}
+	if err := t.rejectTaken(ctx, name); err != nil {
+		return err
+	}
 	if t.cluster.State().Excluded[name] {
 		if err := t.cluster.Exclude(ctx, false, name); err != nil {
 			return err

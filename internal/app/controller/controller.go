@@ -52,6 +52,7 @@ type Backend interface {
 type Controller struct {
 	*controller.Controller
 
+	scope       *process.Route
 	coordinator coordination.Coordinator
 	peers       *http.Transport // for requests to the APIs of workers and other controllers
 	workers     *workerPool
@@ -71,7 +72,7 @@ func New(p *process.Route, f *config.File, deps Deps) (*Controller, error) {
 }
 
 func newController(p *process.Route, s *settings, deps Deps) (*Controller, error) {
-	c := &Controller{coordinator: deps.Coordinator, peers: api.NewNamedPeerTransport(s.server.TLS.CAFile, s.server.TLS.PeerName)}
+	c := &Controller{scope: p, coordinator: deps.Coordinator, peers: api.NewNamedPeerTransport(s.server.TLS.CAFile, s.server.TLS.PeerName)}
 	p.OnClose(func() error { c.peers.CloseIdleConnections(); return nil })
 	cfg := s.controller
 	cfg.ResetError = deps.ResetError
@@ -87,7 +88,7 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 	inputs := controller.Deps{
 		Log: p.Log.Named("controller"), Registerer: p.Registry, Route: s.route, ID: p.ID(), Events: p.Events,
 		Coordinator: deps.Coordinator, Checkpoints: c.workers.withAcked(deps.Checkpoints), Workload: c.workers, Liveness: c.workers,
-		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool,
+		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool, TakenTopics: manualTopicsOfOthers(p, deps.Routes),
 	}
 	connect := func(at endpoint, role string) controller.Kafka {
 		if !at.known() {
