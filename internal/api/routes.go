@@ -130,7 +130,7 @@ func (s *Server) serverFor(r *http.Request) *Server {
 }
 
 // unknownRoutesOfWait returns an error if a request waits for the whole deployment, but this process may not know all
-// routes. The only known route must then not answer, because its success would stand for the unknown routes too.
+// routes. The only known route must then not respond, because its success would stand for the unknown routes too.
 func (s *Server) unknownRoutesOfWait(r *http.Request) error {
 	q := r.URL.Query()
 	if r.URL.Path != "/api/v1/wait" || q.Get(RouteParameter) != "" || q.Get("topic") != "" || r.Header.Get(WorkerHeader) != "" {
