@@ -150,6 +150,11 @@ func (s *Server) incompleteRoutes() error {
 
 // rejectUnselected responds to an authorized request for which serverFor found no running route.
 func (s *Server) rejectUnselected(w http.ResponseWriter, r *http.Request) {
+	if s.unknownRoutesOfWait(r) != nil { // the process may have only just started
+		ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
+		defer cancel()
+		_ = s.deps.Routes.Refresh(ctx) // the problem remains after an error
+	}
 	if err := s.unknownRoutesOfWait(r); err != nil {
 		writeError(w, http.StatusServiceUnavailable, "unavailable", err.Error())
 		return

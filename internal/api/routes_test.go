@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -18,10 +20,13 @@ type listedRoutes struct {
 
 	hosted  []HostedRoute
 	problem error
+	unread  error // a problem that Refresh solves
 }
 
 func (f *listedRoutes) Hosted() []HostedRoute { return f.hosted }
-func (f *listedRoutes) Problem() error        { return f.problem }
+func (f *listedRoutes) Problem() error        { return cmp.Or(f.problem, f.unread) }
+
+func (f *listedRoutes) Refresh(context.Context) error { f.unread = nil; return nil }
 
 // newProcessHarness returns the server of a process that has one healthy route, which is called "good".
 func newProcessHarness(t *testing.T) (harness, *listedRoutes) {
@@ -58,6 +63,7 @@ func TestRouteThatIsNotRunningIsNotReady(t *testing.T) {
 func TestOnlyKnownRouteDoesNotHideAnIncompleteListOfRoutes(t *testing.T) {
 	t.Parallel()
 	h, routes := newProcessHarness(t)
+	routes.unread = errors.New("the stored routes have not been read yet")
 	code, _, body := h.do(t, http.MethodGet, "/api/v1/wait")
 	require.Equal(t, http.StatusOK, code, body)
 
