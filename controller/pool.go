@@ -87,8 +87,8 @@ func (p *Pool) plan(t *Term, parts []assign.Partition, decide func(others [][]as
 	return plan
 }
 
-// written ends the time in which the other routes see the route's plan instead of its stored assignment. It must be
-// called after a failed write too.
+// written makes the other routes see the route's stored assignment again, instead of its plan. It must be called after
+// a failed write too.
 func (p *Pool) written(t *Term) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -114,7 +114,8 @@ func (s *share) partitions() []assign.Partition {
 	for i := range s.parts {
 		// During an outage, a route keeps the load that was measured before. Its growing lag must not count, because
 		// the route cannot catch up yet, and would push the other routes off its workers.
-		if s.parts[i].Held = outage || !state.MovesAllowed(); outage {
+		s.parts[i].Held = outage || !state.MovesAllowed()
+		if outage {
 			s.parts[i].Lag = 0
 		}
 	}

@@ -260,7 +260,8 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 		if !immediate && t.schedule.delayed(id, now) && !owners()[id] {
 			continue
 		}
-		if w.Draining = w.Draining || draining[id]; w.Usable() {
+		w.Draining = w.Draining || draining[id]
+		if w.Usable() {
 			usable++
 		}
 		_, quiet := silent[id]

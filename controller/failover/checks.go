@@ -12,17 +12,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// effect is what a finding does to a plan.
+// effect is the severity of a finding. The constants are in ascending order.
 type effect int8
 
 const (
-	warns   effect = iota
-	waits          // the plan waits until the finding is gone
-	refuses        // the plan does not start; a running plan waits
-	fails          // the plan does not start; a running plan ends
+	warns   effect = iota // the plan reports a warning and continues
+	waits                 // the plan waits until the finding is gone
+	refuses               // the plan does not start; a running plan waits
+	fails                 // the plan does not start; a running plan ends
 )
 
-// rule is a kind of finding.
+// rule is a kind of finding. Its message has the form "problem: examples; advice".
 type rule struct {
 	code            Code
 	effect          effect
@@ -50,7 +50,8 @@ func (f *findings) add(r rule, subject, detail string) {
 	}
 	example := cmp.Or(subject, detail)
 	if subject != "" {
-		if f.subjects[r] = append(f.subjects[r], subject); detail != "" {
+		f.subjects[r] = append(f.subjects[r], subject)
+		if detail != "" {
 			example += " (" + detail + ")"
 		}
 	}
@@ -59,7 +60,8 @@ func (f *findings) add(r rule, subject, detail string) {
 	}
 }
 
-// list returns the findings whose effect is between two effects. With force, forceable findings only warn.
+// list returns the findings whose effect is in the range from lowest to highest, inclusive. With force, a forceable
+// finding has the effect warns.
 func (f *findings) list(lowest, highest effect, force bool) []Finding {
 	all := []Finding{}
 	for _, r := range f.rules {
@@ -176,7 +178,7 @@ func logChange(o *observation, p route.Partition) (rule, string) {
 	return rule{}, ""
 }
 
-// checkStandby warns about the partitions of which the target has less than the lag suggests.
+// checkStandby warns about the partitions for which the target may lack more records than the lag shows.
 func (f *findings) checkStandby(o *observation) {
 	for _, p := range o.parts {
 		_, started := o.started(p)
@@ -196,7 +198,7 @@ func (f *findings) checkStandby(o *observation) {
 	}
 }
 
-// checkFailover checks that the source is lost and that the target is not.
+// checkFailover checks that the source is unreachable and that the target is reachable.
 func checkFailover(o *observation) *findings {
 	f := &findings{}
 	if o.source.err == nil {
@@ -238,7 +240,8 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 		} else if !seen {
 			a.since = now
 		}
-		if a.ends[p] = log.End; now.Sub(a.grew[p]) < quiet {
+		a.ends[p] = log.End
+		if now.Sub(a.grew[p]) < quiet {
 			f.add(rule{SourceStillWritten, waits, forceable, "producers are still writing to the source", "stop them first"}, p.String(), "")
 		}
 		if log.LastStable < log.End {

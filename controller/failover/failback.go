@@ -84,13 +84,14 @@ func (t *term) checkReverse(ctx context.Context, f *findings, p *storedPlan) err
 			return fmt.Errorf("read the checkpoints of route %s: %w", p.ReverseRoute, err)
 		}
 		if len(stored) > 0 {
-			f.add(rule{RouteConflict, fails, false, "route " + p.ReverseRoute + " mirrors the topics already", "only the applications have to move"}, name, "")
+			f.add(rule{RouteConflict, fails, false, "route " + p.ReverseRoute + " mirrors the topics already", "no failback is needed, so move only the applications"}, name, "")
 		}
 	}
 	return nil
 }
 
-// observePromoted observes the topics of a failback. The returned records have the source's current log end offsets.
+// observePromoted observes the topics of a failback. The returned promotions have the source's current log end
+// offsets.
 func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation, map[string]*promotion, error) {
 	o, err := t.observe(ctx, p.Mapping, true)
 	if err != nil {
@@ -114,7 +115,8 @@ func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation
 	return o, promoted, nil
 }
 
-// confirm finds the source offsets of the unconfirmed records of promoted topics, as far as the source is reachable.
+// confirm finds and stores the source offsets of the records in cutover.Unconfirmed. It skips the partitions that are
+// unreachable on the source.
 func (t *term) confirm(ctx context.Context, topics []string, source *logs) error {
 	for _, name := range topics {
 		old := t.state.Load().promoted[name]
@@ -272,7 +274,7 @@ func (r *run) findTails(ctx context.Context, parts []Partition) (map[string]row,
 }
 
 // seed replaces checkpoints of this route. They get a new producer ID, because the target may still have the producer
-// state from an earlier time in which this route mirrored the topics.
+// state from the last time that this route mirrored the topics.
 func (t *term) seed(ctx context.Context, seeds []offsets.Checkpoint) error {
 	id := int64(-1)
 	if !t.cfg.AtLeastOnce {

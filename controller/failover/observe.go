@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// observation is everything that is known about some topics at one time.
+// observation is a snapshot of some topics: their status on the workers, their checkpoints, and their log offsets.
 type observation struct {
 	topics         map[string]Topic
 	parts          []route.Partition // sorted
@@ -102,7 +102,7 @@ func (o *observation) cutover(p route.Partition) cutover {
 	return out
 }
 
-// promotions returns the records that the observed topics would get if they were promoted now.
+// promotions returns the rows that would be stored if the observed topics were promoted now.
 func (o *observation) promotions(plan *Plan) map[string]*promotion {
 	all := make(map[string]*promotion, len(o.topics))
 	for name, topic := range o.topics {

@@ -201,7 +201,7 @@ type Promotion struct {
 	// Partitions is sorted. SourceEnd and Missing describe the stranded tail, as last measured.
 	Partitions []Partition `json:"partitions"`
 
-	written int64 // see watched
+	written int64 // see watched.written
 }
 
 // Readiness describes what a failover would leave behind if the source were lost now.

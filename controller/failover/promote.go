@@ -80,8 +80,8 @@ func (r *run) checkDrained(ctx context.Context, p *storedPlan) (*observation, *f
 	return o, f, err
 }
 
-// flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. At the
-// deadline it gives up on these records, because a failover must not fail.
+// flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. After the
+// deadline, unacknowledged records cause only a warning, because a failover must not fail.
 func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
 	status, err := r.deps.Mirror.Status(ctx)
 	if err != nil {
@@ -125,7 +125,8 @@ func (r *run) syncGroups(ctx context.Context, p *storedPlan) (f *findings, err e
 	if err != nil {
 		return f, err
 	}
-	if f.checkGroups(status, o, p.Kind); len(f.list(waits, fails, p.Force)) > 0 {
+	f.checkGroups(status, o, p.Kind)
+	if len(f.list(waits, fails, p.Force)) > 0 {
 		return f, nil
 	}
 	groups := groupsOf(status, p.Mapping, p.Kind == Promote)
@@ -135,10 +136,11 @@ func (r *run) syncGroups(ctx context.Context, p *storedPlan) (f *findings, err e
 	return f, err
 }
 
-// stop stores the records of the topics before it stops them, so that a stopped topic cannot be added again.
+// stop marks the topics as promoted before it stops them, so that a stopped topic cannot be added again.
 func (r *run) stop(ctx context.Context, p *storedPlan) (*findings, error) {
 	promoted, topics := r.state.Load().promoted, maps.Clone(p.Mapping)
-	if maps.DeleteFunc(topics, func(name string, _ Topic) bool { return promoted[name] != nil }); len(topics) > 0 {
+	maps.DeleteFunc(topics, func(name string, _ Topic) bool { return promoted[name] != nil })
+	if len(topics) > 0 {
 		o, err := r.observe(ctx, topics, false) // the last chance to get the source's log end offsets from the workers
 		if err != nil {
 			return nil, err
@@ -198,8 +200,8 @@ func (r *run) record(ctx context.Context, p *storedPlan) (*findings, error) {
 	return f, err
 }
 
-// findCopies moves the target offset of a cutover past the mirrored records that follow the checkpoint. A worker that
-// crashed has left them, and no later worker could compare them with the source.
+// findCopies moves the target offset of a cutover past the mirrored records that follow the checkpoint. A worker
+// wrote those records and then crashed, and no later worker could compare them with the source.
 func (r *run) findCopies(ctx context.Context, o *observation, p route.Partition, c *cutover) error {
 	at, started := o.started(p)
 	target := o.targetOf(p)
@@ -219,16 +221,18 @@ func (r *run) findCopies(ctx context.Context, o *observation, p route.Partition,
 	if err != nil {
 		return fmt.Errorf("read target partition %s: %w", target, err)
 	}
-	if c.Target = end; at.TargetOffset >= 0 {
+	c.Target = end
+	if at.TargetOffset >= 0 {
 		c.Unconfirmed = int64(end - at.TargetOffset)
 	}
 	return nil
 }
 
-// releaseAttempts limits the attempts of release. Its error may concern another topic, and may be permanent.
+// releaseAttempts limits the attempts of the release step, because its error may be permanent and may concern a topic
+// outside the plan.
 const releaseAttempts = 5
 
-// release applies what config sync and ACL sync have withheld, and announces the promotion.
+// release applies the topic configs and ACLs that were withheld, and emits a topic_promoted event for each topic.
 func (r *run) release(ctx context.Context, p *storedPlan) (*findings, error) {
 	f := &findings{}
 	if r.deps.Configs != nil {
@@ -236,7 +240,7 @@ func (r *run) release(ctx context.Context, p *storedPlan) (*findings, error) {
 		for _, name := range p.Topics {
 			topics = append(topics, metasync.Topic{Source: name, Target: p.Mapping[name].Target, Partitions: p.Mapping[name].Partitions})
 		}
-		// The last attempt does without the source, which may have been lost since the plan started.
+		// The last attempt does not read the source, which may have been lost since the plan started.
 		last := r.attempts >= releaseAttempts-1
 		unapplied := rule{ConfigDiffers, warns, false, "topic configs or ACLs were not applied on the target", "apply them manually"}
 		blocked, err := r.deps.Configs.Release(ctx, topics, p.WithSource && !last)

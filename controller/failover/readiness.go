@@ -92,13 +92,15 @@ func assess(o *observation, status *groupsync.Status, plan *metasync.Plan, unmir
 		}
 	}
 	r.Totals.setPartitions(parts)
-	if r.RecoveryPointRecords = r.Totals.Missing; r.Totals.UnknownPartitions > 0 || !r.SourceReachable && len(parts) > 0 {
+	r.RecoveryPointRecords = r.Totals.Missing
+	if r.Totals.UnknownPartitions > 0 || !r.SourceReachable && len(parts) > 0 {
 		r.RecoveryPointRecords = -1
 	}
 	groups := groupsOf(status, o.topics, r.SourceReachable)
 	r.Totals.setGroups(groups)
 	for _, g := range groups {
-		if g.Partitions = nil; g.State != string(groupsync.Exact) {
+		g.Partitions = nil
+		if g.State != string(groupsync.Exact) {
 			r.Groups = append(r.Groups, g)
 		}
 	}
@@ -108,7 +110,8 @@ func assess(o *observation, status *groupsync.Status, plan *metasync.Plan, unmir
 	return r
 }
 
-// checkConfigs lists the differences in topic configs and ACLs. A difference is a problem if nothing will remove it.
+// checkConfigs lists the differences in topic configs and ACLs. A difference is a problem unless a sync round or
+// the cutover will remove it.
 func (f *findings) checkConfigs(plan *metasync.Plan, o *observation) []Difference {
 	for _, state := range []metasync.State{plan.Configs, plan.ACLs} {
 		if state.Enabled && state.Error != "" && o.source.err == nil {

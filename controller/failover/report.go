@@ -23,9 +23,10 @@ func partitionsOf(promoted map[string]*promotion) []Partition {
 	return all
 }
 
-// withEnd sets the log end offset of the source, and the number that follows from it.
+// withEnd sets SourceEnd and Missing from the log end offset of the source, which is negative if it is unknown.
 func (p Partition) withEnd(end route.Offset) Partition {
-	if p.SourceEnd, p.Missing = route.NoOffset, -1; end >= 0 {
+	p.SourceEnd, p.Missing = route.NoOffset, -1
+	if end >= 0 {
 		p.SourceEnd = max(end, p.SourceOffset)
 		p.Missing = int64(p.SourceEnd - p.SourceOffset)
 	}
@@ -35,7 +36,8 @@ func (p Partition) withEnd(end route.Offset) Partition {
 func (t *Totals) setPartitions(parts []Partition) {
 	t.Partitions, t.Missing, t.UnknownPartitions = len(parts), 0, 0
 	for i := range parts {
-		if t.Missing += max(0, parts[i].Missing); parts[i].Missing < 0 {
+		t.Missing += max(0, parts[i].Missing)
+		if parts[i].Missing < 0 {
 			t.UnknownPartitions++
 		}
 	}

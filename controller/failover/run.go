@@ -13,7 +13,8 @@ import (
 // step is the definition of a step. Stored plans refer to the steps by position, so the lists must not change.
 type step struct {
 	name, description string
-	// commits is true from the first step on that changes what is mirrored. Before it, the plan can still end early.
+	// commits is true for the first step that changes which topics are mirrored, and for all later steps. Only the
+	// earlier steps can time out, fail or be canceled.
 	commits bool
 	// do makes one attempt. The step is done if the attempt has no error and no findings other than warnings. Only then
 	// are its changes to p stored.
@@ -178,7 +179,7 @@ func (r *run) replace(ctx context.Context, old, next *storedPlan) error {
 	})
 }
 
-// show is like replace, for progress that need not be stored.
+// show updates the progress of a plan in memory only, unless the plan has been canceled in the meantime.
 func (r *run) show(old, next *storedPlan) {
 	r.writing.Lock()
 	defer r.writing.Unlock()

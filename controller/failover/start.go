@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// RefusedError means that a cutover was not started or changed.
+// RefusedError means that a request to start or cancel a cutover, or to read a stranded tail, was rejected.
 type RefusedError struct {
 	Blockers []Finding // at least one
 }
@@ -111,12 +111,12 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 	return d.submit(ctx)
 }
 
-// draft is a plan that has not been stored.
+// draft is a plan that is being checked and has not been stored yet.
 type draft struct {
 	*term
 
 	req      Request
-	now      *state
+	now      *state // the stored state when the topics were selected
 	plan     storedPlan
 	finished map[string]*promotion // the selected topics for which the cutover is done
 	notes    findings              // the findings about the request, which no step repeats
@@ -153,7 +153,7 @@ func (d *draft) selectTopics(ctx context.Context) error {
 			continue
 		case promoted != nil && (d.req.Kind != Failback || promoted.ReverseRoute != ""):
 			d.finished[name] = promoted
-			d.notes.add(rule{AlreadyDone, warns, false, "topics are left out, because this cutover is done for them", ""}, name, "")
+			d.notes.add(rule{AlreadyDone, warns, false, "topics are skipped, because this cutover is already done for them", ""}, name, "")
 			continue
 		case promoted != nil:
 			topic = Topic{Target: promoted.Target, Partitions: int32(len(promoted.Partitions))}
@@ -195,7 +195,7 @@ func (d *draft) coveredBy(running *storedPlan) bool {
 }
 
 // earlierReport returns the report of the plan that has done the cutover. If several plans have done it, or if the plan
-// was deleted, the report is built from the records of the topics.
+// was deleted, the report is built from the stored promotions.
 func (d *draft) earlierReport(ctx context.Context) (Plan, error) {
 	ids := map[string]bool{}
 	for _, one := range d.finished {

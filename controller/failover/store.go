@@ -57,7 +57,7 @@ func (p *storedPlan) clone() *storedPlan {
 	return &next
 }
 
-// promotion is the durable record of a promoted topic.
+// promotion is the stored state of a promoted topic.
 type promotion struct {
 	Target       string        `json:"target"`
 	Kind         Kind          `json:"kind"`
@@ -143,7 +143,7 @@ func (t *term) load(ctx context.Context) error {
 	return err
 }
 
-// update stores the rows that change returns for the current state.
+// update calls change with the current state, and stores the rows that the function returns.
 func (t *term) update(ctx context.Context, change func(s *state) (map[string]row, error)) error {
 	t.writing.Lock()
 	defer t.writing.Unlock()

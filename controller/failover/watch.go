@@ -50,8 +50,8 @@ func (m *Manager) AllPromoted() bool {
 	return t != nil && t.watch.allPromoted.Load()
 }
 
-// checkOldSource looks for a second writer. After a failback, the reverse route writes to the old source, and that
-// route detects other producers itself.
+// checkOldSource reports producers that still write to the source of a promoted topic. It skips the topics that were
+// failed back, because the reverse route writes to them and detects other producers itself.
 func (t *term) checkOldSource(ctx context.Context) {
 	if len(t.state.Load().promoted) > 0 {
 		mirrored, err := t.deps.Mirror.Topics(ctx)

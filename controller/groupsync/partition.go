@@ -22,7 +22,7 @@ type sourcePartition struct {
 	checkpoint offsets.Checkpoint
 	unmapped   []offsets.Span // of the checkpoint
 	topicID    string         // digest of the checkpoint's source topic ID
-	// failedBack is true if the opposite route has stopped syncing the topic, so an offset cannot travel in a circle.
+	// failedBack is true if the opposite route has stopped syncing the topic, so a synced offset cannot be synced back.
 	failedBack bool
 	stranded   Tail
 	// obstacle is why no offset of the partition can be translated. Its state is empty if there is no such reason.

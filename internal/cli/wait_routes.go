@@ -45,7 +45,8 @@ func (w *waitCommand) waitForAll(ctx context.Context, c *client.Client, deadline
 		waits.Go(func() error {
 			name := routes[i].Name
 			result, err := w.waitFor(ctx, c.ForRoute(name), deadline)
-			if results[i] = (routeWait{name, result}); err != nil {
+			results[i] = routeWait{name, result}
+			if err != nil {
 				errs[i] = fmt.Errorf("route %s: %w", name, err)
 			}
 			return nil

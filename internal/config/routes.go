@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// NamedRoute is one entry of the list routes.
+// NamedRoute is one entry of the YAML list `routes`.
 type NamedRoute struct {
 	// The name of the route, under which its state is stored. The name `default` continues the state of the section route.
 	Name         string `yaml:"name"`
@@ -46,12 +46,12 @@ var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$`)
 
 const nameRule = "must be 1 to 100 letters, digits, dots, underscores or hyphens, and must start with a letter or digit"
 
-// HasRouteSection reports whether the section route, or the flags that set it, define a route.
+// HasRouteSection reports whether the YAML section `route`, or the flags that set it, define a route.
 func (f *File) HasRouteSection() bool {
 	return len(f.Clusters)+len(f.Routes) == 0 || len(f.Route.Source.Bootstrap)+len(f.Route.Target.Bootstrap) > 0
 }
 
-// NamedClusters returns all clusters by name, including the two clusters of the section route.
+// NamedClusters returns all clusters by name, including the two clusters of the section `route`.
 func (f *File) NamedClusters() map[string]cluster.Config {
 	all := map[string]cluster.Config{}
 	for name, c := range f.Clusters {
@@ -64,7 +64,7 @@ func (f *File) NamedClusters() map[string]cluster.Config {
 	return all
 }
 
-// namedRoutes returns all routes of the file. The route of the section route is the first.
+// namedRoutes returns all routes of the file. The route that the section `route` defines is the first.
 func (f *File) namedRoutes() []NamedRoute {
 	if !f.HasRouteSection() {
 		return f.Routes
@@ -103,7 +103,7 @@ func (f *File) RouteSpecs() []control.RouteSpec {
 	return specs
 }
 
-// ForRoute returns the configuration of one route, in which the section route describes that route and the state has
+// ForRoute returns the configuration of one route, in which the section `route` describes that route and the state has
 // the route's own location. If the file defines a route with the name of spec, the other fields of spec are ignored.
 // Otherwise spec is validated, and the errors are *ValueError values. The result shares its maps and slices with f.
 func (f *File) ForRoute(spec *control.RouteSpec) (*File, error) {
@@ -224,7 +224,7 @@ type renamedError struct {
 func (e *renamedError) Error() string { return e.prefix + strings.TrimPrefix(e.err.Error(), "route.") }
 func (e *renamedError) Unwrap() error { return e.err }
 
-// validateRouteList validates the sections clusters and routes, except for the settings of each route.
+// validateRouteList validates the sections `clusters` and `routes`, except for the settings of each route.
 func (f *File) validateRouteList() error {
 	var errs []error
 	for _, name := range sortedKeys(f.Clusters) {
@@ -255,7 +255,7 @@ func (f *File) validateCluster(name string) error {
 	case c.Name != "" && c.Name != name:
 		return InvalidValue(key+".name", c.Name, "must be omitted, because the key is the name of the cluster")
 	case f.HasRouteSection() && (name == f.Route.Source.Name || name == f.Route.Target.Name):
-		return InvalidValue("clusters", name, "is already the name of a cluster of the section route")
+		return InvalidValue("clusters", name, "is already the name of route.source or route.target")
 	}
 	c.Name = name
 	return PrefixEach(c.Validate(), key+": ")

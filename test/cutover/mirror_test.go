@@ -26,9 +26,9 @@ import (
 )
 
 const (
-	group    = "billing"
-	patience = 90 * time.Second
-	all      = 1 << 30 // the number of records for site.consume
+	group       = "billing"
+	waitTimeout = 90 * time.Second
+	all         = 1 << 30 // the number of records for site.consume
 )
 
 // programs is the directory of the binaries under test.
@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 // await polls until check succeeds, and fails the test with the last error.
 func await(t *testing.T, check func() error) {
 	t.Helper()
-	deadline, tick := time.Now().Add(patience), time.Tick(50*time.Millisecond)
+	deadline, tick := time.Now().Add(waitTimeout), time.Tick(50*time.Millisecond)
 	for err := check(); err != nil; err = check() {
 		require.True(t, time.Now().Before(deadline), err.Error())
 		<-tick

@@ -126,7 +126,8 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 // poll queries the workers. A worker that does not respond is not an error, because the reports show that.
 func (m *cutoverMirror) poll(ctx context.Context) (*controller.Term, error) {
 	if m.controller.workers.local == nil {
-		if _ = m.controller.workers.poll(ctx); ctx.Err() != nil {
+		_ = m.controller.workers.poll(ctx)
+		if ctx.Err() != nil {
 			return nil, fmt.Errorf("query the workers: %w", ctx.Err())
 		}
 	}

@@ -46,7 +46,8 @@ func (r reverseRoutes) Choose(ctx context.Context, requested string, mapping map
 		}
 	}
 	for n := 1; name == ""; n++ {
-		if name = r.settings.route.Target + "-" + r.settings.route.Source; n > 1 {
+		name = r.settings.route.Target + "-" + r.settings.route.Source
+		if n > 1 {
 			name += "-" + strconv.Itoa(n)
 		}
 		if _, taken := r.entry(name); taken {
@@ -107,7 +108,8 @@ func (r reverseRoutes) Prepare(ctx context.Context, name string, mapping map[str
 	}
 	c, running := r.routes.Controller(name)
 	missing := maps.Clone(mapping)
-	if maps.DeleteFunc(missing, func(from, to string) bool { return running && c.view.mapped(from) == to }); len(missing) == 0 {
+	maps.DeleteFunc(missing, func(from, to string) bool { return running && c.view.mapped(from) == to })
+	if len(missing) == 0 {
 		return nil
 	}
 	return r.routes.Update(ctx, name, func(spec *control.RouteSpec) {

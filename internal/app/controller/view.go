@@ -118,7 +118,8 @@ func (v *view) mirrored(t *controller.Term) api.Snapshot {
 	case problem != "":
 		out.State, out.Reason = api.StateDegraded, problem
 	}
-	if out.Paused = s.Paused(control.AllTopics); out.Paused && out.State == api.StateMirroring {
+	out.Paused = s.Paused(control.AllTopics)
+	if out.Paused && out.State == api.StateMirroring {
 		out.State, out.Reason = api.StatePaused, "`causeway routes resume` continues it"
 	}
 	return out

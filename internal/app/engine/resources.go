@@ -46,7 +46,7 @@ func (r *Resources) Join() (*Share, error) {
 	return &Share{buffers: r.buffers.For(r.memory.Join()), spill: r.spill.Join()}, nil
 }
 
-// Close leaves the share to the other routes. It always returns nil.
+// Close makes the share available to the other routes. It always returns nil.
 func (s *Share) Close() error {
 	s.buffers.Budget().Leave()
 	s.spill.Leave()

@@ -47,7 +47,7 @@ type Route struct {
 	reloads []func(*config.File)
 }
 
-// NewRoute returns the route of the section route of f, without components. It does no I/O.
+// NewRoute returns the route that f.Route describes, without components. It does no I/O.
 func (p *Process) NewRoute(f *config.File) *Route {
 	name := f.RouteName()
 	r := &Route{Log: p.Log, Registry: prometheus.NewRegistry(), process: p, name: name}

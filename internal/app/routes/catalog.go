@@ -76,7 +76,8 @@ func (h *Host) followCatalog(ctx context.Context) {
 	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, readTimeout)
 		err := h.Refresh(attempt)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			h.mu.Lock()
 			h.catalogErr = err
 			if !h.stopping {
@@ -170,7 +171,8 @@ func (h *Host) Remove(ctx context.Context, name string) error {
 func (c *catalog) add(spec control.RouteSpec, f *config.File) error {
 	if i := slices.IndexFunc(c.Routes, named(spec.Like)); i >= 0 { // only a route of the file has further settings
 		like := &c.Routes[i]
-		if spec.Like, spec.SyncACLs = like.Like, spec.SyncACLs || like.SyncACLs; len(spec.Groups) == 0 {
+		spec.Like, spec.SyncACLs = like.Like, spec.SyncACLs || like.SyncACLs
+		if len(spec.Groups) == 0 {
 			spec.Groups = like.Groups
 		}
 	}

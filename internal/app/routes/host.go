@@ -30,7 +30,7 @@ type Instance struct {
 	Run func(ctx context.Context, drained func()) error
 	// Progress returns the status of the partitions that this process mirrors. It may be nil.
 	Progress func() api.Snapshot
-	// Component is for the caller of Host.Component.
+	// Component is the value that Host.Component returns, such as the route's controller.
 	Component any
 }
 
@@ -50,7 +50,7 @@ type Config struct {
 type Host struct {
 	process *process.Process
 	cfg     Config
-	// listed is what the API sees. It is replaced after each change, so that a request never waits for a route to start.
+	// listed is the list of routes that the API serves. It is replaced after each change, so that a request never waits for a route to start.
 	listed  atomic.Pointer[listing]
 	reading chan struct{} // a lock that keeps an older catalog from replacing a newer one; full while the lock is held
 	wake    chan struct{} // makes Run reconcile
@@ -68,7 +68,7 @@ type Host struct {
 	fatal      error // ends Run
 }
 
-// slot is a route that is running, or has failed. Host.mu guards its fields.
+// slot is a route that has been built, is running, or has failed. Host.mu guards its fields.
 type slot struct {
 	Instance
 
@@ -84,6 +84,7 @@ type slot struct {
 	done    chan struct{} // closed when the route has stopped
 }
 
+// listing is an immutable snapshot of the routes.
 type listing struct {
 	routes     []api.HostedRoute
 	instances  map[string]Instance
@@ -332,8 +333,8 @@ func (h *Host) run(ctx context.Context, s *slot) {
 	signal(h.wake)
 }
 
-// isFatalLocked reports whether the error of a route must end the process. That is the case if the process itself is
-// refused or broken, or if its configuration file describes another deployment.
+// isFatalLocked reports whether the error of a route must end the process. That is the case if the backend rejects the
+// process, if the process has an internal error, if the default route has failed, or if all routes of the file have failed.
 func (h *Host) isFatalLocked(failed *slot) bool {
 	if errors.Is(failed.err, coordination.ErrRefused) {
 		return !errors.Is(h.fatal, coordination.ErrRefused) // every route gets the same error
@@ -358,7 +359,8 @@ func (h *Host) publishLocked() {
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		hosted := api.HostedRoute{RouteEntry: wanted[name], Label: name}
 		if s := h.slots[name]; s != nil && s.runs(&hosted.RouteEntry) {
-			if hosted.Label, hosted.Err = s.label, s.err; s.scope != nil {
+			hosted.Label, hosted.Err = s.label, s.err
+			if s.scope != nil {
 				hosted.Server, next.instances[name], next.scopes[name] = s.scope.Server(), s.Instance, s.scope
 			}
 		}
@@ -421,7 +423,8 @@ func (h *Host) Progress() api.Snapshot {
 		if len(l.routes) == 1 {
 			return one
 		}
-		if all.Partitions = append(all.Partitions, one.Partitions...); all.State == api.StateMirroring && one.State != api.StateMirroring && one.State != api.StatePromoted {
+		all.Partitions = append(all.Partitions, one.Partitions...)
+		if all.State == api.StateMirroring && one.State != api.StateMirroring && one.State != api.StatePromoted {
 			all.State, all.Reason = one.State, "route "+r.Name+": "+one.Reason
 		}
 	}

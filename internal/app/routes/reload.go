@@ -36,7 +36,7 @@ func (h *Host) emit(e events.Event) {
 }
 
 // reload applies all of the new configuration, or none of it. It also starts and stops the entries that were added to
-// or removed from the list routes.
+// or removed from the YAML list `routes`.
 func (h *Host) reload(load process.Loader) error {
 	next, err := load()
 	if err != nil {

@@ -45,7 +45,8 @@ func (c *clusters) add(alias string, prefixes []string) string {
 			continue
 		}
 		variants++
-		if config.Name = e.config.Name; reflect.DeepEqual(config, e.config) {
+		config.Name = e.config.Name
+		if reflect.DeepEqual(config, e.config) {
 			return config.Name
 		}
 	}

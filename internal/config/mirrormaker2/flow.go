@@ -116,7 +116,8 @@ func (f flow) interval(name string) string {
 func (f flow) route(source, target string) route {
 	r := route{Name: f.from + "-" + f.to, Source: source, Target: target, Start: "target", Topics: f.topics(source)}
 	isolation := f.consumer("read_uncommitted", "isolation.level")
-	if r.Isolation = strings.ToLower(isolation.value); !isolation.set {
+	r.Isolation = strings.ToLower(isolation.value)
+	if !isolation.set {
 		f.note(Difference, "isolation.level", "the default of MirrorMaker 2 also copies aborted transactions, and is kept; "+
 			"change isolation to read_committed after the switch")
 	}
