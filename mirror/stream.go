@@ -303,7 +303,7 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 	for {
 		requester := s.sleep(ctx, min(next.Sub(s.now()), retry.Sub(s.now())))
 		if requester == nil && ctx.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // the end of ctx is a normal stop
 		}
 		now := s.now()
 		if s.cfg.AckWindow > 1 {

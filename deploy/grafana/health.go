@@ -87,7 +87,8 @@ func addColumns(table object, all []column) {
 			{"id": "custom.displayMode", "value": "color-background-solid"},
 		}})
 	}
-	table["fieldConfig"].(object)["overrides"] = overrides
+	fields, _ := table["fieldConfig"].(object) // every panel has a fieldConfig
+	fields["overrides"] = overrides
 	table["options"] = object{"showHeader": true, "sortBy": []object{{"displayName": all[0].title, "desc": true}}}
 	table["transformations"] = []object{
 		{"id": "merge", "options": object{}},

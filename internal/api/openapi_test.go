@@ -149,7 +149,8 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		l, _ := deps.Leadership.(leader)
 		deps.DeadLetters, _ = l.admin.(DeadLetterStore)
 		admin, _ := l.admin.(fakeAdmin)
-		if deps.Cutovers = (fakeCutovers{admin.err}); admin.err == nil {
+		deps.Cutovers = fakeCutovers(admin)
+		if admin.err == nil {
 			deps.SyncPlanner = fakeSyncPlanner{}
 		}
 	} else {

@@ -70,7 +70,9 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		next(w, r)
 		return nil
 	})
-	handle("GET /api/v1/routes", func(http.ResponseWriter, *http.Request) any { return json.RawMessage(`{"routes":[{"name":"default"}]}`) })
+	handle("GET /api/v1/routes", func(http.ResponseWriter, *http.Request) any {
+		return json.RawMessage(`{"routes":[{"name":"default"}]}`)
+	})
 	handle("GET /api/v1/cutovers/7", func(w http.ResponseWriter, r *http.Request) any {
 		if r.URL.Query().Get("route") != "default" { // as after a failback, which adds a route
 			w.WriteHeader(http.StatusBadRequest)

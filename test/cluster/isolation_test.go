@@ -38,7 +38,8 @@ func startIsolation(t *testing.T, routes ...string) *isolation {
 	secured, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "mirror", "right"))
 	require.NoError(t, err)
 	t.Cleanup(secured.Close)
-	file := fmt.Sprintf(`worker: {memory: 64MiB, spill: {dir: %q, max_bytes: %d, overflow_timeout: 200ms}}
+	var file strings.Builder
+	fmt.Fprintf(&file, `worker: {memory: 64MiB, spill: {dir: %q, max_bytes: %d, overflow_timeout: 200ms}}
 coordination: {backend: kafka, kafka: {cluster: state}, name: %s, session_timeout: 6s}
 server: {listen: "127.0.0.1:0"}
 clusters:
@@ -47,13 +48,13 @@ clusters:
 `, t.TempDir(), isolationSpillBytes, kafkatest.Name(t, "mirror"), s.kafka.Bootstrap()[0], secured.ListenAddrs()[0])
 	for _, name := range append([]string{"state"}, routes...) {
 		s.links[name] = kafkatest.Shared(t, kafkatest.Kafka4).Broker(0).Proxy()
-		file += fmt.Sprintf("  %s: {bootstrap: [%s]}\n", name, s.links[name].Addr())
+		fmt.Fprintf(&file, "  %s: {bootstrap: [%s]}\n", name, s.links[name].Addr())
 	}
-	file += "routes:\n"
+	file.WriteString("routes:\n")
 	for _, name := range append([]string{"denied"}, routes...) {
-		file += fmt.Sprintf("  - {name: %s, source: source, target: %[1]s, topics: {include: [%s], rename: \"{topic}.%[1]s\"}}\n", name, s.topic)
+		fmt.Fprintf(&file, "  - {name: %s, source: source, target: %[1]s, topics: {include: [%s], rename: \"{topic}.%[1]s\"}}\n", name, s.topic)
 	}
-	w := newWorker(t, "causeway", file)
+	w := newWorker(t, "causeway", file.String())
 	w.run = kafkatest.NewProgram(w.id, w.dir, append([]string{filepath.Join(programs, "causeway"), "run"}, w.args...)...)
 	require.NoError(t, w.run.Start())
 	s.base = w.api(t)

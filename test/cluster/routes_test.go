@@ -50,11 +50,12 @@ func newManyRoutes(t *testing.T, backend string) *manyRoutes {
 func (d *manyRoutes) name(route string) string { return d.topics[route] }
 
 func (d *manyRoutes) config(routes ...string) string {
-	text := fmt.Sprintf("clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%[1]q]}}\n%s\nserver: {listen: '127.0.0.1:0'}\nroutes:\n", d.kafka.Bootstrap()[0], d.backend)
+	var text strings.Builder
+	fmt.Fprintf(&text, "clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%[1]q]}}\n%s\nserver: {listen: '127.0.0.1:0'}\nroutes:\n", d.kafka.Bootstrap()[0], d.backend)
 	for _, route := range routes {
-		text += fmt.Sprintf("  - {name: %s, source: a, target: b, topics: {include: [%s], rename: '{topic}.copy'}}\n", d.name(route), d.topics[route])
+		fmt.Fprintf(&text, "  - {name: %s, source: a, target: b, topics: {include: [%s], rename: '{topic}.copy'}}\n", d.name(route), d.topics[route])
 	}
-	return text
+	return text.String()
 }
 
 func (d *manyRoutes) start(t *testing.T, command ...string) *controllerProcess {

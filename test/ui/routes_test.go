@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,14 +19,15 @@ import (
 // s3cret. A route with the name "broken" fails to start, because a file is in place of its state directory.
 func severalRoutes(t *testing.T, program string) string {
 	t.Helper()
-	dir, text := t.TempDir(), "clusters:\n"
+	dir := t.TempDir()
+	var clusters strings.Builder
 	for name, topic := range map[string]string{"sjc1": "orders", "dca1": "replies", "fra1": "audit"} {
 		c, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.SeedTopics(2, topic))
 		require.NoError(t, err)
 		t.Cleanup(c.Close)
-		text += fmt.Sprintf("  %s: {bootstrap: [%q]}\n", name, c.ListenAddrs()[0])
+		fmt.Fprintf(&clusters, "  %s: {bootstrap: [%q]}\n", name, c.ListenAddrs()[0])
 	}
-	text += `routes:
+	text := "clusters:\n" + clusters.String() + `routes:
   - {name: sjc1-dca1, source: sjc1, target: dca1, topics: {include: [orders]}}
   - {name: dca1-sjc1, source: dca1, target: sjc1, topics: {include: [replies]}}
 offsets: {dir: state}

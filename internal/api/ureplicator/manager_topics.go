@@ -158,7 +158,7 @@ func (m *Manager) expand(req request, name, count string) error {
 	}
 	if wanted <= int64(topic.Partitions) {
 		const text = "New partition %d is not bigger than current partition %d of topic %s, abandon expanding topic!"
-		return fmt.Errorf(text, wanted, topic.Partitions, name) //nolint:staticcheck,revive // clients parse it as it is
+		return fmt.Errorf(text, wanted, topic.Partitions, name) //nolint:staticcheck // clients parse the exact text
 	}
 	inSource, err := term.InSource(req.Context(), name)
 	if err != nil {

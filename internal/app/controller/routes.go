@@ -35,14 +35,15 @@ func (h hostedRoutes) Controller(name string) (*Controller, bool) {
 // Instance returns the instance that checks the route, and then runs the controller together with the route's worker.
 // worker is nil if the process has no worker.
 func (c *Controller) Instance(check routecheck.Checker, worker func(context.Context) error) routes.Instance {
-	if worker == nil {
-		worker = func(ctx context.Context) error { <-ctx.Done(); return nil }
-	}
 	return routes.Instance{Component: c, Run: func(ctx context.Context, drained func()) error {
 		return check.Run(ctx, func(ctx context.Context) error {
 			return c.RunWith(ctx, func(ctx context.Context) error {
 				defer drained()
-				return worker(ctx)
+				if worker != nil {
+					return worker(ctx)
+				}
+				<-ctx.Done()
+				return nil
 			})
 		})
 	}}

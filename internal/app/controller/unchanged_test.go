@@ -37,7 +37,8 @@ func TestPollDecodesPartitionsOnlyAfterAChange(t *testing.T) {
 		require.Empty(t, pool.Silent())
 		return pool.current().byWorker["w1"].index[route.Partition{Topic: "orders"}]
 	}
-	require.Same(t, poll(), poll())
+	first := poll()
+	require.Same(t, first, poll())
 	worker.acked.Store(7)
 	require.EqualValues(t, 7, poll().Acked)
 }

@@ -146,7 +146,7 @@ func (s topicSet) merge(p ureplicator.Pipeline, name string, ideal *helix.Record
 		topic = controller.SavedTopic{Topic: name, Origin: coordination.OriginManual, Owners: map[int32]string{}}
 	}
 	count := min((&helix.IdealState{Record: ideal}).Partitions(), coordination.MaxPartitions)
-	topic.Partitions = max(topic.Partitions, int32(count)) //nolint:gosec // at most MaxPartitions
+	topic.Partitions = max(topic.Partitions, int32(count)) // count is at most MaxPartitions
 	for partition := range topic.Partitions {
 		for worker, state := range ideal.Map[strconv.Itoa(int(partition))] {
 			if state == coordination.Offline && !slices.Contains(topic.Off, partition) {

@@ -46,7 +46,7 @@ func (c *clusters) add(alias string, prefixes []string) string {
 		}
 		variants++
 		config.Name = e.config.Name
-		if reflect.DeepEqual(config, e.config) {
+		if reflect.DeepEqual(config, e.config) { //nolint:govet // only the login holds an error, and it is nil here
 			return config.Name
 		}
 	}
