@@ -18,7 +18,9 @@ func TestRestartDoesNotLiftTheHaltOfALostCheckpoint(t *testing.T) {
 	d.load(t, 0, records)
 	d.awaitCopied(t, records)
 	d.worker.stop(t)
-	require.NoError(t, d.zkSession.DeleteTree(t.Context(), "/consumers/"+d.cluster))
+	awaitNoError(t, func() error { // the controller can store a document while the tree is being deleted
+		return d.zkSession.DeleteTree(t.Context(), "/consumers/"+d.cluster)
+	})
 	d.load(t, records, records)
 
 	d.worker.start(t)
