@@ -137,7 +137,7 @@ image-buildah: build notices ## build the same image from bin/ and this machine'
 	$(BUILDAH) build --format docker --pull-never --build-context programs=bin --build-context certificates=$(CERTIFICATES) $(IMAGE_ARGS) .
 
 kubernetes: ## install Kubernetes, etcd and Helm for test/kubernetes from conda-forge (needs micromamba)
-	[ -x $(CAUSEWAY_KUBERNETES_HOME)/bin/kube-apiserver ] || micromamba create -q -y -p $(CAUSEWAY_KUBERNETES_HOME) -c conda-forge \
+	[ -x $(CAUSEWAY_KUBERNETES_HOME)/bin/kube-apiserver ] || micromamba create -q -y -p $(CAUSEWAY_KUBERNETES_HOME) --override-channels -c conda-forge \
 		kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-node=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16
 
 IMAGE ?= causeway
@@ -150,7 +150,7 @@ notices: ## write LICENSE, and the licences and NOTICE files of all dependencies
 # The packaged chart refers to the image of the release, and carries the licence.
 chart-package: ## package the Helm chart into bin/chart (needs helm)
 	rm -rf bin/chart && mkdir -p bin/chart && cp -RL charts/causeway bin/chart/ && cp LICENSE bin/chart/causeway/
-	sed 's|^  repository: causeway\( .*\)*$$|  repository: $(IMAGE)|' charts/causeway/values.yaml > bin/chart/causeway/values.yaml
+	sed -e '/^# No image is published yet/d' -e 's|^  repository: causeway\( .*\)*$$|  repository: $(IMAGE)|' charts/causeway/values.yaml > bin/chart/causeway/values.yaml
 	grep -qx '  repository: $(IMAGE)' bin/chart/causeway/values.yaml
 	helm package bin/chart/causeway --version $(VERSION) --app-version $(VERSION) --destination bin/chart
 
@@ -165,6 +165,7 @@ release-snapshot: chart-package ## build the archives, SBOMs, checksums and char
 	goreleaser release --snapshot --clean
 
 release: chart-package ## publish the checked-out tag as a draft release; the release workflow runs this
+	@case '$(IMAGE)' in */*) ;; *) echo "IMAGE must name a registry and a repository, such as registry.example.com/causeway" >&2; exit 1;; esac
 	@[ "$$(git describe --tags --exact-match)" = v$(VERSION) ] || { echo "HEAD must have the tag v$(VERSION), the version in internal/app/program" >&2; exit 1; }
 	@grep -q '^## $(VERSION) ([0-9-]*)$$' CHANGELOG.md || { echo "CHANGELOG.md must have the heading '## $(VERSION) (YYYY-MM-DD)'" >&2; exit 1; }
 	@mkdir -p bin

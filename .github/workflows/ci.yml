@@ -37,5 +37,7 @@ jobs:
         with:
           path: ~/.cache/causeway
           key: kafka-jars-${{ hashFiles('test/kafkatest/libs.go', 'test/kafkatest/*.xml') }}
+      - name: Allow user namespaces # Ubuntu restricts them, so the Kubernetes tests would be skipped
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Run all make targets
         run: .ci/run

@@ -1,3 +1,6 @@
+# Set these in the repository's settings before the first release:
+# - the variable IMAGE: where the image is pushed, without a tag, such as registry.example.com/team/causeway
+# - the secrets REGISTRY_USERNAME and REGISTRY_PASSWORD: an account that may push that image
 name: Release
 
 on:
@@ -8,16 +11,32 @@ permissions:
   contents: read
 
 jobs:
+  settings: # fails at once, instead of after the checks
+    runs-on: ubuntu-24.04
+    outputs:
+      registry: ${{ steps.image.outputs.registry }}
+    steps:
+      - id: image
+        env:
+          IMAGE: ${{ vars.IMAGE }}
+          HAS_LOGIN: ${{ secrets.REGISTRY_USERNAME != '' && secrets.REGISTRY_PASSWORD != '' }}
+        run: |
+          if [[ ! $IMAGE =~ ^[a-z0-9.:-]+/[a-z0-9._/-]+$ || $HAS_LOGIN != true ]]; then
+            echo "::error::set the variable IMAGE to REGISTRY/NAME in lower case, and the secrets REGISTRY_USERNAME and REGISTRY_PASSWORD"
+            exit 1
+          fi
+          echo "registry=${IMAGE%%/*}" >> "$GITHUB_OUTPUT"
+
   checks:
+    needs: settings
     uses: ./.github/workflows/ci.yml
 
   release:
-    needs: checks
+    needs: [settings, checks]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
       contents: write # the draft release
-      packages: write # the images
     steps:
       - uses: actions/checkout@v5
         with:
@@ -36,10 +55,10 @@ jobs:
       - uses: docker/setup-buildx-action@v3
       - uses: docker/login-action@v3
         with:
-          registry: ghcr.io
-          username: ${{ github.actor }}
-          password: ${{ secrets.GITHUB_TOKEN }}
+          registry: ${{ needs.settings.outputs.registry }}
+          username: ${{ secrets.REGISTRY_USERNAME }}
+          password: ${{ secrets.REGISTRY_PASSWORD }}
       - run: make release
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
-          IMAGE: ghcr.io/${{ github.repository }}
+          IMAGE: ${{ vars.IMAGE }}

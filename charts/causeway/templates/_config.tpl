@@ -78,8 +78,15 @@
 {{- fail (printf "config.coordination.kafka.cluster %q: %s; that cluster holds the state of all routes" $state $known) -}}
 {{- end -}}
 {{- $spill := (($config.worker).spill).max_bytes | default 0 | toString -}}
-{{- if not (or (regexMatch "^0+ *[A-Za-z]*$" $spill) .Values.worker.storage.size (eq .Values.mode "standalone")) -}}
-{{- fail "config.worker.spill.max_bytes: needs a volume, because the root file system is read-only; set worker.storage.size to more than max_bytes" -}}
+{{- if not (regexMatch "^0+ *[A-Za-z]*$" $spill) -}}
+{{- $owner := ternary "standalone" "worker" (eq .Values.mode "standalone") -}}
+{{- $key := printf "%s.storage.size" $owner -}}
+{{- $size := (get .Values $owner).storage.size -}}
+{{- if not $size -}}
+{{- fail (printf "config.worker.spill.max_bytes: needs a volume, because the root file system is read-only; set %s to more than max_bytes" $key) -}}
+{{- else if ge (include "causeway.bytes" (list "config.worker.spill.max_bytes" $spill) | int64) (include "causeway.bytes" (list $key $size) | int64) -}}
+{{- fail (printf "config.worker.spill.max_bytes: %s does not fit on a volume of %v; raise %s" $spill $size $key) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 
@@ -127,7 +134,7 @@ The default of worker.memory, or nothing if the values set it or the container h
 {{- $number := trimSuffix $unit $text | float64 -}}
 {{- $units := dict "" 1 "k" 1e3 "K" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
 {{- if not (and $number (hasKey $units $unit)) -}}
-{{- fail (printf "%s: cannot compare %v with other memory sizes; write a number with a unit" (first .) (last .)) -}}
+{{- fail (printf "%s: cannot compare %v with other sizes; write a number with a unit" (first .) (last .)) -}}
 {{- end -}}
 {{- mulf $number (get $units $unit) | int64 -}}
 {{- end -}}

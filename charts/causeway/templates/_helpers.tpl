@@ -125,6 +125,9 @@ volumes:
 {{- end -}}
 
 {{- define "causeway.containerSettings" -}}
+{{- if regexMatch "[:@][^/]*$" .Values.image.repository -}}
+{{- fail (printf "image.repository %q: must not contain a tag or a digest; use image.tag or image.digest" .Values.image.repository) -}}
+{{- end -}}
 image: "{{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext:

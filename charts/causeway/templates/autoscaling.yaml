@@ -1,5 +1,8 @@
 {{- if and .Values.worker.autoscaling.enabled (has .Values.mode (list "run" "cluster")) }}
 {{- $name := printf "%s-%s" (include "causeway.fullname" .) (include "causeway.workers" .) }}
+{{- if gt (int .Values.worker.autoscaling.minReplicas) (int .Values.worker.autoscaling.maxReplicas) }}
+{{- fail "worker.autoscaling.minReplicas: must not be more than worker.autoscaling.maxReplicas" }}
+{{- end }}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
