@@ -279,6 +279,22 @@ func TestUnreachableClusterIsReported(t *testing.T) {
 	require.Error(t, e.Err)
 }
 
+// Regression test: a failover removes all partitions while the source is down. No later request would clear the
+// failure, so the route would stay degraded even after the source has returned.
+func TestClusterWithoutPartitionsIsNotReported(t *testing.T) {
+	t.Parallel()
+	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	require.NoError(t, err)
+	r := newRig(t, kc, fast(), 64<<20)
+	r.produce("a", 0, 0, 3)
+	r.add("a", 0, newLane(0)).requireValues(t, values(0, 3))
+	kc.Close()
+	var e *UnreachableError
+	eventually(t, func() bool { return errors.As(r.f.Reachable(), &e) && e.Broker < 0 }, "the whole cluster is reported as unreachable")
+	r.f.Remove(route.Partition{Topic: "a"})
+	eventually(t, func() bool { return r.f.Reachable() == nil }, "the cluster is no longer reported")
+}
+
 // Regression test: a broker may stop after all its partitions have moved to other brokers. That broker must not be
 // reported as unreachable, because the report would degrade the route.
 func TestBrokerWithoutPartitionsIsNotReported(t *testing.T) {

@@ -192,6 +192,9 @@ func (r *router) drop(m *member) {
 		m.routing.pair.members--
 		m.routing.pair = nil
 	}
+	if len(r.members) == 0 {
+		r.f.health.up(nil) // without partitions, no Metadata request is sent that could clear the failure
+	}
 }
 
 // wait schedules a metadata lookup for the partition at or after the time due.
