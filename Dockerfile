@@ -44,7 +44,8 @@ WORKDIR /var/lib/causeway
 USER 65532:65532
 EXPOSE 8080
 # This checks liveness, not readiness: a mirror that is waiting for Kafka must not be restarted.
+# The process responds to log-level itself, also during an outage of Kafka.
 # Set CAUSEWAY_API if the API uses another port or TLS.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/usr/local/bin/causeway", "routes", "list"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/usr/local/bin/causeway", "log-level", "get"]
 ENTRYPOINT ["/usr/local/bin/causeway"]
 CMD ["demo", "--listen", ":8080"]
