@@ -23,17 +23,14 @@ func (*site) onlyBlock(t *testing.T, name, tag string) block {
 }
 
 // TestReadmeCommands runs the README's quick start against in-memory clusters, followed by the diagnostic commands in
-// docs/troubleshooting.md and docs/events.md. The README's cluster commands must also appear in docs/cluster.md.
+// docs/troubleshooting.md and docs/events.md.
 func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environment
 	source, target, listen := inMemory(t, "a", "orders", "payments.eu"), inMemory(t, "b"), freeAddress(t)
 	t.Setenv("CAUSEWAY_API", "http://"+listen) // replaces the README's port 8080
 	s := newSite(t, "../README.md", "kafka-a:9092", source, "kafka-a:9093", source, "kafka-b:9092", target, "kafka-b:9093", target)
-	quick := s.tagged(t, "quick-start", 4)
+	quick := s.tagged(t, "quick-start", 7)
 	require.Equal(t, []string{"make", "demo"}, quick[0][0].words)
 	require.Equal(t, []string{"make", "build"}, quick[1][0].words)
-	for _, c := range s.tagged(t, "cluster", 1)[0] {
-		require.Contains(t, documentText(t, "cluster.md"), strings.Join(c.words, " "))
-	}
 	require.Equal(t, []string{"make", "test"}, s.tagged(t, "tests", 1)[0][0].words)
 	require.Empty(t, s.blocks, "commands that no test runs")
 
@@ -55,6 +52,12 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	s.do(t, s.onlyBlock(t, "troubleshooting.md", "intro"))
 	s.do(t, s.onlyBlock(t, "troubleshooting.md", "verify"))
 	s.runToCompletion(t, s.onlyBlock(t, "events.md", "intro")[0]) // the second command follows events, and prints nothing unless a partition halts
+
+	s.do(t, quick[4])
+	s.do(t, quick[5])
+	failover := quick[6][0]
+	failover.words, failover.body = append(slices.Clone(failover.words), "--force"), "" // the source is still up
+	s.runToCompletion(t, failover)
 }
 
 // requireOutput starts a long-running command, waits until the command prints the given text, and then stops the
