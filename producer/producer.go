@@ -117,6 +117,9 @@ func (s *Slot) Detach() {
 func (p *Producer) Reachable() (since time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if len(p.slotCount) == 0 {
+		p.down = nil // without lanes, no Metadata request is sent that could clear the failure
+	}
 	if p.down == nil && p.unresponsive != nil {
 		return p.unresponsiveAt, p.unresponsive
 	}

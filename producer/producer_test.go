@@ -480,6 +480,10 @@ func TestUnreachableClusterIsReported(t *testing.T) {
 	since, down := r.p.Reachable()
 	require.ErrorIs(t, down, io.EOF)
 	require.WithinDuration(t, time.Now(), since, time.Minute)
+
+	l.slot.Detach()
+	_, down = r.p.Reachable()
+	require.NoError(t, down, "without lanes, no request could clear the failure")
 }
 
 func TestClassify(t *testing.T) {
