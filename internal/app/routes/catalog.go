@@ -126,11 +126,16 @@ func (h *Host) Add(ctx context.Context, spec control.RouteSpec) error {
 		if f.HasRoute(spec.Name) || slices.ContainsFunc(c.Routes, named(spec.Name)) {
 			return fmt.Errorf("%w: there is already a route called %q", control.ErrExists, spec.Name)
 		}
-		if err := h.cfg.CheckCount(countRoutes(f, c.Routes) + 1); err != nil {
-			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
-		}
-		return c.add(spec, f)
+		return h.addNew(c, spec, f)
 	})
+}
+
+// addNew adds a route to c, unless the process cannot run one more route.
+func (h *Host) addNew(c *catalog, spec control.RouteSpec, f *config.File) error {
+	if err := h.cfg.CheckCount(countRoutes(f, c.Routes) + 1); err != nil {
+		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+	}
+	return c.add(spec, f)
 }
 
 // Check returns the error that Add would return for a route whose name is not in use. It changes nothing.
@@ -143,7 +148,7 @@ func (h *Host) Check(ctx context.Context, spec control.RouteSpec) error {
 	if err != nil {
 		return err
 	}
-	return c.add(spec, h.File())
+	return h.addNew(&c, spec, h.File())
 }
 
 // Update changes a route that was added at run time. Every process then restarts the route.

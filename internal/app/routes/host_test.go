@@ -127,6 +127,16 @@ func TestControllersRunUntilTheSlowestWorkerHasDrained(t *testing.T) {
 	})
 }
 
+func TestCheckRejectsARouteThatExceedsTheLimit(t *testing.T) {
+	t.Parallel()
+	f, tooMany := fileWith("one"), errors.New("too many routes")
+	p := process.New(process.Config{ID: "p1", Server: f.Server}, hclog.NewNullLogger())
+	h := New(p, Config{File: f, Catalog: &local.Catalog{Dir: t.TempDir()}, CheckCount: func(int) error { return tooMany }})
+	back := control.RouteSpec{Name: "back", Source: "west", Target: "east"}
+	require.ErrorIs(t, h.Add(t.Context(), back), tooMany)
+	require.ErrorIs(t, h.Check(t.Context(), back), tooMany)
+}
+
 func TestUnsafeChangesOfRoutesAreRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
