@@ -124,7 +124,7 @@ const (
 // truncated after the checkpoint was written. Compare the topic IDs and TargetOffset with the clusters for that.
 func (c Checkpoint) Translate(source route.Offset) Translation {
 	again, encoded := c.CurrentMap().split()
-	t := c.lookup(encoded, source, segment.forward)
+	t := c.lookup(encoded, source)
 	if int64(source) < again.until && int64(t.Offset) > again.floor {
 		return Translation{route.Offset(again.floor), Earlier, reasonRecopy}
 	}
@@ -134,15 +134,8 @@ func (c Checkpoint) Translate(source route.Offset) Translation {
 	return t
 }
 
-// TranslateBack is the reverse of Translate. It returns the source offset for a consumer whose committed target offset
-// is given. The consumer then skips no mirrored record that it has not read on the target.
-func (c Checkpoint) TranslateBack(target route.Offset) Translation {
-	_, encoded := c.CurrentMap().split()
-	return c.lookup(encoded, target, segment.reversed)
-}
-
-// lookup translates an offset in the source range of the segments that orient returns.
-func (c Checkpoint) lookup(encoded string, offset route.Offset, orient func(segment) segment) Translation {
+// lookup translates a source offset with the encoded segments.
+func (c Checkpoint) lookup(encoded string, offset route.Offset) Translation {
 	switch {
 	case offset < 0:
 		return Translation{route.NoOffset, Unknown, reasonNegative}
@@ -152,7 +145,6 @@ func (c Checkpoint) lookup(encoded string, offset route.Offset, orient func(segm
 	var at position
 	stale := false // the checkpoint has passed stored records without learning their target offsets
 	for r := range decodeSeries(encoded) {
-		r.segment = orient(r.segment)
 		stale = !r.exact && r.target == 0 && c.Sequence > 0
 		into := int64(offset) - at.source
 		if into >= r.source*r.count {

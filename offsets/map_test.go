@@ -47,7 +47,7 @@ func TestOffsetsInAndAroundGapsAreExact(t *testing.T) {
 		require.Equal(t, exact(target), c.Translate(source), source)
 	}
 	for target, source := range map[route.Offset]route.Offset{0: 0, 10: 11, 29: 31, 30: 40, 37: 40, 41: 44, 42: 46} {
-		require.Equal(t, exact(source), c.TranslateBack(target), target)
+		require.Equal(t, exact(source), reversedOf(c).Translate(target), target)
 	}
 	requireTranslation(t, c.Translate(47), 42, Clamped)
 	requireTranslation(t, c.Translate(-1), route.NoOffset, Unknown)
@@ -258,7 +258,7 @@ func TestTranslationNeverSkipsAndIsExactWhenItSaysSo(t *testing.T) {
 			last[r.source] = r.target
 		}
 		for offset := range max(c.SourceOffset, c.TargetOffset) + 2 {
-			got, back := c.Translate(offset), c.TranslateBack(offset)
+			got, back := c.Translate(offset), reversedOf(c).Translate(offset)
 			for _, r := range h.records {
 				skips := r.source >= offset && last[r.source] < got.Offset && !h.removed[r.source]
 				repeats := r.source < offset && r.target >= got.Offset && got.Precision == Exact
@@ -270,6 +270,12 @@ func TestTranslationNeverSkipsAndIsExactWhenItSaysSo(t *testing.T) {
 			}
 		}
 	})
+}
+
+// reversedOf returns the checkpoint from which the reverse route starts after a failback.
+func reversedOf(c Checkpoint) Checkpoint {
+	b := c.ReversedMap(c.SourceOffset, c.TargetOffset)
+	return Checkpoint{SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset}.WithMap(&b)
 }
 
 func FuzzMap(f *testing.F) {
@@ -284,7 +290,7 @@ func FuzzMap(f *testing.F) {
 			return
 		}
 		require.LessOrEqual(t, c.Translate(route.Offset(offset)).Offset, c.TargetOffset)
-		require.LessOrEqual(t, c.TranslateBack(route.Offset(offset)).Offset, c.SourceOffset)
+		require.LessOrEqual(t, reversedOf(c).Translate(route.Offset(offset)).Offset, c.SourceOffset)
 		b := builderOf(c.Map)
 		b.Thin(MinMapBytes)
 		require.True(t, b.snapshot().valid())
