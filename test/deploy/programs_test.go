@@ -148,7 +148,8 @@ func TestUnitsAreValidAndHardened(t *testing.T) {
 	t.Parallel()
 	units, err := filepath.Glob(inRoot("deploy/systemd/*.service"))
 	require.NoError(t, err)
-	require.Len(t, units, len(programs(t)))
+	// The manager has no configuration file. It replaces the Java command in a site's existing start script.
+	require.Len(t, units, len(slices.DeleteFunc(programs(t), func(name string) bool { return name == "causeway-manager" })))
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip(err)
 	}
