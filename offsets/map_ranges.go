@@ -65,3 +65,25 @@ func (c Checkpoint) NextForeign(from route.Offset) route.Offset {
 	}
 	return max(from, at)
 }
+
+// ForeignOffsets returns a lower bound for the number of target offsets, at or after from, that lie between mirrored
+// records and hold something else. Offsets before the first mirrored record are not counted.
+func (c Checkpoint) ForeignOffsets(from route.Offset) (n int64) {
+	_, encoded := c.CurrentMap().split()
+	at, start, begun := int64(0), int64(from), false
+	for r := range decodeSeries(encoded) {
+		gap, end := r.target-r.records, at+r.target*r.count
+		if !begun {
+			start, begun = max(start, at+gap), r.records > 0
+		}
+		switch before := max(0, start-at); {
+		case end <= start || r.target == 0:
+		case r.exact:
+			n += gap*(r.count-before/r.target) - min(gap, before%r.target)
+		default: // each source offset may have a mirrored record
+			n += max(0, (r.target-r.source)*r.count-before)
+		}
+		at = end
+	}
+	return n
+}

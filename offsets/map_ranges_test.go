@@ -25,3 +25,18 @@ func TestNextForeignFindsEveryTargetGap(t *testing.T) {
 	}
 	require.Equal(t, []route.Offset{3, 3, 3, 3, 6, 6, 6, 9, 9, 9, 14, 14, 14, 14, 14, 15, 16, 19, 19, 19, 20}, found)
 }
+
+func TestForeignOffsetsCountsOnlyGapsBetweenMirroredRecords(t *testing.T) {
+	t.Parallel()
+	var b MapBuilder
+	b.Add(0, 100, 5) // the target had 100 records at the start
+	b.Add(6, 105, 4) // after a transaction marker on the source
+	for i := range route.Offset(3) {
+		b.Add(10+i, 111+3*i, 1) // each after 2 foreign records
+	}
+	b.MoveTo(15, 124) // at most 2 of these 6 records were mirrored
+	c := Checkpoint{SourceOffset: 15, TargetOffset: 124}.WithMap(&b)
+	for from, want := range map[route.Offset]int64{0: 10, 109: 10, 110: 9, 112: 8, 118: 4, 120: 2, 124: 0} {
+		require.Equal(t, want, c.ForeignOffsets(from), "from offset %d", from)
+	}
+}

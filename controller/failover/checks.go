@@ -217,6 +217,27 @@ func checkFailover(o *observation) *findings {
 	return f
 }
 
+// checkEarlyWrites warns about the records that applications have written to the target between mirrored records. The
+// reverse route starts after them, so the source never gets them.
+func (f *findings) checkEarlyWrites(o *observation) {
+	for _, p := range o.parts {
+		c, started := o.started(p)
+		if !started || c.TwoWay() { // the opposite route copies the records of a two-way route
+			continue
+		}
+		from := o.target.of(o.targetOf(p)).Start
+		if r := o.returned[p.Topic]; r != nil { // the earlier gaps are transaction markers and stranded tails
+			from = max(from, r.Starts[p.Partition])
+		}
+		if n := c.ForeignOffsets(from); n > 0 {
+			f.add(rule{
+				TargetWritten, warns, false, "the target has records of other producers or duplicates before the cutover, which a failback does not copy",
+				"copy the records of other producers yourself before you give up the target",
+			}, p.String(), fmt.Sprintf("at least %d offsets", n))
+		}
+	}
+}
+
 // activity tracks the growth of the source logs.
 type activity struct {
 	since time.Time // of the first observation
@@ -317,6 +338,7 @@ func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 	if source, target := f.checkSource(o, "a failback writes to it, so wait until it is back"), f.checkTarget(o); !source || !target {
 		return f
 	}
+	f.checkEarlyWrites(o)
 	recreated := rule{
 		TopicRecreated, fails, false, "topics were deleted or recreated after the cutover, so the cutover offsets are invalid",
 		"copy such a topic completely, with a new route (`causeway routes add`)",

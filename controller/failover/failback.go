@@ -253,8 +253,9 @@ func (r *run) findTails(ctx context.Context, parts []Partition) (map[string]row,
 	for _, one := range parts {
 		key := keyReturned + one.TargetTopic
 		if rows[key].Returned == nil {
-			rows[key] = row{Returned: &returned{Tails: map[int32]groupsync.Tail{}}}
+			rows[key] = row{Returned: &returned{Tails: map[int32]groupsync.Tail{}, Starts: map[int32]route.Offset{}}}
 		}
+		rows[key].Returned.Starts[one.Partition] = one.SourceEnd
 		if one.Missing <= 0 {
 			continue
 		}

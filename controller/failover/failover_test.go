@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -233,6 +235,19 @@ func TestReverseRouteStartsAtTheCutover(t *testing.T) {
 				require.Equal(t, offsets.Translation{Offset: to, Precision: offsets.Exact}, seed.Translate(from), "offset %d", from)
 			}
 		})
+	}
+}
+
+func TestRouteWithoutWorkersIsNotReady(t *testing.T) {
+	t.Parallel()
+	cluster := &logs{offsets: map[route.Partition]partitionLog{orders(): {}}}
+	o := &observation{
+		topics: map[string]Topic{"orders": {Target: "orders", Partitions: 1}}, parts: []route.Partition{orders()},
+		checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders()}}, source: cluster, target: cluster,
+	}
+	for _, running := range []bool{true, false} {
+		o.status = map[route.Partition]Status{orders(): {Running: running}}
+		require.Equal(t, running, assess(o, &groupsync.Status{Round: time.Now()}, &metasync.Plan{}, nil).Ready)
 	}
 }
 

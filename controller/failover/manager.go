@@ -32,6 +32,8 @@ type Config struct {
 	WatchInterval time.Duration
 	// AtLeastOnce is true if the route writes without a producer ID.
 	AtLeastOnce bool
+	// Spills is true if workers may have spill files that they do not report, for example because they are down.
+	Spills bool
 }
 
 // DefaultConfig returns the defaults.
@@ -56,6 +58,7 @@ type Status struct {
 	Risk                    string       // why the target may lack records although the partition is running
 	Fetched, Acked          route.Offset // the source offsets up to which records were fetched and acknowledged
 	SourceEnd               route.Offset // the last known log end offset of the source
+	Spilled                 bool         // the worker has spill files of the partition
 	RecoveryPointSeconds    float64
 }
 

@@ -21,6 +21,7 @@ type observation struct {
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	route          offsets.Route
 	source, target *logs
+	returned       map[string]*returned
 }
 
 var errNotRead = errors.New("the source cluster was unreachable when the failover started")
@@ -28,7 +29,7 @@ var errNotRead = errors.New("the source cluster was unreachable when the failove
 // observe reads the workers, the checkpoints and the clusters, in that order. A checkpoint beyond a log end offset is
 // therefore never the result of a race.
 func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource bool) (*observation, error) {
-	o := &observation{topics: maps.Clone(topics), source: &logs{err: errNotRead}}
+	o := &observation{topics: maps.Clone(topics), source: &logs{err: errNotRead}, returned: t.state.Load().returned}
 	var err error
 	if o.status, err = t.deps.Mirror.Status(ctx); err != nil {
 		return nil, err

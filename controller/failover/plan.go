@@ -121,6 +121,7 @@ const (
 	GroupNotSynced     Code = "group_not_synced"
 	GroupSyncOff       Code = "group_sync_off"
 	ConfigDiffers      Code = "config_differs"
+	TargetWritten      Code = "target_written_before_cutover"
 	RecordsMissing     Code = "records_missing"
 	StrandedRecords    Code = "stranded_records"
 )

@@ -34,6 +34,7 @@ func (d *draft) checkPromotion(ctx context.Context) (*findings, error) {
 		d.checkStalledTransactions(ctx, f, openTransactions(o))
 	}
 	f.checkGroups(status, o, p.Kind)
+	f.checkEarlyWrites(o)
 	p.WithSource = o.source.err == nil
 	p.Partitions, p.Groups = partitionsOf(o.promotions(&p.Plan)), groupsOf(status, o.topics, p.Kind == Promote)
 	return f, nil
@@ -96,20 +97,65 @@ func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
 		}
 	}
 	unwritten := rule{Lagging, waits, false, "workers hold records that the target has not acknowledged", ""}
+	paused := rule{PartitionPaused, waits, true, "paused partitions have records in spill files", "resume them, or add --force"}
 	if time.Now().After(p.Deadline) {
-		unwritten.effect = warns
+		unwritten.effect, paused.effect = warns, warns
 	}
 	f := &findings{}
-	for _, partition := range slices.SortedFunc(maps.Keys(r.fetched), route.Partition.Compare) {
-		if s := status[partition]; s.Running && s.Acked < min(s.Fetched, r.fetched[partition]) {
-			f.add(unwritten, partition.String(), "")
+	for _, name := range p.Topics {
+		for n := range p.Mapping[name].Partitions {
+			partition := route.Partition{Topic: name, Partition: n}
+			s, assigned := status[partition]
+			switch unknown := !assigned || s.Acked < 0; {
+			case s.Running && s.Acked < min(s.Fetched, r.fetched[partition]):
+				f.add(unwritten, partition.String(), "")
+			case s.Running || !unknown && s.Acked >= s.Fetched:
+			case s.Paused && s.Spilled:
+				f.add(paused, partition.String(), "")
+			case s.Spilled || r.cfg.Spills && !s.Paused: // a partition cannot start without the source, so waiting is useless
+				f.add(rule{
+					RecordsMissing, warns, false, "partitions are not running, so the records in their spill files were not written to the target",
+					"keep worker.spill.dir, because it may have the only copy of these records",
+				}, partition.String(), "")
+			}
 		}
 	}
 	return f, nil
 }
 
+// addNewTopics extends a plan by the selected topics that were created while it was waiting. The applications of these
+// topics move too, and the topics would otherwise be neither drained nor promoted.
+func (r *run) addNewTopics(ctx context.Context, p *storedPlan) error {
+	discovering, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	_, _ = r.deps.Mirror.Discover(discovering) // checkPromote reports an unreachable cluster
+	mirrored, err := r.deps.Mirror.Topics(ctx)
+	if err != nil {
+		return err
+	}
+	promoted := r.state.Load().promoted
+	// The names of the request are included, so that each pattern still matches a topic.
+	names, err := match(p.Patterns, slices.Concat(p.Topics, slices.Collect(maps.Keys(promoted)), slices.Collect(maps.Keys(mirrored))))
+	if err != nil {
+		return err
+	}
+	p.Mapping = maps.Clone(p.Mapping)
+	for _, name := range names {
+		if _, planned := p.Mapping[name]; !planned && promoted[name] == nil {
+			p.Mapping[name] = mirrored[name]
+		}
+	}
+	p.Topics, p.Totals.Topics = slices.Sorted(maps.Keys(p.Mapping)), len(p.Mapping)
+	return nil
+}
+
 // syncGroups runs the last round of group sync, and stores its result for the report.
 func (r *run) syncGroups(ctx context.Context, p *storedPlan) (f *findings, err error) {
+	if p.Kind == Promote {
+		if err = r.addNewTopics(ctx, p); err != nil {
+			return nil, err
+		}
+	}
 	var status *groupsync.Status
 	if r.deps.Groups != nil {
 		if status, err = r.deps.Groups.SyncNow(ctx, groupsync.Request{}); err != nil {
@@ -189,6 +235,7 @@ func (r *run) record(ctx context.Context, p *storedPlan) (*findings, error) {
 		return nil, err
 	}
 	parts, f := partitionsOf(promoted), &findings{}
+	f.checkEarlyWrites(o)
 	for i := range parts {
 		if one := &parts[i]; one.Missing > 0 {
 			f.add(rule{RecordsMissing, warns, false, "the source has records that were not mirrored", "`causeway failback --export-stranded` saves them"},

@@ -81,6 +81,9 @@ func assess(o *observation, status *groupsync.Status, plan *metasync.Plan, unmir
 	parts := partitionsOf(o.promotions(&Plan{}))
 	for i, p := range o.parts {
 		s, known := o.status[p]
+		if !s.Running && !s.Paused && !s.Halted { // the lag may still be 0, but it would grow without a limit
+			f.add(rule{NotStarted, warns, false, "partitions are not being mirrored", ""}, p.String(), s.Reason)
+		}
 		if s.Running && s.Acked > parts[i].SourceOffset { // the stored checkpoint is a few seconds old
 			parts[i].SourceOffset = s.Acked
 			parts[i] = parts[i].withEnd(parts[i].SourceEnd)

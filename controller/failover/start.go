@@ -96,8 +96,14 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 	if running := d.now.running(); running != nil && running.Kind == req.Kind && d.coveredBy(running) {
 		return running.Plan, nil
 	}
-	if len(d.plan.Topics) == 0 && len(d.finished) > 0 {
-		return d.earlierReport(ctx)
+	undone, err := d.checkOutdated(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	if len(d.plan.Topics) == 0 && len(d.finished) > 0 && !undone {
+		plan, err := d.earlierReport(ctx)
+		plan.Warnings = append(slices.Clip(plan.Warnings), d.laterWrites()...)
+		return plan, err
 	}
 	if err := d.check(ctx); err != nil {
 		return Plan{}, err
@@ -172,7 +178,7 @@ func (d *draft) selectTopics(ctx context.Context) error {
 }
 
 func (d *draft) newPlan() storedPlan {
-	p := storedPlan{Mapping: map[string]Topic{}, Plan: Plan{
+	p := storedPlan{Patterns: d.req.Topics, Mapping: map[string]Topic{}, Plan: Plan{
 		Kind: d.req.Kind, State: Planned, Source: d.deps.Route.Source, Target: d.deps.Route.Target, Force: d.req.Force,
 		Topics: []string{}, Blockers: []Finding{}, Warnings: []Finding{},
 	}}

@@ -44,6 +44,8 @@ type storedPlan struct {
 
 	Revision int              `json:"revision"` // keeps a former leader from moving the plan back
 	Mapping  map[string]Topic `json:"mapping"`  // by source topic
+	// Patterns is Request.Topics.
+	Patterns []string `json:"patterns,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource      bool `json:"with_source"`
 	PartitionChunks int  `json:"partition_chunks"`
@@ -94,6 +96,8 @@ func (c cutover) mirrored() route.Offset { return c.Source + route.Offset(c.Unco
 // returned marks a topic that this route mirrors because of a failback.
 type returned struct {
 	Tails map[int32]groupsync.Tail `json:"tails"` // the stranded tails on this route's target
+	// Starts holds the target offsets at which this route began to write, by partition.
+	Starts map[int32]route.Offset `json:"starts,omitempty"`
 }
 
 // state is an immutable copy of the table "cutovers".

@@ -50,7 +50,7 @@ func (c *checkCommand) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.routes.noteScope(c.stderr, &s)
+	c.routes.noteScope(ctx, c.stderr, &s, c.flags.config)
 	report, err := c.checkAll(ctx, routes)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err

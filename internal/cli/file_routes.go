@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 )
@@ -65,11 +67,45 @@ func (r *routeSelector) fetch(ctx context.Context, path string) (control.RouteSp
 	return info.RouteSpec, err
 }
 
-// noteScope prints which routes a command covers. A file with named clusters is likely to be used for routes that are
-// added at run time, and the command cannot see those.
-func (r *routeSelector) noteScope(stderr io.Writer, f *config.File) {
-	if r.api.route == "" && len(f.Clusters) > 0 {
-		fmt.Fprintf(stderr, "covering the routes of the file (%s); select a route that was added at run time with --route\n", specNames(f.RouteSpecs()))
+// queryTimeout limits a request whose response a command can do without.
+const queryTimeout = 5 * time.Second
+
+// queryMirror calls query with a client for the mirror of --api or of the configuration file at path. Without either,
+// it does nothing, because a mirror at the default address may have other clusters. The mirror need not be running.
+func (r *routeSelector) queryMirror(ctx context.Context, path string, query func(context.Context, *client.Client)) {
+	if r.api.config = path; path == "" && !r.api.cmd.Flags().Changed("api") {
+		return
+	}
+	c, err := r.api.open()
+	if err != nil {
+		return
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	query(ctx, c)
+}
+
+// noteScope prints which routes a command covers, if the mirror has or may have routes that were added at run time. A
+// failback adds such a route, and a file with named clusters is likely to be used for them.
+func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *config.File, path string) {
+	if r.api.route != "" {
+		return
+	}
+	var others []string
+	r.queryMirror(ctx, path, func(ctx context.Context, c *client.Client) {
+		running, _ := completeRoutes(ctx, c)
+		for i := range running {
+			if running[i].Origin == control.OriginAPI {
+				others = append(others, running[i].Name)
+			}
+		}
+	})
+	note := fmt.Sprintf("covering the routes of the file (%s); select a route that was added at run time with --route", specNames(f.RouteSpecs()))
+	if len(others) > 0 {
+		fmt.Fprintf(stderr, "%s (not covered: %s)\n", note, strings.Join(others, ", "))
+	} else if len(f.Clusters) > 0 {
+		fmt.Fprintln(stderr, note)
 	}
 }
 

@@ -81,7 +81,7 @@ func (p *progress) observe(lag int64, now time.Time) {
 func (p *progress) catchUp(partitions int, lag int64, perSecond float64) string {
 	switch {
 	case partitions == 0:
-		return "no topics to mirror yet"
+		return "no partitions to mirror in this process"
 	case float64(lag) <= perSecond, lag == 0:
 		return "caught up"
 	case p.catchUpRate < 1:

@@ -13,10 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
@@ -147,7 +151,7 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	if len(routes) > 1 && v.flags.isSet("topics") {
 		return nil, errors.New("--topics: needs --route, because the file has several routes: " + specNames(s.RouteSpecs()))
 	}
-	v.routes.noteScope(v.stderr, &s)
+	v.routes.noteScope(ctx, v.stderr, &s, v.flags.config)
 	for _, f := range routes {
 		v.flags.applySelection(f)
 		if err = requireTopics(f); err != nil { // the route of --route may list no topics
@@ -157,8 +161,38 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	return routes, nil
 }
 
+// cutovers returns verify.Config.Cutovers, as far as the running mirror responds. After a failback, both clusters should
+// have all records again, so such a topic is compared completely.
+func (v *verifyCommand) cutovers(ctx context.Context, s *config.File) map[string]map[int32]route.Offset {
+	var promoted []failover.Promotion
+	v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) {
+		promoted, _ = c.ForRoute(routeName(s)).Promotions(ctx)
+	})
+	all, back := map[string]map[int32]route.Offset{}, 0
+	for i := range promoted {
+		if promoted[i].ReverseRoute != "" {
+			back++
+			continue
+		}
+		ends := map[int32]route.Offset{}
+		for _, p := range promoted[i].Partitions {
+			ends[p.Partition] = p.TargetOffset
+		}
+		all[promoted[i].Topic] = ends
+	}
+	if len(all) > 0 {
+		fmt.Fprintf(v.stderr, "route %s has promoted %s; the target's records after the cutover are ignored, except in compacted topics\n",
+			routeName(s), human.Plural(len(all), "topic"))
+	}
+	if back > 0 {
+		fmt.Fprintf(v.stderr, "route %s has failed back %s; a stranded tail or lag of the reverse route counts as a difference\n",
+			routeName(s), human.Plural(back, "topic"))
+	}
+	return all
+}
+
 func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
-	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample}
+	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample, Cutovers: v.cutovers(ctx, s)}
 	if v.from == "checkpoint" {
 		// Check that the checkpoint file exists, because opening the store would create it.
 		if _, err = os.Stat(filepath.Join(s.Offsets.Dir, bolt.FileName)); err != nil {

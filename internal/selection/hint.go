@@ -70,7 +70,7 @@ func NameHint(name string, topics []string) string {
 // nearest returns the candidate that differs least from name, or "" if none is close enough to be a typo.
 func nearest(name string, candidates []string) (best string) {
 	const charactersPerTypo, maxTypos = 4, 3
-	limit := min(max(1, len(name)/charactersPerTypo), maxTypos)
+	limit := min(max(1, len(name)/charactersPerTypo), maxTypos, len(name)-1) // a typo leaves at least one character intact
 	for _, candidate := range candidates {
 		if max(len(candidate)-len(name), len(name)-len(candidate)) > limit {
 			continue

@@ -55,6 +55,8 @@ type world struct {
 	dir  string
 	// topics is the section route.topics, and extra holds further sections of the configuration file.
 	topics, extra string
+	route         string // one further line of the section route
+	worker        string // further keys of the section worker
 	started       int
 }
 
@@ -87,10 +89,11 @@ func (w *world) configFile() string {
   target: {name: b, bootstrap: [%s]}
   topics: {discover_interval: 1s, %s}
   sync: {groups: {include: [%s], interval: 200ms}}
-worker: {memory: 128MiB, commit_interval: 10m}
+  %s
+worker: {memory: 128MiB, commit_interval: 10m, %s}
 server: {listen: "127.0.0.1:0"}
 %s
-`, w.a.ListenAddrs()[0], w.b.ListenAddrs()[0], w.topics, group, w.extra), 0o600))
+`, w.a.ListenAddrs()[0], w.b.ListenAddrs()[0], w.topics, group, w.route, w.worker, w.extra), 0o600))
 	return path
 }
 

@@ -69,7 +69,10 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	w.b.await("other", w.a.produce("other", 1))
 	m.awaitStatus(api.StateMirroring, 2)
 	require.Equal(t, written, w.b.values("orders"))
-	require.Equal(t, plan, m.do(failover.Promote, "orders"))
+	require.Error(t, m.wait("orders"))
+	again := m.do(failover.Promote, "orders")
+	require.Equal(t, plan.Partitions, again.Partitions)
+	require.Equal(t, []failover.Code{failover.StrandedRecords}, codes(again.Warnings))
 }
 
 func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {

@@ -47,6 +47,7 @@ func (c *Controller) addCutovers(p *process.Route, s *settings, deps *Deps, inpu
 	log := p.Log.Named("cutover")
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce = s.file != nil && s.file.Route.Delivery == route.AtLeastOnce
+	cfg.Spills = s.file != nil && s.file.Worker.Spill.MaxBytes > 0
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		if s.handler == nil {
 			return nil
@@ -147,7 +148,7 @@ func (m *cutoverMirror) Status(ctx context.Context) (map[route.Partition]failove
 		id := route.Partition{Topic: p.Topic, Partition: p.Partition}
 		s := failover.Status{
 			Reason: cmp.Or(p.Risk, p.Reason, p.State), Fetched: p.Position, Acked: p.Acked, SourceEnd: p.SourceEnd,
-			RecoveryPointSeconds: p.RecoveryPointSeconds,
+			RecoveryPointSeconds: p.RecoveryPointSeconds, Spilled: p.SpilledBytes > 0,
 		}
 		if lag, measured := term.Lag(id); measured && lag.End >= 0 {
 			s.SourceEnd = max(s.SourceEnd, lag.End+route.Offset(lag.HeldBack))

@@ -34,6 +34,9 @@ type Config struct {
 	Sample  float64       // the fraction of each topic's partitions to compare, in (0, 1]
 	// Checkpoints loads the offsets at which the comparison starts. If it is nil, whole logs are compared.
 	Checkpoints func(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+	// Cutovers holds the target's cutover offsets of the promoted topics, by source topic and source partition. Later
+	// records on the target are from applications, and are not compared.
+	Cutovers map[string]map[int32]route.Offset
 }
 
 // verification is one run of a comparison.
@@ -146,6 +149,10 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	}
 	for i := range pairs {
 		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
+		// Compaction deletes mirrored records that applications have replaced, so such a log cannot be cut.
+		if ends, promoted := v.Cutovers[pairs[i].source.Topic]; promoted && !pairs[i].retention.compacted {
+			pairs[i].targetEnd = min(pairs[i].targetEnd, max(pairs[i].targetFrom, int64(ends[pairs[i].source.Partition])))
+		}
 	}
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err

@@ -67,7 +67,7 @@ func TestTypicalFile(t *testing.T) {
 func TestTheSameTopicsAreSelectedUnderTheSameNames(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ lines, rename, mirrored, skipped string }{
-		{"", "{source}.{topic}", "orders b ab.x c.orders x.b device.heartbeats", "b.orders c.b.orders x.replica x-internal mm2-status.b.internal heartbeats a.heartbeats"},
+		{"", "{source}.{topic}", "orders b ab.x c.orders x.b device.heartbeats", ".x b.orders c.b.orders x.replica x-internal mm2-status.b.internal heartbeats a.heartbeats"},
 		{"topics.exclude=", "{source}.{topic}", "x.replica", "x.internal b.orders"},
 		{"topics.blacklist=x.*", "{source}.{topic}", "y.replica", "xy"},
 		{"topics=x\na->b.topics=y , z.*,__y", "{source}.{topic}", "y z1", "x y1 __y"},

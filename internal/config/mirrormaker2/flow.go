@@ -165,7 +165,7 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 	for _, alias := range f.aliases {
 		aliases = append(aliases, regexp.QuoteMeta(alias))
 	}
-	exclude = []string{internalSuffix, `__.*`, `((` + strings.Join(aliases, "|") + `)` + quoted + `)*heartbeats`}
+	exclude = []string{internalSuffix, `__.*`, `\..*`, `((` + strings.Join(aliases, "|") + `)` + quoted + `)*heartbeats`}
 	if !slices.Contains([]string{"", ".", "-"}, separator) {
 		exclude = append(exclude, `.*`+quoted+`internal`)
 	}

@@ -68,6 +68,7 @@ routes:
         - .*[\-\.]internal
         - .*\.replica
         - __.*
+        - \..*
         - ((sjc1|dca1|old)\.)*heartbeats
         - (.*\.)?dca1\..+
       rename: '{source}.{topic}'

@@ -1,0 +1,118 @@
+package cutover
+
+import (
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
+)
+
+// An operator who reads "done" moves the applications, so the report of an earlier trip must not be the response.
+func TestCutoverOnTheWrongRouteIsNotReportedAsDone(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	written := w.a.produce("orders", 2)
+	m := w.standalone()
+	m.caughtUp()
+	m.do(failover.Promote)
+	written = append(written, w.b.produce("orders", 2)...)
+	out, err := w.cli(m, "verify")
+	require.NoError(t, err, out)
+
+	back := m.on(m.do(failover.Failback).ReverseRoute)
+	w.a.await("orders", written)
+	out, err = w.cli(m, "verify")
+	require.NoError(t, err, out)
+	require.Contains(t, out, back.Route)
+	m.refused(failover.RouteConflict, failover.Promote)
+
+	require.NoError(t, m.on("").Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+back.Route, nil, nil))
+	m.refused(failover.RouteConflict, failover.Failback)
+	written = append(written, w.b.produce("orders", 2)...)
+	await(t, func() error {
+		return m.on("").post("routes", map[string]any{"name": back.Route, "source": "b", "target": "a", "topics": []string{"orders"}})
+	})
+	w.a.await("orders", written)
+
+	back.do(failover.Promote)
+	w.a.produce("orders", 2) // no route mirrors these records
+	for _, kind := range []failover.Kind{failover.Promote, failover.Failover, failover.Failback} {
+		m.refused(failover.RouteConflict, kind)
+	}
+}
+
+// cli runs a command that reads the configuration file, and returns its output.
+func (w *world) cli(m *process, command string) (string, error) {
+	out, err := exec.CommandContext(w.t.Context(), filepath.Join(programs, "causeway"), command, "--config", w.configFile(), "--api", m.base).CombinedOutput()
+	return string(out), err
+}
+
+func TestPromoteIncludesATopicThatIsCreatedWhileItWaits(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	m := w.standalone()
+	m.caughtUp()
+	stop := w.a.keepProducing("orders")
+	plan, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"orders.*"}})
+	require.NoError(t, err)
+	w.a.create("orders-eu", 1)
+	w.a.create("other", 1)
+	written := w.a.produce("orders-eu", 2)
+	stop()
+	require.Equal(t, []string{"orders", "orders-eu"}, m.finish(plan).Topics)
+	require.Equal(t, written, w.b.values("orders-eu"))
+}
+
+func TestCutoversReportRecordsThatWereWrittenToTheTargetTooEarly(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	m := w.standalone()
+	written := w.a.produce("orders", 2)
+	w.b.await("orders", written)
+	w.b.await("orders", slices.Concat(written, w.b.produce("orders", 3), w.a.produce("orders", 1)))
+	require.Contains(t, codes(m.do(failover.Promote).Warnings), failover.TargetWritten)
+	require.Contains(t, codes(m.do(failover.Failback).Warnings), failover.TargetWritten)
+}
+
+// A partition cannot start without the source, so its spill files are not sent.
+func TestFailoverReportsSpillFilesThatWereNotSent(t *testing.T) {
+	w := newWorld(t)
+	w.worker = fmt.Sprintf("spill: {dir: %q, max_bytes: 1GiB, overflow_timeout: 200ms}", filepath.Join(w.dir, "spill"))
+	w.a.create("orders", 1)
+	w.a.produce("orders", 2)
+	m := w.standalone()
+	m.caughtUp()
+	w.b.down.Store(true)
+	await(t, func() error {
+		w.a.produce("orders", 1)
+		var s api.Status
+		err := m.Get(t.Context(), "/api/v1/status", nil, &s)
+		if err == nil && s.Route.SpilledBytes == 0 {
+			err = fmt.Errorf("the status is %+v", s.Route)
+		}
+		return err
+	})
+	require.NoError(t, m.run.Kill())
+	w.a.down.Store(true)
+	w.b.down.Store(false)
+	require.Contains(t, codes(w.standalone().do(failover.Failover).Warnings), failover.RecordsMissing)
+}
+
+func TestRoundTripsWithOtherSettings(t *testing.T) {
+	t.Parallel()
+	for _, setting := range []string{"delivery: at-least-once", "preserve_offsets: true"} {
+		t.Run(setting, func(t *testing.T) {
+			w := newWorld(t)
+			w.route = setting
+			w.createTopics()
+			roundTrips(w, w.standalone(), sameName, 2)
+		})
+	}
+}
