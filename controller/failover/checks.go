@@ -339,6 +339,7 @@ func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 		return f
 	}
 	f.checkEarlyWrites(o)
+	f.checkLateCopies(o)
 	recreated := rule{
 		TopicRecreated, fails, false, "topics were deleted or recreated after the cutover, so the cutover offsets are invalid",
 		"copy such a topic completely, with a new route (`causeway routes add`)",

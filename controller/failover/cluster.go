@@ -94,26 +94,32 @@ func (c *Cluster) open(ctx context.Context, p route.Partition, committed bool) (
 }
 
 // endOfCopies returns the target offset after the records that directly follow a checkpoint and have its producer ID.
-func (c *Cluster) endOfCopies(ctx context.Context, p route.Partition, at *offsets.Checkpoint) (route.Offset, error) {
+// unconfirmed is the number of these records that the checkpoint's source offset has not passed. It follows from the
+// sequence numbers, because the checkpoint's target offset can be stale after a takeover.
+func (c *Cluster) endOfCopies(ctx context.Context, p route.Partition, at *offsets.Checkpoint) (end route.Offset, unconfirmed int64, err error) {
 	log, err := c.open(ctx, p, false)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	if at.TargetOffset < 0 {
 		tail, err := log.Tail(ctx, func(id int64) bool { return id == at.ProducerID }, logscan.Unlimited)
 		if !tail.Found {
-			return log.Start, err
+			return log.Start, 0, err
 		}
-		return tail.Offset + 1, err
+		return tail.Offset + 1, 0, err
 	}
-	end := at.TargetOffset
+	end = at.TargetOffset
 	err = log.Each(ctx, max(end, log.Start), log.End, func(b batch.Batch) (bool, error) {
-		if b.ProducerID() == at.ProducerID {
-			end = b.NextOffset()
+		if b.ProducerID() != at.ProducerID {
+			return false, nil
 		}
-		return b.ProducerID() == at.ProducerID, nil
+		end = b.NextOffset()
+		if unconfirmed = int64(end - at.TargetOffset); b.ProducerEpoch() == at.ProducerEpoch {
+			unconfirmed = max(0, offsets.Ahead(at.Sequence, offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()+1)))
+		}
+		return true, nil
 	})
-	return end, err
+	return end, unconfirmed, err
 }
 
 // skip returns the source offset after the first n mirrored records from an offset on. If the log has fewer records,

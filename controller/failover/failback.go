@@ -112,6 +112,7 @@ func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation
 			}
 		}
 	}
+	o.late = t.findLateCopies(ctx, o, promoted)
 	return o, promoted, nil
 }
 

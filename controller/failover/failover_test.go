@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -249,6 +250,23 @@ func TestRouteWithoutWorkersIsNotReady(t *testing.T) {
 		o.status = map[route.Partition]Status{orders(): {Running: running}}
 		require.Equal(t, running, assess(o, &groupsync.Status{Round: time.Now()}, &metasync.Plan{}, nil).Ready)
 	}
+}
+
+// After a takeover, a checkpoint can pass records without learning their target offsets.
+func TestRecordsBeforeTheCheckpointAreNotCountedTwice(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 5, 1)
+	log, err := c.open(t.Context(), orders(), false)
+	require.NoError(t, err)
+	at := offsets.Checkpoint{TargetOffset: 1, Sequence: 3}
+	require.NoError(t, log.Each(t.Context(), 0, 1, func(b batch.Batch) (bool, error) {
+		at.ProducerID, at.ProducerEpoch = b.ProducerID(), b.ProducerEpoch()
+		return false, nil
+	}))
+	end, unconfirmed, err := c.endOfCopies(t.Context(), orders(), &at)
+	require.NoError(t, err)
+	require.EqualValues(t, 5, end)
+	require.EqualValues(t, 2, unconfirmed)
 }
 
 func TestStrandedTailIsReadInPages(t *testing.T) {

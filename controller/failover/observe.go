@@ -22,6 +22,7 @@ type observation struct {
 	route          offsets.Route
 	source, target *logs
 	returned       map[string]*returned
+	late           map[route.Partition]int64 // set only for a failback; see findLateCopies
 }
 
 var errNotRead = errors.New("the source cluster was unreachable when the failover started")
@@ -91,7 +92,7 @@ func (o *observation) targetOf(p route.Partition) route.Partition {
 func (o *observation) cutover(p route.Partition) cutover {
 	out := cutover{End: route.NoOffset, TargetPartition: o.targetOf(p).Partition}
 	if c, ok := o.started(p); ok {
-		out.Source, out.Target = c.SourceOffset, c.TargetOffset
+		out.Source, out.Target, out.Sequence = c.SourceOffset, c.TargetOffset, c.Sequence
 	} else if c.Padding.Active() { // the filler records must not be copied back
 		out.Target = o.target.of(o.targetOf(p)).End
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // checkPromotion checks a promote or a failover before it starts, and sets the forecast.
@@ -264,13 +265,13 @@ func (r *run) findCopies(ctx context.Context, o *observation, p route.Partition,
 	case !at.Idempotent(): // nothing distinguishes the copies from the records of applications
 		return nil
 	}
-	end, err := r.deps.Target.endOfCopies(ctx, target, &at)
+	end, unconfirmed, err := r.deps.Target.endOfCopies(ctx, target, &at)
 	if err != nil {
 		return fmt.Errorf("read target partition %s: %w", target, err)
 	}
-	c.Target = end
-	if at.TargetOffset >= 0 {
-		c.Unconfirmed = int64(end - at.TargetOffset)
+	c.Target, c.Unconfirmed, c.Sequence = end, unconfirmed, offsets.Plus(at.Sequence, int32(unconfirmed))
+	if at.TargetOffset < 0 {
+		c.Sequence = -1
 	}
 	return nil
 }

@@ -88,6 +88,8 @@ type cutover struct {
 	// Unconfirmed is the number of records after Source that are before Target. A worker that crashes leaves such
 	// records, and only the source knows their source offsets.
 	Unconfirmed int64 `json:"u,omitempty"`
+	// Sequence is the producer sequence number after the last mirrored record, or -1 if it is unknown.
+	Sequence int32 `json:"q,omitempty"`
 }
 
 // mirrored returns the lowest source offset at which the stranded tail can start.

@@ -1361,7 +1361,7 @@ components:
         [source_still_written, lagging, partition_halted, partition_paused, partition_not_started, open_transaction, source_reachable,
          source_unreachable, target_unreachable, topic_recreated, log_truncated, not_promoted, already_done, cutover_in_progress,
          route_conflict, group_active_on_source, group_not_synced, group_sync_off, config_differs, records_missing, stranded_records,
-         target_written_before_cutover]
+         target_written_before_cutover, mirrored_after_cutover]
     CutoverFinding:
       type: object
       required: [code, message, forceable]

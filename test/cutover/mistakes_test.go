@@ -3,6 +3,7 @@ package cutover
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -103,6 +104,27 @@ func TestFailoverReportsSpillFilesThatWereNotSent(t *testing.T) {
 	w.a.down.Store(true)
 	w.b.down.Store(false)
 	require.Contains(t, codes(w.standalone().do(failover.Failover).Warnings), failover.RecordsMissing)
+}
+
+// A process with a copy of the old state simulates a worker that was frozen during the failover.
+func TestFailbackIsRefusedAfterAWorkerHasMirroredPastTheCutover(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	written := w.a.produce("orders", 2)
+	m := w.standalone()
+	m.caughtUp()
+	require.NoError(t, m.run.Stop())
+	old := filepath.Join(w.dir, "old")
+	require.NoError(t, os.CopyFS(old, os.DirFS(filepath.Join(w.dir, "state"))))
+	written = append(written, w.a.produce("orders", 2)...)
+	w.a.down.Store(true)
+	m = w.standalone()
+	m.do(failover.Failover)
+	w.a.down.Store(false)
+	w.extra = fmt.Sprintf("offsets: {dir: %q}", old)
+	w.standalone()
+	w.b.await("orders", written)
+	m.refused(failover.MirroredAfterCutover, failover.Failback)
 }
 
 func TestRoundTripsWithOtherSettings(t *testing.T) {
