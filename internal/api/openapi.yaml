@@ -312,6 +312,7 @@ paths:
         '202': {description: The pause was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
+        '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/topics/{topic}/resume:
     parameters: [{$ref: '#/components/parameters/topic'}]
@@ -325,6 +326,7 @@ paths:
         '202': {description: The resume was accepted.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
+        '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/topics/{topic}/partitions/{partition}/pause:
     parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
@@ -1313,11 +1315,11 @@ components:
       required: [kind]
       properties:
         kind: {type: string, enum: [promote, failover, failback]}
-        topics: {type: array, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
-        timeout_seconds: {type: number, minimum: 0, maximum: 86400, description: 'How long to wait for the mirror to drain. 0 means 300.'}
-        force: {type: boolean, description: 'Ignore the blockers that are forceable.'}
-        dry_run: {type: boolean, description: 'Return the plan and change nothing.'}
-        reverse_route: {type: string, description: 'The route that a failback creates or uses. The default is an existing route in the opposite direction, or TARGET-SOURCE.'}
+        topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
+        timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'How long to wait for the mirror to drain. 0 means 300.'}
+        force: {type: boolean, nullable: true, description: 'Ignore the blockers that are forceable.'}
+        dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing.'}
+        reverse_route: {type: string, nullable: true, description: 'The route that a failback creates or uses. The default is an existing route in the opposite direction, or TARGET-SOURCE.'}
     CutoverList:
       type: object
       required: [items, next]

@@ -108,6 +108,15 @@ func selectedName(r *http.Request, all []HostedRoute) string {
 	return ""
 }
 
+// needsRoute reports whether only the server of a route can respond to a request that the process does not serve.
+// Under routesPath, a route serves only POST requests. Other methods get 404 or 405, whether or not the route exists.
+func needsRoute(r *http.Request) bool {
+	if rest, ok := strings.CutPrefix(r.URL.Path, routesPath); ok {
+		return r.Method == http.MethodPost && strings.Count(rest, "/") > 1
+	}
+	return strings.HasPrefix(r.URL.Path, "/api/v1/")
+}
+
 // isWorkerCommand reports whether a request drains or enables a worker.
 func isWorkerCommand(r *http.Request) bool {
 	return r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/api/v1/workers/")

@@ -60,6 +60,15 @@ func TestRouteThatIsNotRunningIsNotReady(t *testing.T) {
 	}
 }
 
+func TestUnsupportedMethodOnAnUnknownRouteIsNotAllowed(t *testing.T) {
+	t.Parallel()
+	h, _ := newProcessHarness(t)
+	for _, method := range []string{http.MethodTrace, http.MethodPost} {
+		code, _, body := h.do(t, method, "/api/v1/routes/typo")
+		require.Equal(t, http.StatusMethodNotAllowed, code, "%s: %s", method, body)
+	}
+}
+
 func TestOnlyKnownRouteDoesNotHideAnIncompleteListOfRoutes(t *testing.T) {
 	t.Parallel()
 	h, routes := newProcessHarness(t)

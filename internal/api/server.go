@@ -270,7 +270,7 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 	w = counted
 	h, pattern := s.mux.Handler(r)
 	useFallback := s.deps.Fallback != nil && !isNative(r)
-	unselected := pattern == "" && s.deps.Mirror == nil && strings.HasPrefix(r.URL.Path, "/api/v1/")
+	unselected := pattern == "" && s.deps.Mirror == nil && needsRoute(r)
 	if pattern == "" && !useFallback && !unselected { // 404 and 405 do not require authentication
 		s.rejectUnrouted(w, r, h)
 		s.metrics.count("none", counted.status())
