@@ -57,7 +57,7 @@ func (h *Host) reload(load process.Loader) error {
 	var changes []func()
 	for _, spec := range next.RouteSpecs() {
 		s := h.slots[spec.Name]
-		if s == nil || s.scope == nil {
+		if s == nil || s.scope == nil || s.retired { // such a route starts again with the new file
 			continue
 		}
 		f, err := next.ForRoute(&spec)
