@@ -90,7 +90,6 @@ func awaitReady(t *testing.T, address string) {
 // fuzz runs schemathesis on the API operations that the filter selects, with and without the API token.
 func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 	t.Helper()
-	awaitReady(t, address)
 	examples := "10"
 	if testkit.Long() {
 		examples = "100"
@@ -103,7 +102,9 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 	args = append(args, filter...)
 	for name, header := range map[string][]string{"with the token": {"--header", "Authorization: Bearer " + token}, "without the token": nil} {
 		t.Run(name, func(t *testing.T) {
-			out, err := exec.CommandContext(t.Context(), l.fuzzer, append(args, header...)...).CombinedOutput()
+			cmd := exec.CommandContext(t.Context(), l.fuzzer, append(args, header...)...)
+			cmd.Env = append(os.Environ(), "SCHEMATHESIS_HOOKS=hooks.py", "PYTHONDONTWRITEBYTECODE=1")
+			out, err := cmd.CombinedOutput()
 			require.NoError(t, err, string(out))
 		})
 	}
@@ -113,10 +114,16 @@ func (l *lab) fuzz(t *testing.T, address string, filter ...string) {
 // because the other processes do not serve every HTTP method of a path.
 const otherMethods = "allow_header_conformance"
 
+// routeChanges matches the operations that add or pause a route. They are fuzzed last and on their own, because a
+// second route makes the server reject every request that does not name a route.
+const routeChanges = "^(addRoute|pauseRoute)$"
+
 func TestStandaloneMatchesOpenAPI(t *testing.T) {
 	l := newLab(t)
 	address := l.start(t, "causeway", fmt.Sprintf("offsets: {store: file, dir: %q}\n", filepath.Join(l.dir, "state")), "standalone")
-	l.fuzz(t, address, "--include-by", "/x-roles/0 == standalone", "--exclude-checks", otherMethods)
+	awaitReady(t, address)
+	l.fuzz(t, address, "--include-by", "/x-roles/0 == standalone", "--exclude-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
+	l.fuzz(t, address, "--include-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
 }
 
 func TestClusterMatchesOpenAPI(t *testing.T) {
@@ -124,7 +131,10 @@ func TestClusterMatchesOpenAPI(t *testing.T) {
 	coordination := fmt.Sprintf("coordination: {zookeeper: %q, cluster: fuzzed}\nworker: {id: mirror-1}\n", kafkatest.SharedZooKeeper(t).Addr())
 	worker := l.start(t, "worker", coordination)
 	controller := l.start(t, "controller", coordination)
-	l.fuzz(t, worker, "--include-by", "/x-roles/1 == worker", "--exclude-path", "/", "--exclude-checks", otherMethods)
-	// Two operations are excluded: the root path belongs to uReplicator's REST API, and only workers translate offsets.
-	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id", "translateOffsets")
+	awaitReady(t, worker)
+	awaitReady(t, controller)
+	l.fuzz(t, worker, "--include-by", "/x-roles/1 == worker", "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
+	// The root path belongs to uReplicator's REST API, and only workers translate offsets and commit checkpoints.
+	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges+"|^(translateOffsets|commitCheckpoints)$")
+	l.fuzz(t, controller, "--include-operation-id-regex", routeChanges)
 }
