@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -105,7 +106,10 @@ func TestCommandsCoverAllRoutes(t *testing.T) {
 func TestCheckReportsAnErrorOfTheLastRoute(t *testing.T) {
 	t.Parallel()
 	d := newThreeClusters(t)
-	d.c.Close()
+	text, err := os.ReadFile(d.file)
+	require.NoError(t, err)
+	// The cluster is not closed instead, because a parallel test could then get its port.
+	d.file = writeFile(t, strings.Replace(string(text), strconv.Quote(d.c.ListenAddrs()[0]), `"127.0.0.1:1"`, 1))
 	code, stdout, stderr := command(t.Context(), "check", "--config", d.file, "-o", "json")
 	require.Equal(t, exitFailure, code, stderr)
 	var findings []struct{ Route, Severity string }

@@ -93,6 +93,7 @@ func (d *manyRoutes) awaitStates(t *testing.T, p *controllerProcess, want map[st
 		var list api.RouteList
 		_, body := get(t, p.base+"/api/v1/routes")
 		ok := json.Unmarshal([]byte(body), &list) == nil && list.Problem == "" && len(list.Routes) == len(want)
+		ok = ok && !slices.ContainsFunc(list.Routes, func(r api.RouteInfo) bool { return r.Status == nil }) // a route without a leader has no status
 		for route, state := range want {
 			ok = ok && slices.ContainsFunc(list.Routes, func(r api.RouteInfo) bool {
 				return r.Name == d.name(route) && r.State == state && r.Status.Route.Partitions[state] == 2 && r.Status.Leader == list.Routes[0].Status.Leader

@@ -206,8 +206,14 @@ func (p *process) refused(code failover.Code, kind failover.Kind, topics ...stri
 		}
 		return err
 	})
-	_, err := p.request(failover.Request{Kind: kind, Topics: topics})
-	require.Equal(p.t, string(code), codeOf(err), err)
+	await(p.t, func() error { // a client fails for a moment after its cluster has come back
+		_, err := p.request(failover.Request{Kind: kind, Topics: topics})
+		if codeOf(err) == string(failover.SourceUnreachable) && code != failover.SourceUnreachable {
+			return err
+		}
+		require.Equal(p.t, string(code), codeOf(err), err)
+		return nil
+	})
 }
 
 func codes(findings []failover.Finding) (all []failover.Code) {

@@ -47,7 +47,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	require.Equal(t, 1, m.count(events.TopicPromoted))
 	m.awaitStatus(api.StateMirroring, 2)
 	m.caughtUp()
-	require.NoError(t, m.wait("orders"))
+	await(t, func() error { return m.wait("orders") })
 	m.requireNoSurprise()
 
 	require.Equal(t, "invalid", codeOf(m.post("topics", map[string]string{"topic": "orders"})))

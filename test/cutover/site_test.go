@@ -98,6 +98,7 @@ func (s *site) transact(topic string) (committed []string) {
 
 // keepProducing writes to a topic until the returned function is called.
 func (s *site) keepProducing(topic string) (stop func()) {
+	s.produce(topic, 1) // the first request also loads the metadata and a producer ID, which must not look like a quiet source
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var producer sync.WaitGroup
 	producer.Go(func() {

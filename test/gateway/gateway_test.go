@@ -202,6 +202,9 @@ func clients(t *testing.T, c *kafkatest.Cluster, g *gatewayProcess) {
 	viaKgo(t, g.at, "words", numbers(each, 2*each))
 	require.NoError(t, c.Broker(brokers-1).Stop())
 	require.NoError(t, c.Broker(brokers-1).Start(t.Context()))
+	// By default, sarama retries for less than a second while a partition has no leader.
+	c.AwaitInSync(t, "words")
+	c.AwaitInSync(t, "__consumer_offsets")
 	viaKgo(t, g.at, "words", numbers(2*each, 3*each))
 	viaSarama(t, g.at, "words", numbers(3*each, 4*each))
 	got := <-read

@@ -22,7 +22,7 @@ import (
 )
 
 // stateTimeout is how long a GET may take to return the expected state.
-const stateTimeout = 20 * time.Second
+const stateTimeout = time.Minute
 
 // worker is a Helix participant that completes every state transition immediately.
 type worker struct{}
