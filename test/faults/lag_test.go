@@ -125,24 +125,23 @@ func (m *mirrorProcess) limit(t *testing.T, topic string, records int) {
 	require.Equal(t, http.StatusAccepted, resp.StatusCode)
 }
 
-// brokerSnapshot holds, per partition, the source's last stable offset, the target's log end offset, and the difference
-// between the two log sizes in bytes.
+// brokerSnapshot holds, per partition, the source's last stable offset, the target's log end offset, and the size of the
+// source's log in bytes.
 type brokerSnapshot struct {
-	at                    time.Time
-	stable, copied, short []int64
+	at                   time.Time
+	stable, copied, size []int64
 }
 
 func takeSnapshot(t *testing.T, k *kafkatest.Cluster, topic, to string) brokerSnapshot {
 	t.Helper()
 	j := brokerSnapshot{at: time.Now(), stable: lastStableOffsets(t, k, topic), copied: logEndOffsets(t, k, to)}
-	j.short = make([]int64, len(j.stable))
+	j.size = make([]int64, len(j.stable))
 	dirs, err := kadm.NewClient(k.Client(t)).DescribeAllLogDirs(t.Context(), nil)
 	require.NoError(t, err)
 	dirs.Each(func(d kadm.DescribedLogDir) {
-		for p := range j.short {
+		for p := range j.size {
 			source, _ := d.Topics.Lookup(topic, int32(p))
-			copied, _ := d.Topics.Lookup(to, int32(p))
-			j.short[p] += source.Size - copied.Size
+			j.size[p] += source.Size
 		}
 	})
 	return j
@@ -159,7 +158,7 @@ func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 	const topic, to, poll = "measured", "measured.copy", 5 * time.Second
 	k.CreateTopic(t, topic, 2, nil)
 	k.CreateTopic(t, to, 2, nil)
-	// The test derives the lag in bytes from the two log sizes. Merged batches would take less space on the target.
+	// The test derives the lag in bytes from the size of the source's log. Merged batches would be smaller.
 	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--merge-batches=false")...)
 	m.start(t)
 	m.awaitMirroring(t, k, topic)
@@ -189,7 +188,8 @@ func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 			require.GreaterOrEqual(t, p.Acked, before.copied[i], "partition %d: below the target's log end offset of %v ago", i, now.at.Sub(before.at))
 			require.LessOrEqual(t, p.Acked, now.copied[i], "partition %d: above the target's log end offset", i)
 			if limited && p.LagRecords > 1000 { // the estimate is too noisy for a small lag
-				about := now.short[i]
+				// Use the mean record size, because the mirror can copy a large batch between the sample and the snapshot.
+				about := p.LagRecords * now.size[i] / now.stable[i]
 				require.Greater(t, p.LagBytes, about/3, "partition %d: lag in bytes", i)
 				require.Less(t, p.LagBytes, about*3, "partition %d: lag in bytes", i)
 			}
