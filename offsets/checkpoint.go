@@ -240,7 +240,7 @@ func decodeStrict(text []byte, into any, known ...int) error {
 			err = errors.New("unexpected data after the JSON object")
 		}
 	}
-	err = cmp.Or(err, missing(into))
+	err = cmp.Or(err, missing(reflect.ValueOf(into).Elem()))
 	return cmp.Or(checkVersion(text, known), err) // report an unknown version first; it explains any other error
 }
 
@@ -261,13 +261,16 @@ func checkVersion(text []byte, known []int) error {
 
 // missing returns an error that lists the nil fields of a struct of pointers. A nil field was absent or null in the
 // JSON. Fields with the option omitzero may be absent.
-func missing(from any) error {
-	v := reflect.ValueOf(from).Elem()
+func missing(v reflect.Value) error {
 	var errs []error
-	for _, field := range reflect.VisibleFields(v.Type()) {
-		name, option, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if !field.Anonymous && option != "omitzero" && v.FieldByIndex(field.Index).IsNil() {
-			errs = append(errs, fmt.Errorf("missing field %s", name))
+	for i := range v.NumField() { // reflect.VisibleFields would cost more than decoding the JSON
+		switch field := v.Field(i); {
+		case field.Kind() == reflect.Struct: // embedded
+			errs = append(errs, missing(field))
+		case field.IsNil():
+			if name, option, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ","); option != "omitzero" {
+				errs = append(errs, fmt.Errorf("missing field %s", name))
+			}
 		}
 	}
 	return errors.Join(errs...)

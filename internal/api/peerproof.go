@@ -13,7 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync/atomic"
+	"sync"
 )
 
 // The headers of the handshake in docs/adr/018-peer-verification.md. Both are exchanged on GET /healthz.
@@ -38,7 +38,8 @@ var ErrUnverified = errors.New("unverified address")
 // address. Addresses come from ZooKeeper, where an unauthenticated party may be able to write them. The zero value is
 // ready to use, and it is safe for concurrent use.
 type PeerVerifier struct {
-	last atomic.Pointer[derivedKey] // cached, because key derivation is slow and the token rarely changes
+	mu   sync.Mutex
+	last *derivedKey // cached, because key derivation is slow and the token rarely changes
 }
 
 type derivedKey struct {
@@ -87,18 +88,23 @@ func (v *PeerVerifier) prove(challenge, token, address string) string {
 // mac computes the HMAC of a challenge or of its response. The purpose argument differs between the two, so an attacker
 // cannot send a challenge back as the response.
 func (v *PeerVerifier) mac(token, purpose, address, nonce string) string {
-	derived := v.last.Load()
-	if derived == nil || !constantTimeEqual(derived.token, token) {
+	h := hmac.New(sha256.New, v.key(token))
+	h.Write([]byte(purpose + "\n" + address + "\n" + nonce))
+	return hex.EncodeToString(h.Sum(nil))
+}
+
+// key returns the key that is derived from the token. Concurrent callers wait for one derivation.
+func (v *PeerVerifier) key(token string) []byte {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.last == nil || !constantTimeEqual(v.last.token, token) {
 		key, err := pbkdf2.Key(sha256.New, token, []byte("causeway peer verification v1"), keyIterations, sha256.Size)
 		if err != nil {
 			panic("BUG: the constant PBKDF2 parameters are invalid: " + err.Error())
 		}
-		derived = &derivedKey{token, key}
-		v.last.Store(derived)
+		v.last = &derivedKey{token, key}
 	}
-	h := hmac.New(sha256.New, derived.key)
-	h.Write([]byte(purpose + "\n" + address + "\n" + nonce))
-	return hex.EncodeToString(h.Sum(nil))
+	return v.last.key
 }
 
 func originOf(u *url.URL) string { return (&url.URL{Scheme: u.Scheme, Host: u.Host}).String() }

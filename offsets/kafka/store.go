@@ -54,7 +54,13 @@ func (s *Store) checkpointKey(p route.Partition) string {
 
 // decode parses a stored JSON value.
 func (s *Store) decode(key string, value []byte, into any) error {
-	if err := json.Unmarshal(value, into); err != nil {
+	var err error
+	if own, ok := into.(json.Unmarshaler); ok {
+		err = own.UnmarshalJSON(value) // json.Unmarshal would scan the text two more times
+	} else {
+		err = json.Unmarshal(value, into)
+	}
+	if err != nil {
 		return fmt.Errorf("key %s of %s: %w: %w", key, s.log, offsets.ErrCorrupt, err)
 	}
 	return nil

@@ -91,7 +91,8 @@ func openCluster(ctx context.Context, brokers int) (*kafkaCluster, error) {
 	c, err := kafkatest.Open(ctx, kafkatest.Options{
 		Version: kafkatest.Kafka3, Brokers: brokers, Proxy: brokers == 1, Secure: brokers == 1, Heap: "1g",
 		Config: map[string]string{
-			"log.segment.delete.delay.ms": "1000", "num.network.threads": "3", "num.io.threads": "8", "num.replica.fetchers": "1",
+			"group.initial.rebalance.delay.ms": "3000", // Kafka's default, which lets processes that start together join together
+			"log.segment.delete.delay.ms":      "1000", "num.network.threads": "3", "num.io.threads": "8", "num.replica.fetchers": "1",
 		},
 	})
 	if err != nil {

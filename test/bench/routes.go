@@ -19,6 +19,8 @@ const (
 	manyRoutes = 50
 	// routesPrefix starts the names of the deployment and of its topics.
 	routesPrefix = "many"
+	// routesMemory is above the default, which the state of this many partitions would nearly fill on the leader.
+	routesMemory = "320MiB"
 	// routesPollEvery is long, because the leader builds the status of every partition for each poll.
 	routesPollEvery = time.Second
 )
@@ -59,7 +61,7 @@ func (l *testEnv) routes(ctx context.Context) (rep *report, err error) {
 		results.rows[i] = row[:len(results.head)]
 	}
 	return &report{results: results, about: fmt.Sprintf("%d routes with %s partitions in total, on three `causeway run` processes with default "+
-		"settings. All routes copy the same %d source topics to one of two target brokers, where the topics already exist. Before each start, "+
+		"settings, except that `worker.memory` is "+routesMemory+". All routes copy the same %d source topics to one of two target brokers, where the topics already exist. Before each start, "+
 		"every source partition gets one new record. The first start has an empty state topic.",
 		manyRoutes, thousands(float64(t.partitions())), len(t.topics))}, err
 }
@@ -113,6 +115,7 @@ func (t *routesTest) measure(ctx context.Context) error {
 func (t *routesTest) config() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "coordination: {backend: kafka, kafka: {cluster: t0}, name: %s}\nserver: {listen: \"127.0.0.1:0\"}\n", t.name)
+	fmt.Fprintf(&b, "worker: {memory: %s}\n", routesMemory)
 	fmt.Fprintf(&b, "clusters:\n  src: {bootstrap: [%s]}\n", strings.Join(t.l.source.Bootstrap(), ", "))
 	for i, target := range t.targets {
 		fmt.Fprintf(&b, "  t%d: {bootstrap: [%s]}\n", i, strings.Join(target.Bootstrap(), ", "))

@@ -54,7 +54,7 @@ type Controller struct {
 
 	scope       *process.Route
 	coordinator coordination.Coordinator
-	peers       *http.Transport // for requests to the APIs of workers and other controllers
+	peers       http.RoundTripper // for requests that are forwarded to the leader
 	workers     *workerPool
 	view        *view
 	deadLetters *deadLetterStore
@@ -72,8 +72,7 @@ func New(p *process.Route, f *config.File, deps Deps) (*Controller, error) {
 }
 
 func newController(p *process.Route, s *settings, deps Deps) (*Controller, error) {
-	c := &Controller{scope: p, coordinator: deps.Coordinator, peers: api.NewNamedPeerTransport(s.server.TLS.CAFile, s.server.TLS.PeerName)}
-	p.OnClose(func() error { c.peers.CloseIdleConnections(); return nil })
+	c := &Controller{scope: p, coordinator: deps.Coordinator, peers: p.Peers()}
 	cfg := s.controller
 	cfg.ResetError = deps.ResetError
 	if deps.Worker != nil {
@@ -82,7 +81,7 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 		// down. If a topic does not exist on the target, the worker halts its partitions.
 		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
 	} else {
-		client := &http.Client{Transport: forRoute{s.route.Key(), api.WithToken(c.peers, process.APIConfig(s.server))}}
+		client := &http.Client{Transport: forRoute{s.route.Key(), p.Workers()}}
 		c.workers = newWorkerPool(newHTTPWorkers(deps.Coordinator, client), p.Log.Named("workers"))
 	}
 	inputs := controller.Deps{

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
+
+// maxWorkerConnections limits the connections from the leader to one worker, for all routes together.
+const maxWorkerConnections = 32
 
 // Config describes a process.
 type Config struct {
@@ -40,13 +44,21 @@ type Process struct {
 	started  time.Time
 	listener net.Listener // nil if the process serves no HTTP
 	server   *api.Server
-	routes   atomic.Int32 // the number of routes that have not been closed
+	// All routes share these transports. With idle connections for each route, the leader would exceed the other
+	// processes' server.max_connections_per_address, and they would reject every further connection from its host.
+	peers, workers http.RoundTripper
+	routes         atomic.Int32 // the number of routes that have not been closed
 }
 
 // New returns a process without routes. It does no I/O.
 func New(cfg Config, log hclog.Logger) *Process {
 	p := &Process{Log: log, Registry: prometheus.NewRegistry(), cfg: cfg, started: time.Now()}
 	p.Registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	peers := api.NewNamedPeerTransport(cfg.Server.TLS.CAFile, cfg.Server.TLS.PeerName)
+	workers := peers.Clone()
+	workers.MaxConnsPerHost, workers.MaxIdleConnsPerHost = maxWorkerConnections, maxWorkerConnections
+	p.peers, p.workers = peers, api.WithToken(workers, APIConfig(cfg.Server))
+	p.OnClose(func() error { peers.CloseIdleConnections(); workers.CloseIdleConnections(); return nil })
 	return p
 }
 

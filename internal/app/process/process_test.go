@@ -3,10 +3,15 @@ package process
 import (
 	"bytes"
 	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
@@ -44,6 +49,35 @@ func TestFailedAPIServerStopsTheProcessWithAnInternalError(t *testing.T) {
 	err := p.Run(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return nil })
 	require.ErrorIs(t, err, program.ErrInternal)
 	require.True(t, closed)
+}
+
+// Regression test: with 50 routes, the leader's connections locked its own host out of every worker's API.
+func TestRoutesShareALimitedNumberOfConnectionsToAWorker(t *testing.T) {
+	t.Parallel()
+	var connections atomic.Int32
+	worker := httptest.NewUnstartedServer(http.NotFoundHandler())
+	worker.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	worker.Start()
+	defer worker.Close()
+	first, f := newProcess(t, hclog.NewNullLogger())
+	defer func() { require.NoError(t, first.process.Close()) }()
+	var requests errgroup.Group
+	for range 2 * f.Server.MaxConnectionsPerAddress {
+		client := &http.Client{Transport: first.process.NewRoute(f).Workers()}
+		requests.Go(func() error {
+			response, err := client.Head(worker.URL)
+			if err == nil {
+				err = response.Body.Close()
+			}
+			return err
+		})
+	}
+	require.NoError(t, requests.Wait())
+	require.Less(t, int(connections.Load()), f.Server.MaxConnectionsPerAddress)
 }
 
 func TestReloadAppliesAllOrNothing(t *testing.T) {

@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -75,6 +76,12 @@ func (r *Route) ID() string { return r.process.ID() }
 
 // Address is Process.Address.
 func (r *Route) Address() string { return r.process.Address() }
+
+// Peers returns the transport with which the process forwards API requests to the leader.
+func (r *Route) Peers() http.RoundTripper { return r.process.peers }
+
+// Workers returns the transport with which the process queries workers. It adds the API token (see api.WithToken).
+func (r *Route) Workers() http.RoundTripper { return r.process.workers }
 
 // LoadHandler reads the topic mapping file and sets r.Handler.
 func (r *Route) LoadHandler(f *config.File) (err error) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,10 @@ const settleDelay = 10 * time.Millisecond
 
 // retryDelay is the time until a failed write or a failed transition to Dropped is tried again.
 const retryDelay = 500 * time.Millisecond
+
+// joinTimeout limits how long a new leader waits for the group's workers to join a route. A worker that does not have the
+// route never joins it.
+const joinTimeout = time.Second
 
 // Route is a node's connection to one route. It implements coordination.Coordinator.
 type Route struct {
@@ -226,6 +231,7 @@ func (r *Route) runTerm(ctx context.Context, lead func(context.Context, coordina
 		}
 		return nil
 	}
+	r.awaitWorkers(ctx)
 	t := &term{route: r, over: ctx.Done()}
 	background.Go(func() {
 		defer cancel()
@@ -233,4 +239,24 @@ func (r *Route) runTerm(ctx context.Context, lead func(context.Context, coordina
 	})
 	background.Go(func() { t.forgetWorkers(ctx) })
 	return lead(ctx, t)
+}
+
+// awaitWorkers waits until every worker of the group has joined the route. When all processes start a route together,
+// the first worker would otherwise get all partitions, and most of them would move again a moment later.
+func (r *Route) awaitWorkers(ctx context.Context) {
+	timeout := time.After(joinTimeout)
+	for {
+		s, changed := r.snapshot()
+		absent := func(p participant) bool { return p.Worker && s.sessions[p.ID] != p.Session }
+		if !slices.ContainsFunc(s.roster.Nodes, absent) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }

@@ -100,7 +100,8 @@ func NewClient(c cluster.Config, more ...kgo.Opt) (*kgo.Client, error) {
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	client, err := NewClient(cfg.Cluster,
 		kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.MaxBufferedRecords(maxBuffered),
+		kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
+		kgo.MaxBufferedRecords(maxBuffered),
 		kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepRetryableFetchErrors(), kgo.FetchMaxPartitionBytes(16<<20))
 	if err != nil {
