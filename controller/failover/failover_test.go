@@ -241,10 +241,10 @@ func TestReverseRouteStartsAtTheCutover(t *testing.T) {
 
 func TestRouteWithoutWorkersIsNotReady(t *testing.T) {
 	t.Parallel()
-	cluster := &logs{offsets: map[route.Partition]partitionLog{orders(): {}}}
+	empty := &logs{offsets: map[route.Partition]partitionLog{orders(): {}}}
 	o := &observation{
 		topics: map[string]Topic{"orders": {Target: "orders", Partitions: 1}}, parts: []route.Partition{orders()},
-		checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders()}}, source: cluster, target: cluster,
+		checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders()}}, source: empty, target: empty,
 	}
 	for _, running := range []bool{true, false} {
 		o.status = map[route.Partition]Status{orders(): {Running: running}}
