@@ -102,7 +102,7 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 		require.EqualValues(t, want, recordsOf(t, k, topic+".copy"), topic)
 	}
 	t.Logf("peak after mirroring: %d MiB", m.peak(t)>>20)
-	require.Less(t, m.peak(t), memory*4/3)
+	require.Less(t, m.peak(t), memory)
 
 	require.Eventually(t, func() bool { return m.partitions(t, oversized)[0].State == "halted" }, time.Minute, 50*time.Millisecond)
 	// The error must name the error code, the size and the config key.
@@ -122,6 +122,6 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 		require.Contains(t, body, `"target_offset":100`)
 	}
 	t.Logf("peak after translating: %d MiB", m.peak(t)>>20)
-	require.Less(t, m.peak(t), memory*4/3)
+	require.Less(t, m.peak(t), memory)
 	m.stop(t)
 }

@@ -16,20 +16,24 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// peak returns the peak resident memory of the process in bytes (VmHWM in proc(5)).
+// peak returns the peak resident memory of the process in bytes, without the pages of the program file (VmHWM and
+// RssFile in proc(5)). The Go runtime does not count those pages toward its limit, and the kernel can reclaim them.
 func (m *mirrorProcess) peak(t *testing.T) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.run.Pid()))
 	require.NoError(t, err)
-	found := regexp.MustCompile(`(?m)^VmHWM:\s+(\d+) kB$`).FindSubmatch(status)
-	require.NotNil(t, found, string(status))
-	kilobytes, err := strconv.Atoi(string(found[1]))
-	require.NoError(t, err)
-	return kilobytes << 10
+	size := func(field string) int {
+		found := regexp.MustCompile(`(?m)^` + field + `:\s+(\d+) kB$`).FindSubmatch(status)
+		require.NotNil(t, found, string(status))
+		kilobytes, err := strconv.Atoi(string(found[1]))
+		require.NoError(t, err)
+		return kilobytes << 10
+	}
+	return size("VmHWM") - size("RssFile")
 }
 
 // TestC30ManyLargeBatchesInLittleMemory mirrors batches whose total size exceeds the memory limit. Resident memory may
-// exceed the limit by at most a third. Long test runs use 10,000 partitions and separate brokers. They also check that
+// exceed the limit by at most a quarter. Long test runs use 10,000 partitions and separate brokers. They also check that
 // the limit reduces throughput by at most 20%.
 func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	testkit.Integration(t)
@@ -46,7 +50,7 @@ func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	to := target()
 	tight := h.copy(t, to, memory)
 	t.Logf("mirrored %d MiB in %v with a memory limit of %d MiB; peak %d MiB", h.bytes()>>20, tight.took, memory, tight.peak>>20)
-	require.Less(t, tight.peak, memory<<20*4/3)
+	require.Less(t, tight.peak, memory<<20*5/4)
 	for i := range h.topics {
 		requireCopy(t, h.source.Bootstrap(), to.Bootstrap(), h.topic(i), h.topic(i)+".copy", int64(h.partitions))
 	}

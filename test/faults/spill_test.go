@@ -141,7 +141,7 @@ func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 		require.NotContains(t, events, "range_skipped")
 		require.NotContains(t, events, "duplicates_possible")
 		t.Logf("%s: peak memory %d MiB", m.topic, m.peak(t)>>20)
-		require.Less(t, m.peak(t), 64<<20*4/3, "%s exceeded its memory limit of 64 MiB by more than a third", m.topic)
+		require.Less(t, m.peak(t), 64<<20, "%s exceeded its memory limit of 64 MiB", m.topic)
 		m.stop(t)
 		d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
 			Source: src.Bootstrap(), Target: dst.Bootstrap(), Topic: reference, ToTopic: m.to, IgnoreTimestamps: true,
