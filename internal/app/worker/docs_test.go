@@ -1,27 +1,17 @@
 package worker
 
 import (
-	"os"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/testkit"
 )
 
 // The tables in docs/migrate-from-ureplicator.md must list exactly the supported options and properties.
 func TestEveryOptionIsDocumented(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../docs/migrate-from-ureplicator.md")
-	require.NoError(t, err)
-	section := regexp.MustCompile(`(?s)\n## Options of the worker\n(.*?)\n## `).FindSubmatch(text)
-	require.NotNil(t, section)
-	documented := map[string]bool{}
-	for _, row := range regexp.MustCompile("(?m)^\\| (`[^|]*) \\|").FindAllSubmatch(section[1], -1) {
-		for _, name := range regexp.MustCompile("`([^`]+)`").FindAllSubmatch(row[1], -1) {
-			require.False(t, documented[string(name[1])] && string(name[1]) != "zookeeper.connect", "twice: %s", name[1])
-			documented[string(name[1])] = true
-		}
-	}
+	documented := testkit.DocumentedOptions(t, "../../../docs/migrate-from-ureplicator.md", "Options of the worker", "zookeeper.connect")
 	known := map[string]bool{"help": true, "bootstrap.servers": true, "client.*": true}
 	for _, o := range options() {
 		known[o.Name] = true
