@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -52,7 +51,7 @@ func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result R
 	if err != nil {
 		return result, err
 	}
-	m := &migration{old: old, result: &result, connect: sync.OnceValues(func() (*deployment, error) { return connect(ctx, to, log) })}
+	m := &migration{old: old, to: to, result: &result}
 	defer func() { err = errors.Join(err, m.close()) }()
 	err = m.run(ctx, pairs, to)
 	return result, err
@@ -105,10 +104,10 @@ func pairRoute(from, to *config.File, spec control.RouteSpec) (pair, error) {
 // migration copies routes. It connects to the new backend only when there is state to copy, because that creates the
 // state topic.
 type migration struct {
-	old     *deployment
-	next    *deployment // nil until connect was called
-	connect func() (*deployment, error)
-	result  *Result
+	old    *deployment
+	next   *deployment // nil until the first route has state to copy
+	to     *config.File
+	result *Result
 }
 
 func (m *migration) close() error {
@@ -163,8 +162,10 @@ func (m *migration) copyRoute(ctx context.Context, p pair) error {
 		m.result.Checkpoints += len(all.checkpoints)
 		m.result.Settings += len(all.settings)
 		m.result.Commands += len(all.commands)
-		if m.next, err = m.connect(); err != nil {
-			return err
+		if m.next == nil {
+			if m.next, err = connect(ctx, m.to, m.old.Log); err != nil {
+				return err
+			}
 		}
 		return m.next.asLeader(ctx, p.to, func(ctx context.Context, next *side, c coordination.Cluster) error {
 			if err := next.add(ctx, c, all); err != nil {
