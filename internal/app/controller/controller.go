@@ -54,7 +54,6 @@ type Controller struct {
 
 	scope       *process.Route
 	coordinator coordination.Coordinator
-	peers       http.RoundTripper // for requests that are forwarded to the leader
 	workers     *workerPool
 	view        *view
 	deadLetters *deadLetterStore
@@ -72,7 +71,7 @@ func New(p *process.Route, f *config.File, deps Deps) (*Controller, error) {
 }
 
 func newController(p *process.Route, s *settings, deps Deps) (*Controller, error) {
-	c := &Controller{scope: p, coordinator: deps.Coordinator, peers: p.Peers()}
+	c := &Controller{scope: p, coordinator: deps.Coordinator}
 	cfg := s.controller
 	cfg.ResetError = deps.ResetError
 	if deps.Worker != nil {
@@ -133,7 +132,7 @@ func (c *Controller) topics() map[string]int32 {
 func (c *Controller) API() api.Deps {
 	deps := api.Deps{
 		Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Groups: c.groups, Translator: c.offsets,
-		SyncPlanner: c.syncPlanner, Peers: c.peers,
+		SyncPlanner: c.syncPlanner,
 	}
 	if c.cutovers != nil {
 		deps.Cutovers = c.cutovers

@@ -142,15 +142,14 @@ func (fed *federated) open(ctx context.Context, s *settings, log hclog.Logger) (
 	if err != nil {
 		return nil, err
 	}
-	peers := api.NewPeerTransport("")
 	if err = manager.Check(ctx); err == nil {
-		led.deployment, err = open(ctx, s, api.Deps{Fallback: manager.Handler(), Leadership: led, Peers: peers}, log)
+		led.deployment, err = open(ctx, s, api.Deps{Fallback: manager.Handler(), Leadership: led}, log)
 	}
 	if err != nil {
 		manager.Close()
 		return nil, err
 	}
-	led.deployment.OnClose(func() error { manager.Close(); peers.CloseIdleConnections(); return nil })
+	led.deployment.OnClose(func() error { manager.Close(); return nil })
 	led.deployment.Go(manager.Run)
 	return led.deployment, nil
 }

@@ -92,10 +92,10 @@ func (p *Process) ListenURL() string {
 	return "http://" + p.listener.Addr().String()
 }
 
-// Serve builds the API server. It adds the logger, the identity, the address and the registry to deps. Call it after
-// Listen, and before Route.Serve.
+// Serve builds the API server. It adds the logger, the identity, the address, the registry and the peer transport to
+// deps. Call it after Listen, and before Route.Serve.
 func (p *Process) Serve(deps api.Deps) (err error) {
-	deps.Log, deps.Registry, deps.Identity = p.Log.Named("api"), p.Registry, p.identity(p.cfg.Route)
+	deps.Log, deps.Registry, deps.Identity, deps.Peers = p.Log.Named("api"), p.Registry, p.identity(p.cfg.Route), p.peers
 	if p.cfg.Role != "standalone" {
 		deps.Address = p.Address()
 	}

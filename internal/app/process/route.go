@@ -77,9 +77,6 @@ func (r *Route) ID() string { return r.process.ID() }
 // Address is Process.Address.
 func (r *Route) Address() string { return r.process.Address() }
 
-// Peers returns the transport with which the process forwards API requests to the leader.
-func (r *Route) Peers() http.RoundTripper { return r.process.peers }
-
 // Workers returns the transport with which the process queries workers. It adds the API token (see api.WithToken).
 func (r *Route) Workers() http.RoundTripper { return r.process.workers }
 
@@ -89,9 +86,10 @@ func (r *Route) LoadHandler(f *config.File) (err error) {
 	return err
 }
 
-// Serve builds the route's API server. It adds the logger, the identity, the events and the registry to deps.
+// Serve builds the route's API server. It adds the logger, the identity, the events, the registry and the peer transport to deps.
 func (r *Route) Serve(deps api.Deps) {
 	deps.Log, deps.Events, deps.Registry, deps.Identity = r.Log.Named("api"), r.History, r.Registry, r.process.identity(r.name)
+	deps.Peers = r.process.peers
 	if !r.HideConfig {
 		deps.Config = func() any { return r.file.Load() }
 	}
