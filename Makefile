@@ -17,7 +17,7 @@ FUZZER   := bin/schemathesis-4.32.5/bin/st
 
 UNIT      = $$($(GO) list ./... | grep -v /test/)
 # Under test/, race-check only packages with concurrent tests that need no broker. Benchmark only packages that have benchmarks. Both save link time.
-RACED     = $(if $(filter ./...,$(PKG)),$(UNIT) ./test/kafkatest ./test/bench,$(PKG))
+RACED     = $(if $(filter ./...,$(PKG)),$(UNIT) ./test/kafkatest ./test/testkit ./test/bench,$(PKG))
 BENCHED   = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
 .DEFAULT_GOAL := help
@@ -121,7 +121,7 @@ bench-kafka: kafka ## run the comparison benchmarks on real brokers
 	$(GO) test ./test/bench -run Chart -update
 
 dashboard: ## regenerate the Grafana dashboard
-	$(GO) run ./deploy/grafana > deploy/grafana/causeway.json.new
+	$(GO) run ./test/cmd/dashboard > deploy/grafana/causeway.json.new
 	mv deploy/grafana/causeway.json.new deploy/grafana/causeway.json
 
 # Helm's packages take minutes to compile the first time, so they are in a separate module and not part of `make test`.
@@ -145,7 +145,7 @@ IMAGE ?= causeway
 
 notices: ## write LICENSE, and the licences and NOTICE files of all dependencies, to bin/
 	@mkdir -p bin && cp LICENSE bin/
-	CGO_ENABLED=0 $(GO) run -trimpath ./deploy/notices > bin/THIRD_PARTY_NOTICES
+	CGO_ENABLED=0 $(GO) run -trimpath ./test/cmd/notices > bin/THIRD_PARTY_NOTICES
 
 # The packaged chart refers to the image of the release, and carries the licence.
 chart-package: ## package the Helm chart into bin/chart (needs helm)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/app/program"
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // If the environment variable asProgram is set, the test binary runs as causeway. Tests that send signals use this.

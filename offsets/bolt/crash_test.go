@@ -17,7 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/storetest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // partitionsPerSave is the number of partitions that the child process writes in each save. After the child is killed,

@@ -12,7 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/storetest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 func TestConformance(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/storetest"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // chroots numbers the chroots, which isolate the tests from each other on the shared server.

@@ -3,8 +3,8 @@ package chaos_test
 import (
 	"testing"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // programs is the directory of the binaries under test. TestMain builds them once.

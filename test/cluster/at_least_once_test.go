@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Without a producer ID, the broker would accept the old batches of a worker that was paused and has lost its

@@ -18,7 +18,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/internal/kafkad"
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // dashboardPanel is the part of a Grafana panel that decides what the panel shows.
@@ -157,7 +157,7 @@ func TestDashboardInPrometheus(t *testing.T) {
 		for deadline := time.Now().Add(waitTimeout); len(empty) > 0 && time.Now().Before(deadline); empty = d.emptyPanels(t, route) {
 			require.NoError(t, pause(t.Context())) // a rate needs two scrapes
 		}
-		require.Empty(t, empty, "use orZero or absent in deploy/grafana; route %s", route)
+		require.Empty(t, empty, "use orZero or absent in test/cmd/dashboard; route %s", route)
 	}
 	for where, expr := range expressions(t) { // also the annotations and the variables
 		eventually(t, where, func() bool { return len(d.query(t, expr, ".*", "")) > 0 || !strings.HasPrefix(where, "variable") })

@@ -25,7 +25,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/kafkad"
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // get sends a GET request. It returns status 0 if the request fails, for example because the server is not listening

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs mirrors from Kafka 1.1.1, which can still store message formats 0 and 1, to Kafka 4.

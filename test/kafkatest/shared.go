@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // serversVariable is the environment variable that passes the servers started by StartShared to test binaries.

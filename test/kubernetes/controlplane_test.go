@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // nodeAddress is the address at which pods reach the node. Ports can be fixed, because the test has its own network.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {

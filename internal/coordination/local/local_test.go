@@ -14,9 +14,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/coordinationtest"
 	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
 func open(t *testing.T, dir string) *local.Backend {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/replace"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const childVariable = "CAUSEWAY_SPILL_CHILD"

@@ -19,8 +19,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // These limits are chosen for two cores. Most tests that use brokers wait rather than compute, so six run at the same

@@ -10,6 +10,6 @@
 //
 // One goroutine per process reads the connection. Close waits for it.
 //
-// Only tests and the programs under test/ import this package. It imports only internal/testkit and test/kafkatest from
+// Only tests and the programs under test/ import this package. It imports only test/testkit and test/kafkatest from
 // Causeway, so that a bug in Causeway's Helix implementation cannot affect it.
 package peers

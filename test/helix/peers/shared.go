@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // sharedSession is the ZooKeeper session timeout of the shared Java processes. They are never killed, so the timeout

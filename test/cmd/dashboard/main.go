@@ -1,4 +1,4 @@
-// Grafana writes the Grafana dashboard to standard output as JSON. The rows and panels are defined in panels.go.
+// Dashboard writes the Grafana dashboard to standard output as JSON. The rows and panels are defined in panels.go.
 package main
 
 import (

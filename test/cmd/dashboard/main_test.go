@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -18,7 +18,7 @@ func TestDashboardFileIsUpToDate(t *testing.T) {
 	t.Parallel()
 	var made bytes.Buffer
 	require.NoError(t, write(&made))
-	kept, err := os.ReadFile("causeway.json")
+	kept, err := os.ReadFile("../../../deploy/grafana/causeway.json")
 	require.NoError(t, err)
 	require.Equal(t, made.String(), string(kept), "run `make dashboard` to regenerate the file")
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/testkit"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -17,7 +17,7 @@ func TestEveryLinkedModuleHasItsLicence(t *testing.T) {
 		t.Skip("runs go list; skipped with -short")
 	}
 	var out strings.Builder
-	require.NoError(t, run(t.Context(), &out, "../.."))
+	require.NoError(t, run(t.Context(), &out, "../../.."))
 	for _, heading := range []string{
 		`github.com/aws/aws-sdk-go-v2@\S+: NOTICE.txt`, `github.com/prometheus/client_golang@\S+: NOTICE`,
 		`github.com/klauspost/compress@\S+: internal/snapref/LICENSE`, `Go standard library: LICENSE`, `Libraries of the web UI: licenses.txt`,
