@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/offsets/zk"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -61,9 +61,9 @@ func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 			}
 			_, err := operator.Create("/gone-"+tc.topic, nil, 0, zookeeper.WorldACL(zookeeper.PermAll))
 			require.NoError(t, err)
-			cfg := zk.DefaultConfig()
+			cfg := zkoffsets.DefaultConfig()
 			cfg.Address, cfg.Group = server+"/gone-"+tc.topic, "g"
-			store, err := zk.Open(t.Context(), cfg, hclog.NewNullLogger())
+			store, err := zkoffsets.Open(t.Context(), cfg, hclog.NewNullLogger())
 			require.NoError(t, err)
 			load(0)
 			c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
@@ -111,7 +111,7 @@ func TestRemovedTopicIsCopiedWhenAddedAgain(t *testing.T) {
 	operator := connectZooKeeper(t, server)
 	_, err := operator.Create("/"+topic, nil, 0, zookeeper.WorldACL(zookeeper.PermAll))
 	require.NoError(t, err)
-	cfg := zk.DefaultConfig()
+	cfg := zkoffsets.DefaultConfig()
 	cfg.Address, cfg.Group = server+"/"+topic, "g"
 	copied := func(first int) {
 		require.Eventually(t, func() bool { // creating the topic fails while the brokers are still deleting the old one
@@ -119,7 +119,7 @@ func TestRemovedTopicIsCopiedWhenAddedAgain(t *testing.T) {
 			return err == nil && made.Err == nil
 		}, 20*time.Second, 50*time.Millisecond)
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: records})
-		store, err := zk.Open(t.Context(), cfg, hclog.NewNullLogger())
+		store, err := zkoffsets.Open(t.Context(), cfg, hclog.NewNullLogger())
 		require.NoError(t, err)
 		c, stop := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 		part := route.Partition{Topic: topic}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/redact"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 func newZooKeeper(stdout io.Writer) *cobra.Command {

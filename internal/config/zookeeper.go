@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/redact"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // ZooKeeperSecurity holds the security settings for one ZooKeeper ensemble.

@@ -4,8 +4,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
-	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 // zooKeeperCatalog returns the catalog of a deployment on ZooKeeper, which closes together with the process. It does no

@@ -12,13 +12,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
-	"github.com/causeway-mirror/causeway/internal/app/federation"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 )
 
 // FederatedOptions are the options of uReplicator's manager, or of its controller in federated mode.
@@ -73,7 +73,7 @@ func fromFederatedOptions(o FederatedOptions) (settings, error) {
 	v, f := o.Values, config.Default()
 	fed := &federated{clusters: federation.Clusters{Properties: o.Properties, Secure: v.List("secureClusters")}}
 	fed.Deployment, fed.Balancing = federation.Deployment(v.String(o.Deployment)), o.Balancing
-	fed.API = ureplicator.ManagerConfig{
+	fed.API = rest.ManagerConfig{
 		ID: config.HostName(v.String("instanceId"), "localhost"), Sources: v.List("srcClusters"), Targets: v.List("destClusters"),
 	}
 	f.Coordination.ZooKeeper, f.Coordination.Cluster = strings.TrimSuffix(v.String("zookeeper"), "/"), string(fed.Deployment.Cluster())

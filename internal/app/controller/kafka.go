@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/kafka/zkbrokers"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkbrokers"
 )
 
 // requestTimeout is the timeout of one request to a Kafka cluster.

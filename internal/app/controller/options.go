@@ -13,13 +13,13 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
-	"github.com/causeway-mirror/causeway/offsets/zk"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 )
 
 // The default values of uReplicator's non-numeric options.
@@ -145,7 +145,7 @@ func withExamples(v *legacyflags.Values, file map[string]string) map[string]stri
 func fromValues(v *legacyflags.Values) (settings, error) {
 	s := settings{
 		hostname: v.String("hostname"), mapped: noTargetName, server: config.Default().Server, deadLetter: route.DefaultDeadLetter, committed: true, coordination: helix.DefaultControllerConfig(),
-		controller: controller.DefaultConfig(), checkpoints: zk.DefaultConfig(), log: config.Default().Log,
+		controller: controller.DefaultConfig(), checkpoints: zkoffsets.DefaultConfig(), log: config.Default().Log,
 	}
 	s.coordination.ZooKeeper, s.coordination.Cluster = strings.TrimSuffix(v.String("zookeeper"), "/"), helix.Cluster(v.String("helixClusterName"))
 	s.coordination.Name, s.hostname = config.HostName(v.String("instanceId"), "localhost"), config.HostName(s.hostname, "localhost")

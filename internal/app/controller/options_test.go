@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // minimalArgs returns the required command-line options, followed by the given extra arguments.

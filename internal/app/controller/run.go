@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/backend"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
@@ -20,12 +19,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
-	"github.com/causeway-mirror/causeway/offsets/zk"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 // Run implements the program causeway-controller, which runs a controller with the ZooKeeper or the Kafka backend.
@@ -176,7 +176,7 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 		s.compat.MaxLagAge = max(2*interval, requestTimeout)
 	}
 	served := c.API()
-	served.Fallback = ureplicator.NewController(s.compat, c.Term, p.Log.Named("api"))
+	served.Fallback = rest.NewController(s.compat, c.Term, p.Log.Named("api"))
 	p.Serve(served)
 	return c.Instance(routeChecker(c.coordinator, s, p.Log), nil), nil
 }
@@ -195,7 +195,7 @@ func (d *deployment) connect(ctx context.Context, p *process.Route, s *settings)
 		deps.Coordinator = d.election.Main(coordinator)
 	}
 	if s.checkpoints.Address != "" {
-		store, err := zk.Open(ctx, s.checkpoints, p.Log.Named("offsets"))
+		store, err := zkoffsets.Open(ctx, s.checkpoints, p.Log.Named("offsets"))
 		if err != nil {
 			return Deps{}, fmt.Errorf("open the checkpoint store: %w", err)
 		}

@@ -12,17 +12,17 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
-	"github.com/causeway-mirror/causeway/offsets/zk"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 )
 
 // settings are the controller's configuration, from the configuration file or from uReplicator's options.
@@ -38,9 +38,9 @@ type settings struct {
 	dropsLoops     bool                      // true if the setting route.loops is "drop"
 	committed      bool                      // lag is measured against the last stable offset
 	controller     controller.Config
-	checkpoints    zk.Config // if no address is set, lag is not measured
+	checkpoints    zkoffsets.Config // if no address is set, lag is not measured
 	trees          config.ZooKeeperTrees
-	compat         ureplicator.Config
+	compat         rest.Config
 	chaperone      string
 	graphite       graphite.Config // if no address is set, no Graphite metrics are reported
 	log            config.Log
@@ -100,12 +100,12 @@ func fileSettings(f *config.File, id string) (settings, error) {
 		s.warnings = append(s.warnings, fmt.Sprintf("%v: the names of target topics are shown only after a worker has reported them", handlerErr))
 		handlerErr = nil
 	}
-	s.coordination, s.checkpoints = helix.DefaultControllerConfig(), zk.DefaultConfig()
+	s.coordination, s.checkpoints = helix.DefaultControllerConfig(), zkoffsets.DefaultConfig()
 	s.coordination.Name, s.coordination.ZooKeeper = id, f.Coordination.ZooKeeper
 	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.ClusterName()), f.Coordination.SessionTimeout.Duration()
 	s.coordination.Overlap = f.Controller.Rebalance.Handover == config.HandoverOverlap
 	s.checkpoints.Address, s.checkpoints.Group = f.OffsetsZooKeeper(), f.Group()
-	s.compat = ureplicator.Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
+	s.compat = rest.Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
 	if f.OnKafka() {
 		return s, config.StripFlagNames(handlerErr)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/app/program"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 // Run implements the program causeway-manager. It returns the exit code.

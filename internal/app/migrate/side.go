@@ -16,12 +16,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
 	"github.com/causeway-mirror/causeway/internal/coordination/local"
-	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
-	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
 // leaderPollInterval is how often a side is checked for another leader.
@@ -113,9 +113,9 @@ func (s *side) openStore(ctx context.Context, trees config.ZooKeeperTrees) (err 
 			return fmt.Errorf("%w: %w", ErrRunning, err)
 		}
 	} else {
-		cfg := zk.DefaultConfig()
+		cfg := zkoffsets.DefaultConfig()
 		cfg.Address, cfg.Group, cfg.Security = s.file.OffsetsZooKeeper(), s.file.Group(), trees.Offsets.Security
-		s.store, err = zk.Open(ctx, cfg, s.Log)
+		s.store, err = zkoffsets.Open(ctx, cfg, s.Log)
 	}
 	if err == nil {
 		s.OnClose(s.store.Close)

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 // Exit codes. See docs/cli.md.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 func TestExitCodes(t *testing.T) {

@@ -3,10 +3,10 @@ package worker
 import (
 	"errors"
 
-	"github.com/causeway-mirror/causeway/internal/app/federation"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 // federated holds the settings that only a worker of a federated deployment has.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/app/federation"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 // options returns the options of uReplicator's worker, and the options that Causeway adds.

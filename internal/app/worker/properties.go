@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/internal/app/federation"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 // file is a properties file whose path is given in a command-line option.

@@ -10,20 +10,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/api/ureplicator"
 	"github.com/causeway-mirror/causeway/internal/app/backend"
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/coordination/helix"
-	"github.com/causeway-mirror/causeway/internal/coordination/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
-	"github.com/causeway-mirror/causeway/offsets/zk"
 )
 
 // minStoreSession is the minimum ZooKeeper session timeout for the checkpoint store. The store has no ephemeral nodes,
@@ -134,10 +134,10 @@ func openStore(ctx context.Context, p *process.Route, s *settings, security zkco
 		p.OnClose(store.Close)
 		return store, nil
 	}
-	cfg := zk.DefaultConfig()
+	cfg := zkoffsets.DefaultConfig()
 	cfg.Address, cfg.Group, cfg.Security = s.OffsetsZooKeeper(), s.Group(), security
 	cfg.SessionTimeout = max(s.Coordination.SessionTimeout.Duration(), minStoreSession)
-	store, err := zk.Open(ctx, cfg, p.Log.Named("offsets"))
+	store, err := zkoffsets.Open(ctx, cfg, p.Log.Named("offsets"))
 	if err != nil {
 		return nil, config.PrefixEach(err, "offsets.")
 	}
@@ -154,7 +154,7 @@ func assemble(p *process.Route, s *settings, deps Deps) (routes.Instance, error)
 	if s.graphite.Address != "" {
 		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newGraphiteMetrics(w, time.Now()).read).Run)
 	}
-	rateLimiter := ureplicator.NewRateLimiter(func(recordsPerSecond float64) error { // implements the rate limit endpoint of uReplicator's worker
+	rateLimiter := rest.NewRateLimiter(func(recordsPerSecond float64) error { // implements the rate limit endpoint of uReplicator's worker
 		if !s.rateAdjustable {
 			return errNoLimiter
 		}

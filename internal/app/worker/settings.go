@@ -5,8 +5,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/legacyflags"
 	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 // settings are the worker's configuration, from the configuration file or from uReplicator's options. Options are

@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // fixture is a pair of clusters that record every request that would modify them.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // checkZooKeeper reports whether at least one ZooKeeper server responds. A client needs only one reachable server.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // inspectTimeout limits the traversal of one ZooKeeper tree, so that a huge tree leaves time for the other checks.

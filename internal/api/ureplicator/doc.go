@@ -1,5 +1,0 @@
-// Package ureplicator serves the REST APIs of uReplicator's controller, worker and manager. Clients parse their paths,
-// status codes, content types and texts, so all of these are reproduced exactly, including the spelling mistakes.
-//
-// The handlers are used as api.Deps.Fallback. Package api checks the token, and forwards a request to the leader.
-package ureplicator

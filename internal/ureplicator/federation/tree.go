@@ -1,0 +1,203 @@
+package federation
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
+)
+
+const idealStates = "IDEALSTATES"
+
+// tree reads the znodes of a federated deployment of uReplicator.
+type tree struct {
+	session    *helix.Session
+	deployment Deployment
+}
+
+// topicSet holds topics by pipeline and name.
+type topicSet map[rest.Pipeline]map[string]controller.SavedTopic
+
+// routes returns the Helix clusters of each pipeline's routes. The cluster of a deleted pipeline stays in ZooKeeper, so
+// only the manager's records show which clusters are in use.
+func (t tree) routes(ctx context.Context) (map[rest.Pipeline][]helix.Cluster, error) {
+	root := t.deployment.controllers().Root()
+	resources, err := children(ctx, t.session, root, idealStates)
+	if err != nil {
+		return nil, err
+	}
+	routes := map[rest.Pipeline][]helix.Cluster{}
+	for _, name := range resources {
+		p, ok := rest.ParsePipeline(name)
+		if !ok {
+			continue
+		}
+		r, err := record(ctx, t.session, root, idealStates, name)
+		if err != nil {
+			return nil, err
+		}
+		for id := range r.Map {
+			routes[p] = append(routes[p], routeCluster(p, id))
+		}
+	}
+	return routes, nil
+}
+
+// requireStopped returns a *LiveError if any Helix cluster of the deployment has a leader or a live instance.
+func (t tree) requireStopped(ctx context.Context) error {
+	routes, err := t.routes(ctx)
+	if err != nil {
+		return err
+	}
+	clusters := []helix.Cluster{t.deployment.controllers(), t.deployment.workers()}
+	for _, of := range routes {
+		clusters = append(clusters, of...)
+	}
+	var nodes []string
+	for _, cluster := range clusters {
+		instances, err := children(ctx, t.session, cluster.Root(), "LIVEINSTANCES")
+		if err != nil {
+			return err
+		}
+		for _, name := range instances {
+			nodes = append(nodes, path.Join(cluster.Root(), "LIVEINSTANCES", name))
+		}
+		leader := path.Join(cluster.Root(), "CONTROLLER", "LEADER")
+		exists, _, err := t.session.Exists(ctx, leader, nil)
+		if err != nil {
+			return err
+		}
+		if exists {
+			nodes = append(nodes, leader)
+		}
+	}
+	if len(nodes) > 0 {
+		return &LiveError{Deployment: t.deployment, Nodes: nodes}
+	}
+	return nil
+}
+
+// topics returns the topics of all pipelines. It reads the records of both the manager and the controllers. Only a
+// controller has the partition counts, the blacklisted partitions, and the topics that were added through its own API.
+// Only the manager has a topic that no controller has accepted yet. Such a topic has no partitions in the result, and
+// topic discovery adds them later.
+func (t tree) topics(ctx context.Context) (topicSet, error) {
+	set := topicSet{}
+	err := t.eachIdealState(ctx, t.deployment.controllers(), func(name string, r *helix.Record) {
+		for route := range r.Map {
+			if p, _, ok := rest.ParseRoute(route); ok {
+				set.merge(p, name, helix.NewRecord(name))
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	routes, err := t.routes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for p, clusters := range routes {
+		for _, cluster := range clusters {
+			if err := t.eachIdealState(ctx, cluster, func(name string, r *helix.Record) { set.merge(p, name, r) }); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return set, nil
+}
+
+// eachIdealState calls visit for each resource of a cluster. An unreadable record is an error, because skipping it would
+// silently stop the mirroring of a topic.
+func (t tree) eachIdealState(ctx context.Context, cluster helix.Cluster, visit func(string, *helix.Record)) error {
+	names, err := children(ctx, t.session, cluster.Root(), idealStates)
+	if err != nil {
+		return err
+	}
+	records := make([]*helix.Record, len(names))
+	err = t.session.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
+		records[i], err = record(ctx, t.session, cluster.Root(), idealStates, names[i])
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for i, name := range names {
+		visit(name, records[i])
+	}
+	return nil
+}
+
+// merge adds a topic with the partitions of its ideal state. A topic has two ideal states if uReplicator was stopped
+// while it moved the topic between two routes.
+func (s topicSet) merge(p rest.Pipeline, name string, ideal *helix.Record) {
+	if s[p] == nil {
+		s[p] = map[string]controller.SavedTopic{}
+	}
+	topic, ok := s[p][name]
+	if !ok {
+		topic = controller.SavedTopic{Topic: name, Origin: coordination.OriginManual, Owners: map[int32]string{}}
+	}
+	count := min((&helix.IdealState{Record: ideal}).Partitions(), coordination.MaxPartitions)
+	topic.Partitions = max(topic.Partitions, int32(count)) // count is at most MaxPartitions
+	for partition := range topic.Partitions {
+		for worker, state := range ideal.Map[strconv.Itoa(int(partition))] {
+			if state == coordination.Offline && !slices.Contains(topic.Off, partition) {
+				// The blacklisting is stored in the owner's entry, so the partition needs an owner before a worker joins.
+				topic.Off, topic.Owners[partition] = append(topic.Off, partition), worker
+			}
+		}
+	}
+	s[p][name] = topic
+}
+
+// settings returns the manager's switches. balancing is the default of AutoBalancing.
+func (t tree) settings(ctx context.Context, balancing bool) (rest.ManagerSettings, error) {
+	cluster := t.deployment.controllers()
+	s := rest.ManagerSettings{AutoScaling: true, AutoBalancing: balancing, WorkerNumbers: map[string]int{}}
+	r, err := record(ctx, t.session, cluster.Root(), "CONFIGS", "CLUSTER", string(cluster))
+	if err != nil {
+		return s, err
+	}
+	for field, on := range map[string]*bool{"AutoScaling": &s.AutoScaling, "AutoBalancing": &s.AutoBalancing} {
+		if value, set := r.Simple[field]; set {
+			*on = value == "enable"
+		}
+	}
+	routes, err := children(ctx, t.session, cluster.Property("pipeline"))
+	if err != nil {
+		return s, err
+	}
+	for _, route := range routes {
+		if r, err = record(ctx, t.session, cluster.Property("pipeline", route)); err != nil {
+			return s, err
+		}
+		if n, err := strconv.Atoi(r.Simple["worker_number_override"]); err == nil {
+			s.WorkerNumbers[route] = n
+		}
+	}
+	return s, nil
+}
+
+// missingDeployment returns a warning if ZooKeeper has federated deployments, but none with the configured name. The
+// name may have a typing error. It returns "" otherwise.
+func (t tree) missingDeployment(ctx context.Context) (string, error) {
+	roots, err := children(ctx, t.session, "/")
+	var others []string
+	for _, root := range roots {
+		if name, ok := strings.CutPrefix(root, managerPrefix); ok {
+			others = append(others, name)
+		}
+	}
+	if len(others) == 0 || slices.Contains(others, string(t.deployment)) {
+		return "", err
+	}
+	return fmt.Sprintf("uReplicator has no deployment %q in this ZooKeeper, only: %s", t.deployment, strings.Join(others, ", ")), nil
+}

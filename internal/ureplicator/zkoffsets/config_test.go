@@ -1,0 +1,21 @@
+package zkoffsets
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+)
+
+func TestValidateReportsAllErrors(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Address: ",", Group: "a/b", SessionTimeout: time.Second}
+	_, err := Open(t.Context(), cfg, hclog.NewNullLogger())
+	for _, want := range []string{`zookeeper: ","`, `group: "a/b"`, "session_timeout: 1s, must be at least 2s", "timeout: 0s"} {
+		require.ErrorContains(t, err, want)
+	}
+	cfg = DefaultConfig()
+	cfg.Address, cfg.Group = "zk", "g"
+	require.NoError(t, cfg.Validate())
+}

@@ -1,0 +1,135 @@
+package zkoffsets
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// topicVersion is the format version of the topic record. Checkpoints and routes have their own versions.
+const topicVersion = 1
+
+// maxErrorValueBytes is how much of an invalid value is included in an error.
+const maxErrorValueBytes = 100
+
+// NodeError means that a znode has invalid content or is unexpectedly missing. It matches offsets.ErrCorrupt.
+type NodeError struct {
+	Path  string
+	Value string // the content, possibly truncated; empty if the znode does not exist
+	Err   error
+}
+
+// Error returns the path, the value and the reason.
+func (e *NodeError) Error() string {
+	if e.Value == "" {
+		return fmt.Sprintf("node %s: %v", e.Path, e.Err)
+	}
+	return fmt.Sprintf("node %s contains %q: %v", e.Path, e.Value, e.Err)
+}
+
+// Unwrap returns the reason.
+func (e *NodeError) Unwrap() error { return e.Err }
+
+func corrupt(path string, value []byte, reason error) error {
+	if len(value) == 0 {
+		reason = errors.Join(reason, errors.New("the znode is empty"))
+	}
+	return &NodeError{Path: path, Value: string(value[:min(len(value), maxErrorValueBytes)]), Err: fmt.Errorf("%w: %w", offsets.ErrCorrupt, reason)}
+}
+
+// layout builds the paths under the consumer group's znode.
+type layout struct{ group string }
+
+func (l layout) offsets() string           { return l.group + "/offsets" }
+func (l layout) offsetsOf(t string) string { return l.offsets() + "/" + t }
+func (l layout) causeway() string          { return l.group + "/causeway" } // this znode holds the route state
+func (l layout) topic(t string) string     { return l.causeway() + "/" + t }
+func (l layout) events() string            { return l.group + "/causeway-events" }
+func (l layout) documents() string         { return l.group + "/causeway-documents" }
+func (l layout) offsetPath(p route.Partition) string {
+	return l.offsetsOf(p.Topic) + "/" + strconv.Itoa(int(p.Partition))
+}
+
+func (l layout) checkpointPath(p route.Partition) string {
+	return l.topic(p.Topic) + "/" + strconv.Itoa(int(p.Partition))
+}
+
+// parseOffset parses the content of an offset znode. uReplicator treats invalid content as "no offset", but here it is
+// an error, so that a typo cannot restart a partition that has already been mirrored. -1 is valid, because a checkpoint
+// uses it for an unresolved start offset.
+func parseOffset(path string, text []byte) (route.Offset, error) {
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	if err == nil && n < -1 {
+		err = errors.New("offset must not be negative")
+	}
+	if err != nil {
+		var number *strconv.NumError
+		if errors.As(err, &number) {
+			err = fmt.Errorf("not a decimal offset: %w", number.Err)
+		}
+		return 0, corrupt(path, text, err)
+	}
+	return route.Offset(n), nil
+}
+
+func formatOffset(o route.Offset) []byte { return strconv.AppendInt(nil, int64(o), 10) }
+
+// topicRecord is the content of a topic's znode. It lists the partitions that have ever had a checkpoint, so that a
+// deleted checkpoint can be distinguished from a new partition.
+type topicRecord struct {
+	V             int           `json:"v"`
+	SourceTopicID route.TopicID `json:"source_topic_id"` // from the checkpoint that last updated this record
+	Partitions    []int32       `json:"partitions"`      // sorted
+}
+
+// parseTopic parses a topic's znode. An empty znode, which was created only as a parent, is an empty record.
+func parseTopic(path string, text []byte) (topicRecord, error) {
+	var r topicRecord
+	if len(text) == 0 {
+		return r, nil
+	}
+	var version struct {
+		V *int `json:"v"`
+	}
+	if err := json.Unmarshal(text, &version); err != nil {
+		return r, corrupt(path, text, err)
+	}
+	if version.V == nil {
+		return r, corrupt(path, text, errors.New("the version field \"v\" is missing"))
+	}
+	if *version.V != topicVersion {
+		return r, corrupt(path, text, &offsets.VersionError{Got: *version.V, Known: topicVersion})
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&r); err != nil {
+		return r, corrupt(path, text, err)
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return r, corrupt(path, text, errors.New("unexpected data after the JSON object"))
+	}
+	if r.Partitions == nil {
+		return r, corrupt(path, text, errors.New("missing field partitions"))
+	}
+	slices.Sort(r.Partitions)
+	return r, nil
+}
+
+// with returns a copy of the record in which the topic ID is replaced and the given partitions are added.
+func (r topicRecord) with(id route.TopicID, partitions []int32) topicRecord {
+	all := slices.Concat(r.Partitions, partitions)
+	slices.Sort(all)
+	return topicRecord{V: topicVersion, SourceTopicID: id, Partitions: slices.Compact(all)}
+}
+
+func (r topicRecord) has(partition int32) bool {
+	_, found := slices.BinarySearch(r.Partitions, partition)
+	return found
+}

@@ -1,0 +1,518 @@
+package zookeeper
+
+import (
+	"context"
+	"encoding/json"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// limit is the timeout of every wait in these tests.
+const limit = 30 * time.Second
+
+// idle is a worker whose partition state transitions succeed immediately.
+type idle struct{}
+
+func (idle) Transition(context.Context, helix.Transition) error { return nil }
+func (idle) Reset(context.Context, []helix.Partition)           {}
+func (idle) Suspend()                                           {}
+func (idle) Resume()                                            {}
+
+// fixture is a controller on a real ZooKeeper.
+type fixture struct {
+	*controller.Controller
+
+	backend   *spy
+	zookeeper string
+	cluster   helix.Cluster
+	session   *helix.Session // for inspecting the tree and for simulating other writers
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	r := &fixture{zookeeper: kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root"), cluster: "mirrors"}
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	cfg := helix.DefaultConfig()
+	cfg.ZooKeeper, cfg.Cluster = r.zookeeper, r.cluster
+	var err error
+	r.session, err = helix.Open(ctx, cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(r.session.Close)
+	return r
+}
+
+// start runs the controller until the test ends, and returns its Term once it is the leader.
+func (r *fixture) start(t *testing.T) *controller.Term {
+	t.Helper()
+	cfg := helix.DefaultControllerConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.Name = r.zookeeper, r.cluster, "c1"
+	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
+	t.Cleanup(h.Close)
+	r.backend = &spy{Coordinator: h}
+	registry := prometheus.NewRegistry()
+	who := route.Route{Source: "a", Target: "b", ID: "1"}
+	var err error
+	r.Controller, err = controller.New(controller.DefaultConfig(), controller.Deps{
+		Log: hclog.NewNullLogger(), Registerer: registry, Route: who, ID: "c1", Coordinator: r.backend,
+		Events: events.NewLog(who, "c1", 100, hclog.NewNullLogger(), registry),
+	})
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- r.Run(ctx) }() // the test's cleanup waits for this goroutine
+	t.Cleanup(func() {
+		cancel()
+		require.NoError(t, <-done)
+	})
+	var term *controller.Term
+	require.Eventually(t, func() bool {
+		term, err = r.Term()
+		return err == nil
+	}, limit, 10*time.Millisecond)
+	return term
+}
+
+// join runs a worker until the test ends.
+func (r *fixture) join(t *testing.T, name string) {
+	t.Helper()
+	cfg := helix.DefaultParticipantConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = r.zookeeper, r.cluster, name
+	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: idle{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- p.Run(ctx) }() // the test's cleanup waits for this goroutine
+	t.Cleanup(func() {
+		cancel()
+		<-done
+	})
+}
+
+// online waits until the given number of partitions is online.
+func online(t *testing.T, term *controller.Term, partitions int) {
+	t.Helper()
+	require.Eventually(t, func() bool { return term.Validate().Online == partitions }, limit, 20*time.Millisecond, "%d partitions online", partitions)
+}
+
+func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	ctx := t.Context()
+	admin := helix.NewAdmin(r.session, r.cluster)
+	require.NoError(t, admin.CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true", "AutoBalancing": "enable"}))
+	ideal := helix.NewIdealState("orders", 3, 1)
+	ideal.Assign("0", "w_1", helix.Online)
+	ideal.Assign("1", "w_1", helix.Offline) // blacklisted
+	require.NoError(t, admin.AddResource(ctx, ideal))
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/gone", nil))
+	for path, text := range map[string]string{ // znodes that other tools may have left
+		"/IDEALSTATES/cut":   `{"id":"cut","simpleF`,
+		"/IDEALSTATES/other": `{"id":"other","simpleFields":{"REBALANCE_MODE":"FULL_AUTO","STATE_MODEL_DEF_REF":"MasterSlave"},"mapFields":{},"listFields":{}}`,
+		"/IDEALSTATES/odd":   `{"id":"odd","simpleFields":{"REBALANCE_MODE":"CUSTOMIZED","STATE_MODEL_DEF_REF":"OnlineOffline","NUM_PARTITIONS":"x"},"mapFields":{"odd_0":{"w_1":"ONLINE"}},"listFields":{}}`,
+	} {
+		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+path, []byte(text)))
+	}
+	r.join(t, "w_1")
+	term := r.start(t)
+	require.Eventually(t, func() bool {
+		topic, view, err := term.Topic("orders")
+		return err == nil && topic.Owner(2) == "w_1" && view[0]["w_1"] == coordination.Online && view[2]["w_1"] == coordination.Online
+	}, limit, 20*time.Millisecond, "a partition without a worker gets one")
+	require.Equal(t, []route.Partition{part("orders", 1)}, term.Blacklisted())
+	require.Equal(t, map[string]bool{"gone": true}, term.State().Excluded)
+	require.NoError(t, term.Add(ctx, "payments", 2))
+	online(t, term, 4)
+}
+
+// Regression test: a controller must be able to become the leader even if the cluster settings are unreadable.
+func TestMalformedSettingsDoNotPreventLeadership(t *testing.T) {
+	for name, text := range map[string]string{"cut": `{"id":"mirrors","simpleF`, "empty": ""} {
+		t.Run(name, func(t *testing.T) {
+			r := newFixture(t)
+			ctx := t.Context()
+			require.NoError(t, helix.NewAdmin(r.session, r.cluster).CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true"}))
+			require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddInstance(ctx, helix.Instance{Name: "w_1", Enabled: true}))
+			require.NoError(t, r.session.Put(ctx, r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors", []byte(text)))
+			r.join(t, "w_1")
+			term := r.start(t)
+			require.True(t, term.Balancing())
+			require.NoError(t, term.Add(ctx, "orders", 1))
+			online(t, term, 1)
+		})
+	}
+}
+
+// Regression test: the controller must not overwrite a topic's unreadable ideal state, and must still rebalance the
+// other topics.
+func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	ctx := t.Context()
+	admin := helix.NewAdmin(r.session, r.cluster)
+	require.NoError(t, admin.CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true"}))
+	const unreadable = `{"id":"before","simpleFields":{"NUM_PARTITIONS":"2"`
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/IDEALSTATES/before", []byte(unreadable)))
+	term := r.start(t)
+	r.join(t, "w_1")
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
+	var invalid *control.InvalidError
+	require.ErrorAs(t, term.Expand(ctx, "before", 2), &invalid, "as discovery does")
+	require.ErrorAs(t, term.Add(ctx, "before", 2), &invalid)
+	require.ErrorAs(t, term.Move(ctx, part("before", 0), "w_1"), &invalid)
+
+	require.NoError(t, term.Add(ctx, "later", 1))
+	require.NoError(t, term.Add(ctx, "good", 1))
+	online(t, term, 2)
+	_, err := r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", []byte(unreadable), helix.AnyVersion)
+	require.NoError(t, err)
+	r.join(t, "w_2")
+	require.Eventually(t, func() bool { return term.State().Workers["w_2"].Usable() }, limit, 10*time.Millisecond)
+	require.NoError(t, term.Drain(ctx, "w_1", true))
+	_, err = term.Rebalance(ctx)
+	require.NoError(t, err)
+	require.Equal(t, "w_2", term.State().Topics["good"].Owner(0))
+	require.Equal(t, map[string]bool{"before": true, "later": true}, term.State().Unreadable)
+	for _, name := range []string{"before", "later"} {
+		text, _, err := r.session.Get(ctx, r.cluster.Root()+"/IDEALSTATES/"+name, nil)
+		require.NoError(t, err)
+		require.Len(t, text, len(unreadable), name)
+		require.False(t, json.Valid(text), "%s was overwritten", name)
+	}
+
+	repaired, err := helix.NewIdealState("later", 3, 1).Record.Encode()
+	require.NoError(t, err)
+	_, err = r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", repaired, helix.AnyVersion)
+	require.NoError(t, err)
+	require.NoError(t, term.Delete(ctx, "before"))
+	require.Eventually(t, func() bool {
+		s := term.State()
+		return len(s.Unreadable) == 0 && s.Topics["later"].Partitions == 3
+	}, limit, 10*time.Millisecond)
+	require.NoError(t, term.Add(ctx, "before", 2))
+}
+
+// Regression test: a mistyped partition count exhausted the leader's memory.
+func TestAnIdealStateOfTwoBillionPartitionsIsBounded(t *testing.T) {
+	c := &cluster{warned: map[string]bool{}, log: hclog.NewNullLogger()}
+	ideal := helix.NewIdealState("t", 2_000_000_000, 1)
+	ideal.Assign("2", "w1", helix.Online)
+	ideal.Assign("2000000000", "w1", helix.Online)
+	topic := c.topicLocked("t", ideal)
+	require.EqualValues(t, 3, topic.Partitions)
+	require.Len(t, topic.Assigned, 1)
+}
+
+// Regression test: an update must replace a malformed ZooKeeper record instead of failing.
+func TestAdminWritesReplaceUnreadableRecords(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	ctx := t.Context()
+	term := r.start(t)
+	r.join(t, "w_1")
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
+	require.NoError(t, term.Add(ctx, "orders", 1))
+	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
+		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property(propertyNode)+"/"+path, []byte(`{"id":"x"`)))
+	}
+	require.NoError(t, term.PauseTopic(ctx, "orders", true))
+	require.NoError(t, term.Retry(ctx, part("orders", 0)))
+	require.NoError(t, term.Move(ctx, part("orders", 0), "w_1"))
+	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
+		_, _, err := r.session.GetRecord(ctx, r.cluster.Property(propertyNode)+"/"+path, nil)
+		require.NoError(t, err, path)
+	}
+}
+
+// Regression test: a former leader could still exclude topics.
+func TestFormerLeaderCannotExcludeTopics(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	ctx := t.Context()
+	term := r.start(t)
+	require.NoError(t, term.Exclude(ctx, "before", true))
+	require.NoError(t, term.Exclude(ctx, "before", true), "repeating the call is not an error")
+	at := r.cluster.Property(propertyNode, "epoch")
+	text, _, err := r.session.Get(ctx, at, nil)
+	require.NoError(t, err)
+	_, err = r.session.Set(ctx, at, text, helix.AnyVersion) // simulates the next leader
+	require.NoError(t, err)
+	require.ErrorIs(t, term.Exclude(ctx, "x", true), control.ErrNotLeader)
+	require.ErrorIs(t, term.Exclude(ctx, "before", false), control.ErrNotLeader)
+	names, err := r.session.Children(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS", nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"before"}, names)
+}
+
+// Regression test: while one caller is connecting to ZooKeeper, other callers must still return when their own timeouts
+// expire.
+func TestLeaderLookupHonorsItsTimeoutWithoutZooKeeper(t *testing.T) {
+	cfg := helix.DefaultControllerConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.Name = "127.0.0.1:1", "mirrors", "c1"
+	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
+	<-h.connecting // simulates another caller that is connecting
+	short, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer stop()
+	_, err := h.Workers(short)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	_, err = h.Leader(short)
+	require.NoError(t, err)
+	h.connecting <- struct{}{}
+	h.Close()
+}
+
+func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	term := r.start(t)
+	r.join(t, "w_1")
+	ctx := t.Context()
+	admin := helix.NewAdmin(r.session, r.cluster)
+	require.NoError(t, term.Add(ctx, "orders", 2))
+	online(t, term, 2)
+	require.NoError(t, admin.UpdateIdealState(ctx, "orders", func(s *helix.IdealState) error {
+		s.Record.Simple["OWN"] = "kept"
+		s.Assign("0", "w_1", helix.Offline)
+		return nil
+	}))
+	require.NoError(t, term.Expand(ctx, "orders", 3))
+	ideal, err := admin.IdealState(ctx, "orders")
+	require.NoError(t, err)
+	require.Equal(t, 3, ideal.Partitions())
+	require.Equal(t, "kept", ideal.Record.Simple["OWN"])
+	require.Equal(t, map[string]string{"w_1": "OFFLINE"}, ideal.Record.Map["0"])
+
+	require.NoError(t, admin.SetConfig(ctx, helix.ClusterScope(), map[string]string{"AutoBalancing": "disable"}))
+	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
+	require.NoError(t, admin.AddTag(ctx, "w_1", "blacklisted"))
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Draining }, limit, 20*time.Millisecond)
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/x", nil))
+	require.Eventually(t, func() bool { return term.State().Excluded["x"] }, limit, 20*time.Millisecond)
+	require.NoError(t, term.Exclude(ctx, "x", false))
+	require.NoError(t, term.Delete(ctx, "orders"))
+	require.NoError(t, term.Add(ctx, "orders", 1), "a topic may be added again at once")
+	require.ErrorIs(t, term.Drain(ctx, "nosuch", true), control.ErrNotFound)
+}
+
+// Regression test: it must be possible to move a partition to a worker that was just enabled. A late watch event may
+// still report that worker as draining.
+func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	term := r.start(t)
+	r.join(t, "w_1")
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 20*time.Millisecond)
+	for range 20 {
+		require.NoError(t, term.Drain(t.Context(), "w_1", true))
+		require.NoError(t, term.Drain(t.Context(), "w_1", false))
+		r.backend.cluster.Load().refresh() // applies the ZooKeeper watch events that have arrived so far
+		require.False(t, term.State().Workers["w_1"].Draining)
+	}
+	require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddTag(t.Context(), "w_1", drainTag))
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Draining }, 2*ownWriteHoldTime, 20*time.Millisecond, "a change by another writer takes effect")
+}
+
+func TestPinsOutliveATerm(t *testing.T) {
+	r := newFixture(t)
+	ctx := t.Context()
+	t.Run("first", func(t *testing.T) {
+		term := r.start(t)
+		r.join(t, "w_1")
+		r.join(t, "w_2")
+		require.Eventually(t, func() bool {
+			s := term.State()
+			return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable()
+		}, limit, 20*time.Millisecond)
+		require.NoError(t, term.Add(ctx, "orders", 4))
+		for p := range int32(4) {
+			require.NoError(t, term.Move(ctx, part("orders", p), "w_2"))
+		}
+		online(t, term, 4)
+	})
+	r.join(t, "w_1")
+	r.join(t, "w_2")
+	term := r.start(t)
+	online(t, term, 4)
+	require.Len(t, term.State().Pins, 4)
+	_, err := term.Rebalance(ctx)
+	require.NoError(t, err)
+	require.Equal(t, map[string]int{"w_2": 4}, term.Validate().Ideal)
+	require.NoError(t, term.Move(ctx, part("orders", 0), ""))
+	require.Len(t, term.State().Pins, 3)
+}
+
+// Regression test: after a topic is deleted and added again, its partitions must no longer be pinned to their old
+// workers.
+func TestPinsAreDeletedWithTheirTopic(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	term := r.start(t)
+	r.join(t, "w_1")
+	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
+	for _, name := range []string{"orders", "payments"} {
+		require.NoError(t, term.Add(t.Context(), name, 1))
+		require.NoError(t, term.Move(t.Context(), part(name, 0), "w_1"))
+	}
+	require.NoError(t, term.Delete(t.Context(), "orders"))
+	require.Equal(t, map[route.Partition]string{part("payments", 0): "w_1"}, term.State().Pins)
+	topics, err := r.session.Children(t.Context(), r.cluster.Property(propertyNode, pinsNode), nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"payments"}, topics)
+}
+
+func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
+	topics, partitions, bound := 100, int32(10), limit
+	if testkit.Long() {
+		topics, bound = 1000, 4*limit // generous, for a busy machine; test/bench measures the performance
+	}
+	r := newFixture(t)
+	term := r.start(t)
+	for _, name := range []string{"w_1", "w_2", "w_3"} {
+		r.join(t, name)
+	}
+	require.Eventually(t, func() bool {
+		s := term.State()
+		return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable() && s.Workers["w_3"].Usable()
+	}, limit, 20*time.Millisecond)
+	all := controller.Saved{Version: controller.SavedVersion}
+	for i := range topics {
+		all.Topics = append(all.Topics, controller.SavedTopic{Topic: "topic-" + partitionName(int32(i)), Partitions: partitions})
+	}
+	began := time.Now()
+	require.NoError(t, term.Restore(t.Context(), all))
+	placed := time.Since(began)
+	require.Eventually(t, func() bool { return term.Validate().Online == topics*int(partitions) }, bound, 20*time.Millisecond)
+	t.Logf("%d topics: placed in %s, online in %s", topics, placed, time.Since(began))
+	before := term.State().Topics
+	began = time.Now()
+	require.NoError(t, term.Add(t.Context(), "one-more", 3))
+	online(t, term, topics*int(partitions)+3)
+	t.Logf("one more in %s", time.Since(began))
+	for name, topic := range before {
+		require.Equal(t, topic.Version, term.State().Topics[name].Version, name)
+	}
+}
+
+// Regression test: the controller must keep watching the settings after they are deleted and recreated, for example by
+// a restore.
+func TestRecreatedSettingsAreWatched(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	ctx, term, settings := t.Context(), r.start(t), r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors"
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/before", nil))
+	require.Eventually(t, func() bool { return term.State().Excluded["before"] }, limit, 20*time.Millisecond)
+	require.NoError(t, r.session.DeleteTree(ctx, settings))
+	for _, name := range []string{"one", "two"} { // excluded topics are read together with the cluster settings
+		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/"+name, nil))
+		require.Eventually(t, func() bool { return term.State().Excluded[name] }, limit, 20*time.Millisecond)
+	}
+	require.NoError(t, r.session.CreateAll(ctx, settings, []byte(`{"id":"mirrors","simpleFields":{"AutoBalancing":"disable"},"mapFields":{},"listFields":{}}`)))
+	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
+}
+
+// Only the leader writes settings and commands. They are stored where the workers read them, and they survive a change
+// of leader.
+func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	ctx := t.Context()
+	term := r.start(t)
+	require.NoError(t, term.Add(ctx, "orders", 2))
+	require.NoError(t, term.PauseTopic(ctx, "orders", true))
+	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{RecordsPerSecond: 5}))
+	record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "topics", "orders"), nil)
+	require.NoError(t, err)
+	require.Equal(t, "orders", record.ID)
+	require.Equal(t, map[string]string{"paused": "true"}, record.Simple)
+	require.Equal(t, map[string]map[string]string{"1": {"records_per_second": "5"}}, record.Map)
+
+	command := func() map[string]string {
+		record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "commands", "orders", "0"), nil)
+		require.NoError(t, err)
+		return record.Simple
+	}
+	require.NoError(t, term.Retry(ctx, part("orders", 0)))
+	require.Equal(t, map[string]string{"command": "retry"}, command())
+	require.NoError(t, term.Reset(ctx, part("orders", 0), offsetSpec(t, "7")))
+	require.NoError(t, term.Retry(ctx, part("orders", 0)))
+	require.Equal(t, map[string]string{"command": "reset", "to": "7"}, command(), "a retry does not replace a reset")
+
+	// other tools may store arbitrary data
+	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property("causeway", "topics", "cut"), []byte("{")))
+	h := &cluster{term: r.backend.cluster.Load().term, cluster: r.cluster, log: hclog.NewNullLogger()}
+	require.NoError(t, h.readSettings(ctx))
+	require.Equal(t, term.State().Settings, h.settings, "the next leader reads the same")
+
+	require.NoError(t, term.Delete(ctx, "orders"))
+	require.True(t, term.State().Paused("orders"), "the pause lasts while the partitions go offline")
+	require.NoError(t, term.Add(ctx, "orders", 2))
+	require.Empty(t, term.State().Settings)
+	require.NoError(t, h.readSettings(ctx))
+	require.True(t, h.settings["orders"].IsZero(), "a topic that is added again starts without stored settings")
+	pending, _, err := r.session.Exists(ctx, r.cluster.Property("causeway", "commands", "orders"), nil)
+	require.NoError(t, err)
+	require.False(t, pending, "a topic that is added again starts without commands")
+	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // simulates an election
+	require.NoError(t, err)
+	require.ErrorIs(t, r.backend.cluster.Load().Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), control.ErrNotLeader)
+	require.ErrorIs(t, r.backend.cluster.Load().Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
+}
+
+func TestRecordOfATopicWithoutStandbysIsUnchanged(t *testing.T) {
+	t.Parallel()
+	r := helix.NewIdealState("hot", 1, 1).Record
+	before := r.Clone()
+	setOrder(r, hot("a", ""))
+	require.Equal(t, before, r)
+	setOrder(r, hot("b", "a"))
+	require.Equal(t, []string{"b", "a"}, r.List["0"])
+	require.Equal(t, "2", r.Simple["REPLICAS"])
+	setOrder(r, hot("b", ""))
+	require.Empty(t, r.List)
+	require.Equal(t, "1", r.Simple["REPLICAS"])
+}
+
+// hot returns a topic with one partition, its owner and an optional standby.
+func hot(owner, standby string) coordination.Topic {
+	topic := coordination.Topic{Name: "hot", Partitions: 1, Assigned: coordination.Assignment{0: {owner: coordination.Online}}}
+	if standby != "" {
+		topic.Assigned[0][standby], topic.First = coordination.Online, map[int32]string{0: owner}
+	}
+	return topic
+}
+
+func part(topic string, p int32) route.Partition { return route.Partition{Topic: topic, Partition: p} }
+
+func offsetSpec(t *testing.T, text string) control.OffsetSpec {
+	t.Helper()
+	p, err := control.ParseOffsetSpec(text)
+	require.NoError(t, err)
+	return p
+}
+
+// spy records the coordination.Cluster that the latest leader election provided.
+type spy struct {
+	*Coordinator
+
+	cluster atomic.Pointer[cluster]
+}
+
+func (s *spy) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+	return s.Coordinator.Campaign(ctx, func(ctx context.Context, c coordination.Cluster) error {
+		s.cluster.Store(c.(*cluster))
+		return lead(ctx, c)
+	})
+}

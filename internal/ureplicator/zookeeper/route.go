@@ -1,0 +1,94 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+)
+
+// Names for the stored route record: its znode, and its map field for coordination.Route.Topics.
+const (
+	routeNode   = "route"
+	fieldTopics = "topics"
+)
+
+// UpdateRoute implements coordination.RouteStore.
+func (h *Coordinator) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) error {
+	if err := h.awaitSetUp(ctx); err != nil {
+		return err
+	}
+	s, err := h.auxSession(ctx)
+	if err == nil {
+		err = updateRoute(ctx, s, h.cfg.Config, change)
+	}
+	h.setConnErr(err)
+	return err
+}
+
+// RouteLocation implements coordination.RouteStore.
+func (h *Coordinator) RouteLocation() string { return routeLocation(h.cfg.Config) }
+
+// UpdateRoute implements coordination.RouteStore. It waits until a controller has created the cluster: a worker with a
+// mistyped cluster name must not create znodes.
+func (m *Member) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) (err error) {
+	s := m.participant.Session()
+	if s == nil {
+		if s, err = helix.Open(ctx, m.cfg.Config, m.log); err == nil {
+			defer s.Close()
+			err = m.awaitSetUp(ctx, s)
+		}
+	}
+	if err == nil {
+		err = updateRoute(ctx, s, m.cfg.Config, change)
+	}
+	if err != nil {
+		m.setReason(err.Error())
+	}
+	return err
+}
+
+func (m *Member) awaitSetUp(ctx context.Context, s *helix.Session) error {
+	pause := backoff.New(retryBase, setUpPollLimit)
+	for {
+		err := helix.NewAdmin(s, m.cfg.Cluster).CheckCluster(ctx)
+		if !errors.Is(err, helix.ErrNotSetUp) {
+			return err
+		}
+		m.notSetUp(err)
+		if err = pause.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// RouteLocation implements coordination.RouteStore.
+func (m *Member) RouteLocation() string { return routeLocation(m.cfg.Config) }
+
+func routeLocation(cfg helix.Config) string {
+	return fmt.Sprintf("the znode %s in zookeeper %s", cfg.Cluster.Property(propertyNode, routeNode), cfg.ZooKeeper)
+}
+
+func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change func(*coordination.Route) error) error {
+	return s.Update(ctx, cfg.Cluster.Property(propertyNode, routeNode), routeNode, func(record *helix.Record) error {
+		r := coordination.Route{Topics: record.Map[fieldTopics]}
+		fields := map[string]*string{
+			"source_cluster_id": &r.SourceID, "target_cluster_id": &r.TargetID, "offsets_group": &r.Group, "rename": &r.Rename,
+			"source_bootstrap": &r.SourceBootstrap, "target_bootstrap": &r.TargetBootstrap,
+		}
+		for name, value := range fields {
+			*value = record.Simple[name]
+		}
+		err := change(&r)
+		for name, value := range fields {
+			record.Simple[name] = *value
+		}
+		if len(r.Topics) > 0 {
+			record.Map[fieldTopics] = r.Topics
+		}
+		return err
+	})
+}
