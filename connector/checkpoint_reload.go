@@ -94,8 +94,6 @@ func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneChec
 		case !found && err != nil && !corrupt: // the checkpoint may still exist
 		case !found || now.Foreign || now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch:
 			c.drainLocked(ctx, was.part)
-		default:
-			was.part.lane.Follow(now)
 		}
 	}
 	return err

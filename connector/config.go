@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/producer"
 )
 
@@ -38,7 +37,6 @@ type Config struct {
 	MaxRequestBytes int
 	// InFlightBytes limits the bytes in flight to each target broker; 0 means that the limit is tuned automatically.
 	InFlightBytes   int64
-	AckWindow       int // only every Nth batch is sent with acks=all; 1 = every batch
 	CommitInterval  time.Duration
 	ShutdownTimeout time.Duration // how long to drain partitions at shutdown
 	Isolation       string        // read_committed or read_uncommitted
@@ -71,9 +69,6 @@ type Config struct {
 	Linger time.Duration
 	// Share is set if the route's partitions are distributed across several workers.
 	Share bool
-	// Ownership reports whether another worker may intentionally run a topic's partitions at the same time, for example
-	// as a hot standby. If Ownership is nil, each partition runs on only one worker.
-	Ownership func(topic string) takeover.Ownership
 	// Selection has the patterns that select source topics. They are published in the loop markers for replication loop
 	// detection. Selection is empty if topics are added by name.
 	Selection loops.Selection
@@ -105,7 +100,7 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, AckWindow: 1, CommitInterval: 5 * time.Second,
+		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, CommitInterval: 5 * time.Second,
 		ShutdownTimeout: 30 * time.Second, Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true,
 		On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
 		Merge: true, Linger: 20 * time.Millisecond, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
@@ -115,13 +110,12 @@ func DefaultConfig() Config {
 }
 
 const (
-	minMemory    = 64 << 20
-	bufferShare  = 0.6
-	idleShare    = 8 // 1/idleShare of the buffer memory is kept for reuse
-	mergeBytes   = 512 << 10
-	maxAckWindow = 10_000
-	maxLinger    = 500 * time.Millisecond // a fetcher treats a partition as idle after one second without data
-	gatherShare  = 10                     // the producer waits 1/gatherShare of Linger for the responses of all fetchers
+	minMemory   = 64 << 20
+	bufferShare = 0.6
+	idleShare   = 8 // 1/idleShare of the buffer memory is kept for reuse
+	mergeBytes  = 512 << 10
+	maxLinger   = 500 * time.Millisecond // a fetcher treats a partition as idle after one second without data
+	gatherShare = 10                     // the producer waits 1/gatherShare of Linger for the responses of all fetchers
 
 	// routeOverhead is the memory that each additional route needs besides its buffers: connections, goroutines, metrics
 	// and events.
@@ -150,9 +144,6 @@ func (c Config) Validate() error {
 	}
 	if c.InFlightBytes < 0 {
 		bad("in_flight", c.InFlightBytes, "must be auto or a number of bytes")
-	}
-	if c.AckWindow < 1 || c.AckWindow > maxAckWindow {
-		bad("ack_window", c.AckWindow, "must be between 1 and 10000 batches")
 	}
 	if c.CommitInterval < 10*time.Millisecond {
 		bad("commit_interval", c.CommitInterval, "must be at least 10ms")
@@ -220,22 +211,14 @@ func (c Config) readCommitted() bool { return c.Isolation == ReadCommitted }
 func (c Config) bufferBytes() int64  { return BufferBytes(c.MemoryBytes, 1) }
 func (c Config) spills() bool        { return c.Spill.MaxBytes > 0 && c.Spill.Limits.OverflowCapacity > 0 }
 
-func (c Config) ownership(topic string) takeover.Ownership {
-	if c.Ownership == nil {
-		return takeover.Exclusive
-	}
-	return c.Ownership(topic)
-}
-
 func (c Config) mirror() mirror.Config {
 	m := mirror.DefaultConfig()
-	m.Streams, m.AckWindow, m.CommitInterval = c.Streams, c.AckWindow, c.CommitInterval
+	m.Streams, m.CommitInterval = c.Streams, c.CommitInterval
 	if c.AtLeastOnce { // a crash repeats the records since the last commit
 		m.CommitInterval = min(m.CommitInterval, atLeastOnceCommitInterval)
 	}
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
 	m.DataLossGracePeriod, m.RetryInterval = c.DataLossGracePeriod, c.Timers.HaltRetryInterval
-	m.Linger = c.Linger
 	m.ReadUncommitted = !c.readCommitted()
 	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
 	if l := c.Spill.Limits; c.spills() { // the spill's memory limits apply to the lane's buffer

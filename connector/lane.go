@@ -16,7 +16,7 @@ import (
 func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition, at offsets.Checkpoint) mirror.Plan {
 	plan := mirror.Plan{
 		Source: p.source, Target: pair.TargetOf(p.source), Shared: pair.SharesTarget(p.source), Records: pair.Mapping.Records,
-		IDExpiration: pair.IDExpiration, Codecs: c.cfg.TargetCodecs, On: c.cfg.On, Ownership: c.cfg.ownership(p.source.Topic),
+		IDExpiration: pair.IDExpiration, Codecs: c.cfg.TargetCodecs, On: c.cfg.On,
 		KeepAppendTime: target.KeepsTimestamps(), MaxBatchBytes: target.BatchLimit(),
 	}
 	if pair.NoZstd {

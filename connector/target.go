@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // checkTargets detects external changes to target topics, most of which are not visible in Produce responses.
@@ -102,7 +101,7 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	if now.Partitions > was.Partitions && p.source.Partition%now.Partitions != p.target.Partition {
 		// Move to the new target partition only if no other owner can have sent records after the checkpoint. Such
 		// records would end up in both the old and the new target partition.
-		return c.cfg.ownership(p.source.Topic) == takeover.Exclusive && p.lane.InSyncWithTarget()
+		return p.lane.InSyncWithTarget()
 	}
 	return now.Configs != nil && (now.KeepsTimestamps() != was.KeepsTimestamps() || now.BatchLimit() != was.BatchLimit())
 }

@@ -31,7 +31,6 @@ worker:
   memory: 512MiB
   spill: {max_bytes: 0}
   in_flight: 8MiB
-  ack_window: 32
   commit_interval: 1s
   shutdown_timeout: 20s
 offsets: {store: file, dir: /var/lib/causeway}

@@ -131,7 +131,6 @@ type Worker struct {
 	Spill           Spill         `yaml:"spill"`
 	InFlight        string        `yaml:"in_flight"`        // maximum in-flight bytes per target broker, or auto to tune it automatically
 	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // maximum size of a Produce request, including all headers; larger batches are split; 0 uses only the broker's limit
-	AckWindow       int           `yaml:"ack_window"`       // send only every Nth batch with acks=all; 1 sends every batch with acks=all
 	MergeBatches    bool          `yaml:"merge_batches"`    // merge consecutive small batches; false keeps the batch boundaries of the source
 	Linger          conf.Duration `yaml:"linger"`           // how long records may wait to share a request; higher values cost latency and save CPU; at most 500ms
 	CommitInterval  conf.Duration `yaml:"commit_interval"`  // how often checkpoints are committed
@@ -244,7 +243,7 @@ func Default() File {
 			RouteSettings: defaultRouteSettings(),
 		},
 		Worker: Worker{
-			Streams: 4, Fetchers: 4, Memory: 256 << 20, InFlight: "auto", AckWindow: 1,
+			Streams: 4, Fetchers: 4, Memory: 256 << 20, InFlight: "auto",
 			MergeBatches: true, Linger: conf.Duration(20 * time.Millisecond),
 			CommitInterval: seconds(5), ShutdownTimeout: seconds(30), Spill: defaultSpill(),
 		},

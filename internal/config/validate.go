@@ -24,7 +24,6 @@ const MinMemory = 64 << 20
 
 // These limits match the validation in the connector package.
 const (
-	maxAckWindow      = 10_000
 	maxLinger         = conf.Duration(500 * time.Millisecond)
 	minCommitInterval = conf.Duration(10 * time.Millisecond)
 )
@@ -212,9 +211,6 @@ func (f *File) ValidateWorker() error {
 		AtLeastOne("worker.streams (--streams)", w.Streams),
 		AtLeastOne("worker.fetchers (--fetchers)", w.Fetchers),
 		Positive("worker.shutdown_timeout", w.ShutdownTimeout),
-	}
-	if w.AckWindow < 1 || w.AckWindow > maxAckWindow {
-		errs = append(errs, InvalidValue("worker.ack_window", strconv.Itoa(w.AckWindow), "must be between 1 and "+strconv.Itoa(maxAckWindow)+" batches"))
 	}
 	if size := w.MaxRequestSize; size != 0 && (size < 16<<10 || size > 64<<20) {
 		errs = append(errs, InvalidValue("worker.max_request_size (--max-request-size)", size.String(), "must be 0 or between 16KiB and 64MiB"))

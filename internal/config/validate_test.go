@@ -41,7 +41,6 @@ func TestEveryErrorNamesItsKey(t *testing.T) {
 		"route.loops":                     func(f *File) { f.Route.Loops = "keep" },
 		"route.start":                     func(f *File) { f.Route.Start = "soon" },
 		"worker.memory":                   func(f *File) { f.Worker.Memory = 1 << 20 },
-		"worker.ack_window":               func(f *File) { f.Worker.AckWindow = 10_001 },
 		"worker.linger":                   func(f *File) { f.Worker.Linger = -1 },
 		"worker.commit_interval":          func(f *File) { f.Worker.CommitInterval = 1 },
 		"worker.max_request_size":         func(f *File) { f.Worker.MaxRequestSize = 100 },

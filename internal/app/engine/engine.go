@@ -25,7 +25,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -124,7 +123,7 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 		cfg.DataLossGracePeriod /= 5
 	}
 	cfg.Streams, cfg.Fetchers, cfg.MemoryBytes = f.Worker.Streams, f.Worker.Fetchers, int64(f.Worker.Memory)
-	cfg.InFlightBytes, cfg.AckWindow = inFlight, f.Worker.AckWindow
+	cfg.InFlightBytes = inFlight
 	cfg.MaxRequestBytes = int(f.Worker.MaxRequestSize)
 	cfg.Merge, cfg.Linger = f.Worker.MergeBatches, f.Worker.Linger.Duration()
 	cfg.CommitInterval, cfg.ShutdownTimeout = f.Worker.CommitInterval.Duration(), f.Worker.ShutdownTimeout.Duration()
@@ -138,27 +137,11 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.On = mirror.PoliciesOf(f.Route.On)
 	cfg.Spill = f.Spill()
 	cfg.DeadLetter = f.Route.DeadLetter.Topic
-	cfg.Ownership = ownership(f)
 	cfg.Start, cfg.PreserveOffsets = f.Route.Start, f.Route.PreserveOffsets
 	if back, err := time.ParseDuration(f.Route.Start); err == nil {
 		cfg.Start = now.Add(-back).UTC().Format(time.RFC3339)
 	}
 	return cfg, nil
-}
-
-// ownership returns a function that reports, for a topic, whether two workers may mirror the same partition at the same
-// time.
-func ownership(f *config.File) func(topic string) takeover.Ownership {
-	return func(topic string) takeover.Ownership {
-		switch {
-		case f.Replicas(topic) > 1:
-			return takeover.HotStandby
-		case f.Controller.Rebalance.Handover == config.HandoverOverlap:
-			return takeover.Handover
-		default:
-			return takeover.Exclusive
-		}
-	}
 }
 
 // Selection returns the topic patterns and the rename rule of the route.

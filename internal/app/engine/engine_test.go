@@ -6,11 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 func TestConnectorConfig(t *testing.T) {
@@ -33,9 +31,6 @@ func TestConnectorConfig(t *testing.T) {
 func TestValidFileIsAcceptedByTheConnector(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(w *config.Worker){
-		"ack window":              func(w *config.Worker) { w.AckWindow = 10_000 },
-		"ack window too large":    func(w *config.Worker) { w.AckWindow = 10_001 },
-		"no ack window":           func(w *config.Worker) { w.AckWindow = 0 },
 		"longest linger":          func(w *config.Worker) { w.Linger = conf.Duration(500 * time.Millisecond) },
 		"linger too long":         func(w *config.Worker) { w.Linger = conf.Duration(501 * time.Millisecond) },
 		"commit interval":         func(w *config.Worker) { w.CommitInterval = conf.Duration(10 * time.Millisecond) },
@@ -56,16 +51,4 @@ func TestValidFileIsAcceptedByTheConnector(t *testing.T) {
 			require.Equal(t, c.Validate() == nil, f.ValidateWorker() == nil, "%v, but %v", f.ValidateWorker(), c.Validate())
 		})
 	}
-}
-
-func TestOwnershipModeOfTopics(t *testing.T) {
-	t.Parallel()
-	f := config.Default()
-	of := ownership(&f)
-	require.Equal(t, takeover.Exclusive, of("orders"))
-	f.Controller.Rebalance.Handover = config.HandoverOverlap
-	require.Equal(t, takeover.Handover, of("orders"))
-	f.Route.Topics.Overrides = map[string]handler.TopicConfig{"orders": {Replicas: 2}}
-	require.Equal(t, takeover.HotStandby, of("orders"))
-	require.Equal(t, takeover.Handover, of("clicks"))
 }
