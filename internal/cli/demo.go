@@ -25,7 +25,6 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		Use: "demo", Short: "Run a self-contained demo: two small clusters, a record generator and a mirror", Args: argsFromUsage,
 		Example: `  causeway demo
   causeway demo --for 10s --rate 20000
-  causeway demo --kafka --for 10s
   causeway demo --failover`,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
@@ -49,7 +48,6 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	set.IntVar(&cfg.Rate, "rate", 2000, "records to generate per second")
 	set.DurationVar(&cfg.Duration, "for", 0, "stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
 	set.StringVar(&cfg.Dir, "dir", "", "directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
-	set.BoolVar(&cfg.Kafka, "kafka", false, "use real Kafka brokers from KAFKA_HOME, or from the jars that 'make kafka' downloaded")
 	set.BoolVar(&cfg.Failover, "failover", false, "kill the source after --for (default 5s), fail over, and exit with 0 if a consumer group has missed no mirrored record")
 	flags.logFlags(cmd)
 	return cmd

@@ -214,7 +214,7 @@ func TestEmbeddedDemoRejectsResets(t *testing.T) {
 	require.Equal(t, 0, code, stdout+stderr)
 	code, _, stderr = command(t.Context(), "partitions", "reset", "--topic", "orders", "--partition", "0", "--to", "earliest", "--api", api)
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "use demo --kafka (conflict, http 409)")
+	require.Contains(t, stderr, "try resets with real Kafka clusters (conflict, http 409)")
 	file := filepath.Join(t.TempDir(), "offsets.json")
 	stored := regexp.MustCompile(`json: ([2-9]|[0-9]{2,}) offsets written`)
 	require.Eventually(t, func() bool {
@@ -223,7 +223,7 @@ func TestEmbeddedDemoRejectsResets(t *testing.T) {
 	}, time.Minute, 20*time.Millisecond)
 	code, _, stderr = command(t.Context(), "offsets", "import", file, "--api", api)
 	require.Equal(t, exitFailure, code)
-	require.Equal(t, 1, strings.Count(stderr, "demo --kafka"), "each reason is printed once: "+stderr)
+	require.Equal(t, 1, strings.Count(stderr, "real Kafka clusters"), "each reason is printed once: "+stderr)
 	code, stdout, stderr = command(t.Context(), "wait", "--lag", "1000", "--timeout", "30s", "--api", api)
 	require.Equal(t, 0, code, stdout+stderr)
 	_, stdout, _ = command(t.Context(), "partitions", "list", "--api", api)

@@ -15,6 +15,19 @@ import (
 //go:embed log4j.properties
 var log4j []byte
 
+// Cache returns the directory for downloaded jars. That is the argument override, if it is set. Otherwise it is the
+// subdirectory "causeway" of the user's cache directory.
+func Cache(override string) (string, error) {
+	if override != "" {
+		return filepath.Abs(override)
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil { // no home directory, as in some containers
+		cache = os.TempDir()
+	}
+	return filepath.Join(cache, "causeway"), nil
+}
+
 // JDK returns the path of a JDK program, such as java or javac. It looks in home (JAVA_HOME) first, and then in PATH.
 func JDK(home, program string) (string, error) {
 	if home != "" {

@@ -13,47 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// libs creates a directory that looks like the jar directory of a Kafka release.
-func libs(t *testing.T, dir, release string) string {
-	t.Helper()
-	require.NoError(t, os.MkdirAll(dir, 0o750))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "kafka-clients-"+release+".jar"), nil, 0o600))
-	return dir
-}
-
-func TestFetchedSelectsNewestRelease(t *testing.T) {
-	t.Parallel()
-	cache := t.TempDir()
-	_, _, err := Fetched(cache)
-	require.ErrorContains(t, err, cache)
-	libs(t, filepath.Join(cache, "kafka-libs-3.2.9"), "3.2.9")
-	_, _, err = Fetched(cache)
-	require.Error(t, err, "too old to run without ZooKeeper")
-	libs(t, filepath.Join(cache, "kafka-libs-4.9.0"), "4.9.0")
-	want := libs(t, filepath.Join(cache, "kafka-libs-4.10.1"), "4.10.1")
-	require.NoError(t, os.Mkdir(filepath.Join(cache, "kafka-libs-9.9.9"), 0o750)) // a directory without jars
-	dir, release, err := Fetched(cache)
-	require.NoError(t, err)
-	require.Equal(t, want, dir)
-	require.Equal(t, "4.10.1", release)
-}
-
-func TestInstallation(t *testing.T) {
-	t.Parallel()
-	home := t.TempDir()
-	_, _, err := Installed(home)
-	require.ErrorContains(t, err, filepath.Join(home, "libs"))
-	want := libs(t, filepath.Join(home, "libs"), "3.9.2")
-	dir, release, err := Installed(home)
-	require.NoError(t, err)
-	require.Equal(t, want, dir)
-	require.Equal(t, "3.9.2", release)
-	old := t.TempDir()
-	libs(t, filepath.Join(old, "libs"), "2.8.1")
-	_, _, err = Installed(old)
-	require.ErrorContains(t, err, "2.8.1")
-}
-
 func TestJDKPrefersJavaHome(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()

@@ -48,7 +48,6 @@ func TestTrialScript(t *testing.T) {
 	s.paste(t, "cli.md", "trial", clusters[1], clusters[2])
 	require.NoError(t, demo.Stop())
 	if testkit.Long() { // cmd/causeway has shorter demo tests
-		kafkatest.Require(t)
 		for _, c := range demos[1:] {
 			s.runToCompletion(t, command{words: append(c.words, "--listen", freeAddress(t))})
 		}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/standalone"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
 )
@@ -24,8 +23,6 @@ const (
 	embeddedBrokers = 3
 	// catchUpTimeout bounds the wait for the last records after the generator has stopped.
 	catchUpTimeout = time.Minute
-	// startReportInterval is how often a slow start of real brokers is reported.
-	startReportInterval = 10 * time.Second
 	// endlessRetention is the topic retention of a demo without a duration. It limits the memory of embedded clusters.
 	endlessRetention = 5 * time.Minute
 )
@@ -35,7 +32,6 @@ type Config struct {
 	Rate     int           // records per second
 	Duration time.Duration // if 0, the demo runs until it is interrupted and does not compare the clusters
 	Dir      string        // stores cluster data and checkpoints; if empty, memory and a temporary directory are used
-	Kafka    bool          // use real brokers
 	Failover bool          // kill the source after Duration, and move the clients to the target
 }
 
@@ -44,16 +40,6 @@ type Console struct {
 	Log      hclog.Logger
 	Printf   func(format string, args ...any)                        // prints one line
 	Progress func(ctx context.Context, snapshot func() api.Snapshot) // shows the progress until ctx ends
-}
-
-// clusters are the source and the target of a demo.
-type clusters interface {
-	addresses() (source, target []string)
-	// applyRetention deletes old records until ctx ends, unless the brokers do that themselves.
-	applyRetention(ctx context.Context)
-	// killSource stops the source without a clean shutdown.
-	killSource() error
-	close() error
 }
 
 // Prepare creates Dir and reports all invalid flags at once.
@@ -72,10 +58,6 @@ func (c Config) Prepare() error {
 			errs = append(errs, config.InvalidValue("--dir", c.Dir, err.Error()))
 		}
 	}
-	if c.Kafka {
-		_, _, err := kafkaInstall()
-		errs = append(errs, err)
-	}
 	return errors.Join(errs...)
 }
 
@@ -88,25 +70,18 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "causeway-demo-")
 		defer func() { _ = os.RemoveAll(dir) }()
-	} else if c.Kafka { // use a subdirectory, because checkpoints from embedded clusters are invalid for real ones
-		dir, err = filepath.Abs(filepath.Join(dir, "kafka"))
 	}
 	if err != nil {
 		return fmt.Errorf("failed to create the demo's directory: %w", err)
 	}
-	started, err := c.startClusters(ctx, dir, out)
-	if started != nil {
-		defer func() { err = errors.Join(err, started.close()) }()
-	}
+	started, err := startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0)
+	defer started.close()
 	if err != nil {
 		return err
 	}
 	f.Offsets.Dir = filepath.Join(dir, "state")
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = started.addresses()
-	cfg := standalone.Config{File: f, StateKey: "--dir"}
-	if !c.Kafka {
-		cfg.ResetError = errSharedEpoch
-	}
+	cfg := standalone.Config{File: f, StateKey: "--dir", ResetError: errSharedEpoch}
 	mirror, err := standalone.Open(ctx, cfg, out.Log)
 	if err != nil {
 		return err
@@ -135,25 +110,6 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	stop()
 	background.Wait()
 	return errors.Join(err, mirrorErr)
-}
-
-// startClusters starts the source and the target cluster. If the result is not nil, the caller must close it, even
-// after an error.
-func (c Config) startClusters(ctx context.Context, dir string, out Console) (clusters, error) {
-	if !c.Kafka {
-		return startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0)
-	}
-	install, release, err := kafkaInstall()
-	if err != nil {
-		return nil, err
-	}
-	out.Printf("starting two Kafka %s brokers (%s)", release, install.Libs)
-	defer inBackground(ctx, func(ctx context.Context) {
-		for startTime := time.Now(); backoff.Sleep(ctx, startReportInterval); {
-			out.Printf("still waiting for the brokers to start (%s)", time.Since(startTime).Round(time.Second))
-		}
-	})()
-	return startReal(ctx, install, dir, c.Duration == 0, c.Dir != "")
 }
 
 // inBackground runs job until the returned function is called. That function waits for the job.

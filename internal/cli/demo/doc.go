@@ -1,4 +1,3 @@
 // Package demo runs a standalone mirror between two small clusters. It produces random records to the source, and
-// compares the clusters at the end. The clusters run in this process, or are real Kafka brokers in child processes. Run
-// owns all goroutines.
+// compares the clusters at the end. The clusters run in this process. Run owns all goroutines.
 package demo

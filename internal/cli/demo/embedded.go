@@ -16,7 +16,7 @@ import (
 // epoch of one partition. kfake tracks one epoch per producer, so it would then reject the batches for all other
 // partitions. Kafka brokers track the epoch per partition.
 var errSharedEpoch = errors.New("offsets cannot be reset in this demo: the embedded clusters track one epoch per producer, so a reset would halt all other partitions; " +
-	"use demo --kafka")
+	"try resets with real Kafka clusters")
 
 // embeddedClusters are two clusters in this process.
 type embeddedClusters struct{ source, target *kfake.Cluster }
@@ -25,21 +25,16 @@ func (c embeddedClusters) addresses() (source, target []string) {
 	return c.source.ListenAddrs(), c.target.ListenAddrs()
 }
 
-func (c embeddedClusters) killSource() error {
-	c.source.Close()
-	return nil
-}
-
-func (c embeddedClusters) close() error {
+func (c embeddedClusters) close() {
 	for _, k := range []*kfake.Cluster{c.source, c.target} {
 		if k != nil {
 			k.Close()
 		}
 	}
-	return nil
 }
 
-// startEmbedded starts both clusters. They store their data in dir, or in memory if dir is empty.
+// startEmbedded starts both clusters. They store their data in dir, or in memory if dir is empty. The caller must close
+// the result, even after an error.
 func startEmbedded(ctx context.Context, dir string, endless bool) (embeddedClusters, error) {
 	var c embeddedClusters
 	var err error

@@ -52,7 +52,7 @@ type failoverDemo struct {
 }
 
 // playFailover runs the clients on the source, kills the source, fails over, and continues on the target.
-func (c Config) playFailover(ctx context.Context, kafka clusters, apiURL string, out Console) error {
+func (c Config) playFailover(ctx context.Context, kafka embeddedClusters, apiURL string, out Console) error {
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
 	ctx, cancel := context.WithTimeout(ctx, c.Duration+failoverTimeout)
@@ -60,7 +60,7 @@ func (c Config) playFailover(ctx context.Context, kafka clusters, apiURL string,
 	source, target := kafka.addresses() // a killed embedded cluster no longer returns its addresses
 	d := &failoverDemo{Config: c, api: api, out: out, processed: map[string]int{}}
 	out.Printf("1. A producer writes %s records/s to the source, and the consumer group %s reads them.", human.Count(c.Rate), failoverGroup)
-	if err := d.runUntilSourceIsKilled(ctx, source, kafka.killSource); err != nil {
+	if err := d.runUntilSourceIsKilled(ctx, source, kafka.source.Close); err != nil {
 		return err
 	}
 	out.Printf("2. The source was killed. The group has processed %s there.", human.Plural(len(d.processed), "record"))
@@ -84,7 +84,7 @@ func (c Config) playFailover(ctx context.Context, kafka clusters, apiURL string,
 	return nil
 }
 
-func (d *failoverDemo) runUntilSourceIsKilled(ctx context.Context, source []string, kill func() error) error {
+func (d *failoverDemo) runUntilSourceIsKilled(ctx context.Context, source []string, kill func()) error {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	clients, running := errgroup.WithContext(running)
@@ -96,10 +96,10 @@ func (d *failoverDemo) runUntilSourceIsKilled(ctx context.Context, source []stri
 			return fmt.Errorf("group %s was not synced: %w", failoverGroup, errors.Join(ctx.Err(), clients.Wait()))
 		}
 	}
-	err := kill()
+	kill()
 	stop()
 	_ = clients.Wait() // the clients fail together with their cluster
-	return err
+	return nil
 }
 
 // groupIsSynced reports whether the group has an offset in every target partition.
