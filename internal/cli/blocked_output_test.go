@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 // blockedWriter blocks every write until the test ends, like a pager or a terminal after Ctrl-S.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 // The realms of a KDC. Services in Realm, the default realm, also accept the principals of TrustedRealm.

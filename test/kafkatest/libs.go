@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 

@@ -1,6 +1,6 @@
 package kafkatest
 
-import "github.com/causeway-mirror/causeway/internal/kafkad"
+import "github.com/causeway-mirror/causeway/test/kafkad"
 
 // process is a server process, usually a JVM, that can be stopped and restarted.
 type process = kafkad.Process

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 // zooKeeperTick is ZooKeeper's tickTime. The minimum session timeout is two ticks, and expiry is detected within one
