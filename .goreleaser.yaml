@@ -20,8 +20,8 @@ builds:
     flags: [-trimpath, -buildvcs=false]
     ldflags:
       - -s -w
-      - -X github.com/causeway-mirror/causeway/internal/app/program.version={{ .Version }}
-      - -X github.com/causeway-mirror/causeway/internal/app/program.revision={{ printf "%.12s" .FullCommit }}
+      - -X github.com/causeway-mirror/causeway/internal/program.version={{ .Version }}
+      - -X github.com/causeway-mirror/causeway/internal/program.revision={{ printf "%.12s" .FullCommit }}
     mod_timestamp: "{{ .CommitTimestamp }}"
   - {<<: *program, id: worker, binary: causeway-worker, main: ./cmd/worker}
   - {<<: *program, id: controller, binary: causeway-controller, main: ./cmd/controller}

@@ -7,9 +7,9 @@ PKG      ?= ./...
 BUILDAH  ?= buildah
 CERTIFICATES ?= /etc/ssl/certs
 CAUSEWAY_KUBERNETES_HOME ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/causeway-kubernetes
-VERSION  ?= $(shell sed -n 's/^var version, revision = "\(.*\)", ""$$/\1/p' internal/app/program/program.go)
+VERSION  ?= $(shell sed -n 's/^var version, revision = "\(.*\)", ""$$/\1/p' internal/program/program.go)
 REVISION ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
-PROGRAM  := github.com/causeway-mirror/causeway/internal/app/program
+PROGRAM  := github.com/causeway-mirror/causeway/internal/program
 UI       := internal/api/ui
 LDFLAGS  := -s -w -X $(PROGRAM).version=$(VERSION) -X $(PROGRAM).revision=$(REVISION)
 LINT     := bin/golangci-lint
@@ -166,7 +166,7 @@ release-snapshot: chart-package ## build the archives, SBOMs, checksums and char
 
 release: chart-package ## publish the checked-out tag as a draft release; the release workflow runs this
 	@case '$(IMAGE)' in */*) ;; *) echo "IMAGE must name a registry and a repository, such as registry.example.com/causeway" >&2; exit 1;; esac
-	@[ "$$(git describe --tags --exact-match)" = v$(VERSION) ] || { echo "HEAD must have the tag v$(VERSION), the version in internal/app/program" >&2; exit 1; }
+	@[ "$$(git describe --tags --exact-match)" = v$(VERSION) ] || { echo "HEAD must have the tag v$(VERSION), the version in internal/program" >&2; exit 1; }
 	@grep -q '^## $(VERSION) ([0-9-]*)$$' CHANGELOG.md || { echo "CHANGELOG.md must have the heading '## $(VERSION) (YYYY-MM-DD)'" >&2; exit 1; }
 	@mkdir -p bin
 	awk '/^## / {section = $$2; next} section == "$(VERSION)"' CHANGELOG.md | \

@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/node"
 	"github.com/causeway-mirror/causeway/internal/app/process"
-	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 func newRun(stdout, stderr io.Writer) *cobra.Command {

@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"github.com/causeway-mirror/causeway/internal/app/controller"
-	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 

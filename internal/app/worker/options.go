@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/app/program"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/graphite"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
