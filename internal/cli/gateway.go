@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/causeway-mirror/causeway/internal/app/gateway"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -24,12 +23,12 @@ import (
 type gatewayCommand struct {
 	settingFlags // only --config and the log flags are registered
 
-	cfg                      gateway.Config
+	cfg                      gatewayConfig
 	upstream, upstreamConfig string
 }
 
 func newGateway(stdout, stderr io.Writer) *cobra.Command {
-	c := &gatewayCommand{cfg: gateway.DefaultConfig()}
+	c := &gatewayCommand{cfg: defaultGatewayConfig()}
 	cmd := &cobra.Command{
 		Use: "gateway", Short: "Proxy a Kafka cluster through one host, with a port or a TLS host name per broker", Args: argsFromUsage,
 		Example: `  causeway gateway --upstream kafka-1:9092,kafka-2:9092 --listen :9092 --advertise gate.example.com --port-range 9100-9119
@@ -78,7 +77,7 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	}
 	screen, logs, finish := openConsole(c.logFormat, stdout, stderr)
 	defer finish()
-	return gateway.Run(ctx, c.cfg, f.Logger("causeway", logs), screen.printf)
+	return serveGateway(ctx, c.cfg, f.Logger("causeway", logs), screen.printf)
 }
 
 // gatewayFile is the gateway's configuration file. Its keys are the flag names with _ instead of -.
