@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/node"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
 func newRun(stdout, stderr io.Writer) *cobra.Command {
@@ -48,7 +48,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 // runNode takes part in a deployment until ctx ends.
 func runNode(ctx context.Context, cfg node.Config, reload process.Loader, stdout, stderr io.Writer) error {
 	f := cfg.File
-	engine.LimitMemory(f)
+	worker.LimitMemory(f)
 	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
 	defer finish()
 	n, err := node.Open(ctx, cfg, f.Logger("causeway", logs))

@@ -8,13 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/standalone"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
 func newStandalone(stdout, stderr io.Writer) *cobra.Command {
@@ -44,7 +44,7 @@ func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 
 // runStandalone mirrors until ctx ends.
 func runStandalone(ctx context.Context, f *config.File, reload process.Loader, stdout, stderr io.Writer) error {
-	engine.LimitMemory(f)
+	worker.LimitMemory(f)
 	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
 	defer finish()
 	m, err := standalone.Open(ctx, standalone.Config{File: f, StateKey: "offsets.dir (--state)"}, f.Logger("causeway", logs))

@@ -30,7 +30,7 @@ func Build(ctx context.Context, name, at string) error {
 	const module = "github.com/causeway-mirror/causeway/"
 	args := []string{"build", "-o", at, module + "cmd/" + name}
 	if name == ShortTimers {
-		args = []string{"build", "-o", at, "-ldflags=-X " + module + "internal/app/engine.shortTimers=1", module + "cmd/causeway"}
+		args = []string{"build", "-o", at, "-ldflags=-X " + module + "internal/worker.shortTimers=1", module + "cmd/causeway"}
 	}
 	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil { //nolint:gosec // our own programs
 		return fmt.Errorf("build %s: %w\n%s", name, err, out)

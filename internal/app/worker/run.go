@@ -11,7 +11,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/backend"
-	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -23,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
+	engine "github.com/causeway-mirror/causeway/internal/worker"
 	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
 // stateKey is the name of the state directory setting, as the report shows it.
@@ -91,7 +91,7 @@ func (p *checker) checkStateDir(dir string) {
 		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory for the checkpoints"
 	default:
 		at.Reason = "exists; the mirror will resume from the checkpoints in it"
-		if free, freeErr := engine.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
+		if free, freeErr := worker.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
 			at.Severity, at.Reason = Warning, fmt.Sprintf("only %.0f MB are free on the state directory's disk", free/1e6)
 			at.Fix = "free up disk space; the mirror stops if it cannot write checkpoints"
 		}

@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
 const (
@@ -65,7 +65,7 @@ func (p *checker) checkPreservedOffsets(ctx context.Context, source, target *clu
 }
 
 func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) (logs logRanges, err error) {
-	cfg, err := engine.Config(p.file, time.Now())
+	cfg, err := worker.Config(p.file, time.Now())
 	if err != nil {
 		return logs, err
 	}

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/causeway-mirror/causeway/internal/app/engine"
+	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
 // checkSpill checks that the disk has room for worker.spill.max_bytes. Without this check, a disk that is too small
@@ -42,10 +42,10 @@ func (p *checker) checkSpill() {
 // availableBytes returns the size of a directory plus the free space of its disk. If the directory does not exist yet,
 // the free space is measured at its nearest existing parent.
 func availableBytes(dir string) (float64, error) {
-	available, err := engine.FreeBytes(dir)
+	available, err := worker.FreeBytes(dir)
 	for above := dir; errors.Is(err, os.ErrNotExist) && above != filepath.Dir(above); {
 		above = filepath.Dir(above)
-		available, err = engine.FreeBytes(above)
+		available, err = worker.FreeBytes(above)
 	}
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, _ error) error { // unreadable files count as 0 bytes
 		if entry != nil && entry.Type().IsRegular() {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/app/engine"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -26,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
 // topicInfo holds the metadata and configs of one topic on one cluster.
@@ -149,7 +149,7 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	for _, t := range pairs {
 		topics[t.Source] = t.Target
 	}
-	cfg := loops.Config{Route: p.file.RouteName().String(), Selection: new(engine.Selection(p.file)), Drop: p.file.Route.Loops == config.LoopsDrop}
+	cfg := loops.Config{Route: p.file.RouteName().String(), Selection: new(worker.Selection(p.file)), Drop: p.file.Route.Loops == config.LoopsDrop}
 	watch := loops.NewWatch(cfg, source.admin, target.admin, hclog.NewNullLogger(), nil)
 	looping, err := watch.Preview(ctx, loops.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {

@@ -3,4 +3,4 @@
 //
 // Engine.Run owns all goroutines. The package must not import helix, statemodel or controller, because it does not
 // decide which partitions run.
-package engine
+package worker
