@@ -178,9 +178,6 @@ func laneStatus(l mirror.Status) PartitionStatus {
 // CommitCheckpoints commits the changed checkpoints now; see mirror.Mirror.CommitCheckpoints.
 func (c *Connector) CommitCheckpoints(ctx context.Context) { c.mirror.CommitCheckpoints(ctx) }
 
-// Load returns how busy the mirror loops are.
-func (c *Connector) Load() mirror.Load { return c.mirror.Load() }
-
 // LoopingTopics returns the topics that are not copied because of a replication loop, each with the reason.
 func (c *Connector) LoopingTopics() map[string]string {
 	reasons := map[string]string{}

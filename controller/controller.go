@@ -53,11 +53,10 @@ type Job struct {
 
 // Controller takes part in leader election and manages the route while it is the leader.
 type Controller struct {
-	cfg      Config
-	deps     Deps
-	metrics  *metrics
-	counters *counters
-	term     atomic.Pointer[Term]
+	cfg     Config
+	deps    Deps
+	metrics *metrics
+	term    atomic.Pointer[Term]
 
 	elected   chan struct{} // closed when this controller first becomes the leader
 	first     sync.Once
@@ -72,7 +71,7 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 	if deps.Pool == nil {
 		deps.Pool = &Pool{}
 	}
-	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), counters: &counters{}, elected: make(chan struct{})}
+	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), elected: make(chan struct{})}
 	c.SetDiscovery(cfg.Discovery)
 	return c, nil
 }
@@ -127,7 +126,6 @@ type Term struct {
 	cfg        Config
 	deps       Deps
 	metrics    *metrics
-	counters   *counters
 	cluster    coordination.Cluster
 	start      time.Time
 	writeToken chan struct{} // a lock on the ideal states; the channel is empty while the lock is held
@@ -147,7 +145,7 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 		cluster = &standbyCluster{Cluster: cluster, replicas: c.cfg.Replicas}
 	}
 	t := &Term{
-		cfg: c.cfg, deps: c.deps, metrics: c.metrics, counters: c.counters, cluster: cluster, start: now,
+		cfg: c.cfg, deps: c.deps, metrics: c.metrics, cluster: cluster, start: now,
 		writeToken: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
 		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg), lag: newLagTable(c.cfg), repairs: newRepairs(),

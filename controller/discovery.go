@@ -49,7 +49,6 @@ type pendingRequest struct {
 type discoveryReport struct {
 	excluded map[string]string   // topic → why it is not mirrored
 	missing  map[string]bool     // mirrored topics that the source does not list
-	differs  map[string]int32    // topic → by how much its partition count still differs from the source's
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
 	promoted map[string]bool
 }
@@ -160,17 +159,10 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	s := t.cluster.State()
 	report := t.newReport(ctx, d, s, source)
 	var found []coordination.Topic
-	errs, failed := []error{stopErr}, 0
+	errs := []error{stopErr}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if topic, ok := s.Topics[name]; ok {
-			grown, err := t.follow(ctx, topic, source[name])
-			if err != nil {
-				errs = append(errs, err)
-				failed++
-			}
-			if diff := max(source[name]-topic.Partitions, topic.Partitions-source[name]); diff > 0 && !grown {
-				report.differs[name] = diff
-			}
+			errs = append(errs, t.follow(ctx, topic, source[name]))
 		} else if reason := d.skipReason(s, name, target, report.sources[name]); reason != "" {
 			report.excluded[name] = reason
 		} else {
@@ -183,9 +175,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	if err == nil && len(found) > 0 {
 		err = t.adopt(ctx, found)
 	}
-	if err != nil {
-		errs, failed = append(errs, err), failed+len(found)
-	}
+	errs = append(errs, err)
 	t.checkSelection(ctx, source, report)
 	for _, p := range t.SelectionProblems() { // topics that are configured by name but that the source cluster does not list
 		if p.Blocking && source[p.Text] == 0 && !report.missing[p.Text] {
@@ -193,8 +183,6 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 		}
 	}
 	t.discovery.report.Store(report)
-	t.counters.discoveries.Add(1)
-	t.counters.failed.Store(int64(failed))
 	return errors.Join(errs...)
 }
 
@@ -214,7 +202,7 @@ func (t *Term) listTopics(ctx context.Context, cluster Kafka) (map[string]int32,
 func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.State, source map[string]int32) *discoveryReport {
 	before := t.discovery.report.Load()
 	report := &discoveryReport{
-		excluded: map[string]string{}, missing: map[string]bool{}, differs: map[string]int32{}, sources: map[string][]string{},
+		excluded: map[string]string{}, missing: map[string]bool{}, sources: map[string][]string{},
 	}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if _, mirrored := s.Topics[name]; d.TargetName != nil && (mirrored || d.SkipReason != nil && d.SkipReason(name) == "") {
@@ -369,7 +357,6 @@ func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 		}
 		return fmt.Errorf("add %d discovered topics: %w", len(found), err)
 	}
-	t.counters.adopted.Add(int64(len(found)))
 	for _, topic := range found {
 		e := events.Event{Type: events.TopicDiscovered, Severity: events.Info, Topic: topic.Name}
 		e.Message = fmt.Sprintf("topic %s with %d partitions was discovered", topic.Name, topic.Partitions)
@@ -380,30 +367,18 @@ func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 
 // follow expands a topic to the source's partition count and reports whether it did. It never removes partitions: a source
 // topic with fewer partitions was recreated.
-func (t *Term) follow(ctx context.Context, topic coordination.Topic, count int32) (grown bool, err error) {
+func (t *Term) follow(ctx context.Context, topic coordination.Topic, count int32) error {
 	if count <= topic.Partitions || !t.discovery.config.Load().Expand {
-		return false, nil
+		return nil
 	}
-	if err = t.Expand(ctx, topic.Name, count); err != nil {
+	if err := t.Expand(ctx, topic.Name, count); err != nil {
 		if isNotFound(err) {
-			return false, nil
+			return nil
 		}
-		return false, fmt.Errorf("expand topic %s: %w", topic.Name, err)
+		return fmt.Errorf("expand topic %s: %w", topic.Name, err)
 	}
-	t.counters.expanded.Add(1)
 	e := events.Event{Type: events.PartitionsAdded, Severity: events.Info, Topic: topic.Name}
 	e.Message = fmt.Sprintf("topic %s has grown from %d to %d partitions", topic.Name, topic.Partitions, count)
 	t.deps.Events.Emit(e)
-	return true, nil
-}
-
-// Discrepancy returns the differences from the source that the last discovery found. It is empty before the first
-// discovery. Unlike Compare, it does no I/O.
-func (t *Term) Discrepancy() Discrepancy {
-	report := t.discovery.report.Load()
-	d := Discrepancy{Missing: len(report.missing), Mismatched: report.differs}
-	for _, diff := range report.differs {
-		d.Partitions += int(diff)
-	}
-	return d
+	return nil
 }

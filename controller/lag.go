@@ -59,7 +59,6 @@ type lagTable struct {
 	mu        sync.Mutex
 	histories map[route.Partition]*lagHistory
 	ran       time.Time // when the last lag measurement finished
-	missed    int       // number of partitions whose lag the last measurement could not determine
 	outage    time.Time // the last time when no worker could reach Kafka
 }
 
@@ -155,12 +154,10 @@ func (l *lagTable) checkpointsToRead(parts []route.Partition, ends map[route.Par
 func (t *Term) record(parts []route.Partition, ends, stored map[route.Partition]route.Offset, now time.Time) {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
-	t.lag.missed = 0
 	for _, p := range parts {
 		end, ok := ends[p]
 		if !ok {
 			end = route.NoOffset
-			t.lag.missed++
 		}
 		committed, ok := stored[p]
 		if !ok {
@@ -174,7 +171,6 @@ func (t *Term) record(parts []route.Partition, ends, stored map[route.Partition]
 	t.lag.pruneLocked(parts, t.metrics)
 	t.lag.expireLocked(now, t.metrics)
 	t.lag.ran = now
-	t.counters.lagRuns.Add(1)
 }
 
 // addSampleLocked adds a measurement of one partition.
@@ -282,23 +278,11 @@ func (t *Term) Lag(p route.Partition) (Sample, bool) {
 	return Sample{}, false
 }
 
-// Lags returns the latest samples of all partitions.
-func (t *Term) Lags() map[route.Partition]Sample {
+// LagRun returns the time of the last lag measurement. The time is zero before the first measurement.
+func (t *Term) LagRun() time.Time {
 	t.lag.mu.Lock()
 	defer t.lag.mu.Unlock()
-	out := make(map[route.Partition]Sample, len(t.lag.histories))
-	for p, tr := range t.lag.histories {
-		out[p] = tr.last
-	}
-	return out
-}
-
-// LagRun returns the time of the last lag measurement, and the number of partitions that it could not measure. The time
-// is zero before the first measurement.
-func (t *Term) LagRun() (at time.Time, missed int) {
-	t.lag.mu.Lock()
-	defer t.lag.mu.Unlock()
-	return t.lag.ran, t.lag.missed
+	return t.lag.ran
 }
 
 // Lagging returns the latest lag sample of a partition, and whether the lag exceeds the configured limits. The sample's

@@ -1,8 +1,6 @@
 package controller
 
 import (
-	"sync/atomic"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -62,28 +60,4 @@ func (m *metrics) forget() {
 	m.lagRecords.Reset()
 	m.topics.Reset()
 	m.partitions.Reset()
-}
-
-// counters holds the values of Counters as atomic variables.
-type counters struct {
-	rebalances, lagRuns, discoveries, adopted, expanded, failed atomic.Int64
-}
-
-// Counters counts the work of a controller since it started, across all of its terms of leadership.
-type Counters struct {
-	Rebalances  int64 // rebalances that moved at least one partition
-	LagRuns     int64 // successful lag measurements
-	Discoveries int64
-	Adopted     int64 // topics that were discovered
-	Expanded    int64 // topics that were expanded
-	Failed      int64 // topics that the last discovery could not add or expand
-}
-
-// Counters returns the current counts.
-func (c *Controller) Counters() Counters {
-	n := c.counters
-	return Counters{
-		Rebalances: n.rebalances.Load(), LagRuns: n.lagRuns.Load(), Discoveries: n.discoveries.Load(), Adopted: n.adopted.Load(),
-		Expanded: n.expanded.Load(), Failed: n.failed.Load(),
-	}
 }

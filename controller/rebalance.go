@@ -154,7 +154,6 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 		return 0, fmt.Errorf("rebalance: %w", err)
 	}
 	if moved > 0 {
-		t.counters.rebalances.Add(1)
 		t.metrics.rebalanceSeconds.Observe(time.Since(start).Seconds())
 		t.deps.Events.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: formatPartitionCount(moved) + " reassigned"})
 	}

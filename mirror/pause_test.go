@@ -142,19 +142,6 @@ func TestUnavailableStoreDoesNotStopTheCommitLoop(t *testing.T) {
 	}
 	cancel()
 	require.NoError(t, <-ended)
-	require.GreaterOrEqual(t, r.mirror.Load().CommitFailures, int64(3))
-}
-
-func TestLoadCountsBatches(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
-	r.confirmFirst()
-	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	sum := 0
-	for _, n := range r.mirror.Load().Queued {
-		sum += n
-	}
-	require.Equal(t, 2, sum)
 }
 
 type saver func(context.Context, []offsets.Checkpoint) error

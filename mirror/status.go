@@ -212,23 +212,3 @@ func (m *Mirror) Records() (n int64) {
 	}
 	return n
 }
-
-// Load holds the worker statistics from which the uReplicator-compatible metrics are computed.
-type Load struct {
-	Queued         []int // number of batches buffered by the lanes of each stream
-	CommitFailures int64 // total number of checkpoints that could not be committed
-}
-
-// Load returns the current statistics.
-func (m *Mirror) Load() Load {
-	l := Load{Queued: make([]int, len(m.streams))}
-	for i, s := range m.streams {
-		l.CommitFailures += s.commitFailures.Load()
-		for _, lane := range s.list() {
-			lane.mu.Lock()
-			l.Queued[i] += len(lane.in.entries) + lane.out.queue.len()
-			lane.mu.Unlock()
-		}
-	}
-	return l
-}

@@ -209,9 +209,8 @@ type Stream struct {
 	pending []*Lane
 	spare   []*Lane
 
-	saving         sync.Mutex   // serializes commits
-	commitFailures atomic.Int64 // total number of checkpoints that could not be committed
-	records        atomic.Int64 // total number of acknowledged records
+	saving  sync.Mutex   // serializes commits
+	records atomic.Int64 // total number of acknowledged records
 }
 
 func (s *Stream) budget() *slab.Budget { return s.preparer.output.rewritten }
@@ -407,9 +406,6 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 		// Another owner has progressed further or has started a newer epoch. The rejected checkpoint is correct but
 		// older, so nothing is lost.
 		err = nil
-	}
-	if err != nil {
-		s.commitFailures.Add(int64(len(lanes)))
 	}
 	unexpected := false
 	for i, l := range lanes {

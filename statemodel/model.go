@@ -55,13 +55,6 @@ type Model struct {
 	mu        sync.Mutex // guards the fields below; no other lock is taken while it is held
 	entries   map[route.Partition]*entry
 	suspended time.Time // start of the suspension; zero if not suspended
-	failures  Failures
-}
-
-// Failures counts the transitions that have ended in ERROR, by target state.
-type Failures struct {
-	Online  int64
-	Offline int64 // includes transitions to DROPPED
 }
 
 // entry holds the state of one partition.
@@ -222,7 +215,7 @@ func (m *Model) state(e *entry) State {
 	return e.state
 }
 
-// recordResult stores the state of a partition after a transition, and counts a failure.
+// recordResult stores the state of a partition after a transition.
 func (m *Model) recordResult(e *entry, to State, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -230,19 +223,7 @@ func (m *Model) recordResult(e *entry, to State, err error) {
 		e.state = to
 		return
 	}
-	if to == Online {
-		m.failures.Online++
-	} else {
-		m.failures.Offline++
-	}
 	e.state = Error
-}
-
-// Failures returns the failure counts since the Model was created.
-func (m *Model) Failures() Failures {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.failures
 }
 
 // States returns a copy of the states of all known partitions.

@@ -138,7 +138,6 @@ func TestTransitionToOfflineClearsError(t *testing.T) {
 	require.Equal(t, Error, m.States()[orders])
 	require.ErrorIs(t, m.Transition(t.Context(), orders, Error, Offline), errBroken)
 	require.Equal(t, Error, m.States()[orders])
-	require.Equal(t, Failures{Online: 1, Offline: 1}, m.Failures())
 	r.failing(nil)
 	require.NoError(t, m.Transition(t.Context(), orders, Error, Offline))
 	require.Equal(t, Offline, m.States()[orders])

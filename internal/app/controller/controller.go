@@ -97,9 +97,6 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 		return k
 	}
 	inputs.Source, inputs.Target = connect(s.source, "source"), connect(s.target, "target")
-	if s.chaperone != "" {
-		inputs.Workload = &chaperone{address: s.chaperone, tier: s.route.Source, client: &http.Client{Timeout: workerTimeout}, topics: c.topics}
-	}
 	err := errors.Join(c.addGroupSync(p, s, deps.Checkpoints, &inputs), c.addMetaSync(p, s, deps.Checkpoints, &inputs))
 	if err != nil {
 		return nil, err
@@ -115,17 +112,6 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 	c.deadLetters = newDeadLetterStore(s, c.Controller, p.Log.Named("letters"))
 	c.offsets = translator{view: c.view, source: s.source, log: p.Log.Named("translate")}
 	return c, nil
-}
-
-// topics returns the partition counts of the mirrored topics.
-func (c *Controller) topics() map[string]int32 {
-	out := map[string]int32{}
-	if t, err := c.Term(); err == nil {
-		for name, topic := range t.State().Topics {
-			out[name] = topic.Partitions
-		}
-	}
-	return out
 }
 
 // API returns the controller's part of the API server's dependencies.

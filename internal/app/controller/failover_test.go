@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,12 +30,11 @@ const limit = 30 * time.Second
 
 // instance is a controller program that runs in the test process.
 type instance struct {
-	base     string
-	client   *http.Client
-	token    string     // sent with every request unless it is empty
-	stop     func() int // returns the exit code
-	log      *lockedBuffer
-	graphite net.Listener
+	base   string
+	client *http.Client
+	token  string     // sent with every request unless it is empty
+	stop   func() int // returns the exit code
+	log    *lockedBuffer
 }
 
 // lockedBuffer is an output buffer that the test may read while the program writes to it.
@@ -63,11 +60,7 @@ func launch(t *testing.T, zookeeper, cluster, id string, more ...string) *instan
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	p := &instance{base: fmt.Sprintf("http://127.0.0.1:%d", ports[0]), client: http.DefaultClient, log: &lockedBuffer{}}
-	p.graphite, err = net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { p.graphite.Close() })
 	args := append([]string{
-		"-graphiteHost", "127.0.0.1", "-graphitePort", strconv.Itoa(kafkad.PortOf(p.graphite.Addr())), "-env", "dc.lab", "-graphiteReportFreqInSec", "1",
 		"-helixClusterName", cluster, "-zookeeper", zookeeper, "-port", strconv.Itoa(ports[0]), "-instanceId", id, "-hostname", "127.0.0.1",
 		"-localBackupFilePath", t.TempDir(), "-autoRebalanceDelayInSeconds", "0",
 	}, more...)
@@ -91,22 +84,6 @@ func (p *instance) start(t *testing.T, id string, args []string) {
 			t.Log(id + ":\n" + p.log.String())
 		}
 	})
-}
-
-// reported waits for a Graphite report that contains all the given metrics. It skips earlier reports.
-func reported(t *testing.T, l net.Listener, metrics ...string) {
-	t.Helper()
-	text := ""
-	lacks := func(figure string) bool { return !strings.Contains(text, figure) }
-	for deadline := time.Now().Add(limit); slices.ContainsFunc(metrics, lacks); {
-		require.True(t, time.Now().Before(deadline), text)
-		c, err := l.Accept()
-		require.NoError(t, err)
-		require.NoError(t, c.SetReadDeadline(time.Now().Add(3*time.Second)))
-		all, _ := io.ReadAll(c) // the deadline ends the read if the connection stays open
-		text = string(all)
-		c.Close()
-	}
 }
 
 // request returns the status and body of an HTTP request. The status is 0 if there is no response.
@@ -317,11 +294,6 @@ func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 	second.eventually(t, http.MethodGet, "/api/v1/partitions?topic=orders&limit=1", http.StatusOK, `"state":"paused"`)
 	first.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
 	first.eventually(t, http.MethodGet, "/api/v1/events?type=worker_joined", http.StatusOK, `worker w_2 joined`)
-	var metrics []string
-	for _, name := range []string{"leader.counter 1", "topic.partitions.totalNumber 6", "worker.liveInstances 2", "idealStates.topicPartitions.w_1.totalNumber 6", "worker.rebalance.rate.count "} {
-		metrics = append(metrics, "stats.dc.counter.kafka-mirror-maker-controller.lab.127.0.0.1."+name)
-	}
-	reported(t, first.graphite, metrics...)
 	first.eventually(t, http.MethodGet, "/metrics", http.StatusOK, `causeway_controller_leader{route="@source@target@1"} 1`)
 
 	status, saved := second.request(http.MethodGet, "/api/v1/backup", "")

@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
@@ -90,7 +89,6 @@ func fromFederatedOptions(o FederatedOptions) (settings, error) {
 	}
 	s, err := fileSettings(&f, fed.API.ID)
 	s.federated, s.hostname = fed, config.HostName(v.String("hostname"), "localhost")
-	s.graphite = optionGraphite(v, federation.RouteInPrefix+"."+s.hostname)
 	o.warnUnused()
 	s.warnings = v.Warnings()
 	return s, err
@@ -115,9 +113,7 @@ func (fed *federated) readSecurity(v *legacyflags.Values, f *config.File) error 
 
 // forRoute adapts the settings of one route. As with uReplicator's other options, only the workers know the topic mapping
 // of a pipeline, and the configs of its target topics are not changed.
-func (*federated) forRoute(s *settings, reporter graphite.Config) {
-	s.graphite = reporter
-	s.graphite.Prefix = federation.GraphitePrefix(reporter.Prefix, s.file)
+func (*federated) forRoute(s *settings) {
 	if federation.IsPipeline(s.file) {
 		s.file.Route.Sync.Configs.Enabled = false
 		s.handler, s.mapped, s.controller.Discovery.TargetName = nil, noTargetName, nil

@@ -12,7 +12,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -156,10 +155,6 @@ func fromValues(v *legacyflags.Values) (settings, error) {
 	errs = append(errs, optionClusters(v, &s), optionZooKeeperSecurity(v, &s), optionBackup(v, &s))
 	s.compat.Cluster, s.compat.WorkerCapacity = v.String("helixClusterName"), optionCapacity(v, s.source, s.target)
 	s.compat.DedicatedRatio = v.Float("maxDedicatedLaggingInstancesRatio")
-	if port := v.Int("c3Port"); port > 0 {
-		s.chaperone = net.JoinHostPort(v.String("c3Host"), strconv.Itoa(port))
-	}
-	s.graphite = optionGraphite(v, s.hostname)
 	for _, name := range []string{"mode", "numOffsetThread", "blockingQueueSize", "enableJmxReport"} {
 		if v.IsSet(name) {
 			v.Warn("-%s has no effect", name)
@@ -210,24 +205,6 @@ func optionCapacity(v *legacyflags.Values, source, target endpoint) float64 {
 		return v.Float("maxWorkloadPerWorkerByteWithinRegion")
 	}
 	return v.Float("maxWorkloadPerWorkerByteCrossRegion")
-}
-
-// optionGraphite returns the Graphite configuration. The metric names contain the environment, so nothing is reported
-// without a valid -env, as in uReplicator.
-func optionGraphite(v *legacyflags.Values, host string) graphite.Config {
-	port := v.Int("graphitePort")
-	if port == 0 || v.String("graphiteHost") == "" || !v.Bool("enableGraphiteReport") {
-		return graphite.Config{}
-	}
-	dc, name, ok := strings.Cut(v.String("env"), ".")
-	if !ok || strings.Contains(name, ".") {
-		v.Warn("-env %q: must have the form <dc>.<name>; no metrics are reported to Graphite", v.String("env"))
-		return graphite.Config{}
-	}
-	return graphite.Config{
-		Address: net.JoinHostPort(v.String("graphiteHost"), strconv.Itoa(port)), Interval: seconds(max(1, v.Int("graphiteReportFreqInSec"))),
-		Prefix: "stats." + dc + ".counter." + v.String("metricsPrefix") + "." + name + "." + host,
-	}
 }
 
 // optionTimes reads the options for rebalancing, lag measurement and topic discovery.

@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
@@ -117,7 +116,6 @@ func TestLegacyOptionsKeepTheirMeaning(t *testing.T) {
 	require.NotEmpty(t, d.SkipReason("tmp.orders"))
 	require.NotEmpty(t, d.SkipReason("__consumer_offsets"))
 	require.True(t, s.compat.UseSource)
-	require.Equal(t, "localhost:80", s.chaperone)
 	warnings := strings.Join(s.warnings, "\n")
 	for _, text := range []string{"-backUpToGit", "-numOffsetThread", "-offsetRefreshIntervalInSec"} {
 		require.Contains(t, warnings, text)
@@ -178,19 +176,6 @@ func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w1", State: api.StateMirroring, TargetTopic: "x", LagRecords: 5}))
 	require.True(t, fromOwner)
 	require.EqualValues(t, 5, one.LagRecords)
-}
-
-func TestGraphiteMetricsKeepUReplicatorNames(t *testing.T) {
-	s, err := read(minimalArgs("-graphiteHost", "g", "-graphitePort", "2003", "-env", "sjc1.main", "-hostname", "h1"))
-	require.NoError(t, err)
-	require.Equal(t, graphite.Config{Address: "g:2003", Prefix: "stats.sjc1.counter.kafka-mirror-maker-controller.main.h1", Interval: time.Minute}, s.graphite)
-	s, err = read(minimalArgs("-graphiteHost", "g", "-graphitePort", "2003"))
-	require.NoError(t, err, "invalid metrics options never prevent the start")
-	require.Empty(t, s.graphite.Address)
-	require.Contains(t, strings.Join(s.warnings, ""), "-env")
-	s, err = read(minimalArgs("-graphiteHost", "g", "-graphitePort", "2003", "-env", "a.b", "-enableGraphiteReport", "false"))
-	require.NoError(t, err)
-	require.Empty(t, s.graphite.Address)
 }
 
 func TestOptionsOverrideThePropertiesFile(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,7 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -138,7 +136,7 @@ func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) 
 	return routecheck.Checker{Store: store, Source: probe(s.source), Target: probe(s.target), Log: log}
 }
 
-// build adds the controller, its API and its Graphite reporter to a route.
+// build adds the controller and its API to a route.
 func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
 	s := d.settings
 	if s.file != nil {
@@ -147,7 +145,7 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 			return routes.Instance{}, err
 		}
 		if s.federated != nil {
-			s.federated.forRoute(&own, s.graphite)
+			s.federated.forRoute(&own)
 		}
 		s = &own
 	}
@@ -168,9 +166,6 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 	if s.coordination.Overlap {
 		started = newHandovers(c.workers, p.Log.Named("handovers"))
 		p.Go(started.run)
-	}
-	if s.graphite.Address != "" {
-		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newGraphiteMetrics(c.Controller, time.Now()).read).Run)
 	}
 	if interval := s.controller.Lag.Interval; interval > 0 && deps.Checkpoints != nil && s.source.known() {
 		s.compat.MaxLagAge = max(2*interval, requestTimeout)

@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -41,8 +40,6 @@ type settings struct {
 	checkpoints    zkoffsets.Config // if no address is set, lag is not measured
 	trees          config.ZooKeeperTrees
 	compat         rest.Config
-	chaperone      string
-	graphite       graphite.Config // if no address is set, no Graphite metrics are reported
 	log            config.Log
 	warnings       []string
 	federated      *federated // nil unless the process has the options of federated uReplicator

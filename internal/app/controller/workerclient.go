@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Limits of the requests to workers and to Chaperone.
+// Limits of the requests to workers.
 const (
 	workerTimeout    = 5 * time.Second
 	translateTimeout = 2 * time.Minute // translating an offset may require scanning a partition's log
@@ -228,7 +228,7 @@ func getJSON(ctx context.Context, client *http.Client, address, tag string, into
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set(api.WorkerHeader, "true") // Chaperone ignores it
+	req.Header.Set(api.WorkerHeader, "true")
 	if tag != "" {
 		req.Header.Set("If-None-Match", tag)
 	}

@@ -299,29 +299,6 @@ func TestAPartitionThatMovesIsShownAsItsOwnerSeesIt(t *testing.T) {
 	}
 }
 
-func TestChaperoneIsQueriedAsInUReplicator(t *testing.T) {
-	var requests []string
-	service := serving(t, func(r *http.Request) (int, any) {
-		requests = append(requests, r.URL.Path+" "+r.URL.Query().Get("tier"))
-		return http.StatusOK, map[string]any{
-			"orders": []map[string]any{{"startTimeSec": 0, "endTimeSec": 600, "totalBytes": 1200, "totalCount": 600}},
-			"other":  []map[string]any{{"startTimeSec": 600, "endTimeSec": 600, "totalBytes": 1200, "totalCount": 600}},
-		}
-	})
-	client := &http.Client{Timeout: workerTimeout}
-	t.Cleanup(client.CloseIdleConnections)
-	c := &chaperone{
-		address: strings.TrimPrefix(service.URL, "http://"), tier: "sjc", client: client,
-		topics: func() map[string]int32 { return map[string]int32{"orders": 2, "other": 1} },
-	}
-	rates, err := c.Rates(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, []string{"/chaperone3/rawmetrics sjc"}, requests)
-	require.Equal(t, map[route.Partition]controller.Rate{
-		{Topic: "orders", Partition: 0}: {Bytes: 1, Messages: 0.5}, {Topic: "orders", Partition: 1}: {Bytes: 1, Messages: 0.5},
-	}, rates)
-}
-
 // The checkpoint of a halted partition may be for another target cluster, or for a deleted source topic.
 func TestMeasuredLagDoesNotShowAHaltedPartitionAsCaughtUp(t *testing.T) {
 	t.Parallel()

@@ -59,7 +59,6 @@ func (fed *federated) configure(f *config.File) {
 // forRoute completes the settings of one route. options holds the route settings from uReplicator's options.
 func (fed *federated) forRoute(s *settings, options config.RouteSettings) error {
 	s.Route.Target = fed.byRole[cluster.RoleTarget][s.Route.Target.Name]
-	s.graphite.Prefix = federation.GraphitePrefix(s.graphite.Prefix, &s.File)
 	if federation.IsPipeline(&s.File) {
 		s.Route.RouteSettings = options
 	}

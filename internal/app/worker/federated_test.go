@@ -43,7 +43,6 @@ secure.kafka.cluster.servers.b=b:9093
 	require.Equal(t, []any{[]string{"a:9092"}, "reader", false}, []any{source.Bootstrap, source.ClientID, source.TLS.On()})
 	require.Equal(t, []any{[]string{"b:9093"}, "writer", true}, []any{target.Bootstrap, target.ClientID, target.TLS.On()})
 	require.Equal(t, []string{"latest", "read_uncommitted", mapping}, []string{ab.Route.Start, ab.Route.Isolation, ab.Route.Topics.MappingFile})
-	require.Equal(t, "stats.global.counter.ureplicator-worker.prod.a-b-0.h1", ab.graphite.Prefix)
 
 	native, err := route(control.RouteSpec{Name: "native", Source: "a", Target: "b", Topics: []string{"x"}, Rename: "a.{topic}"})
 	require.NoError(t, err)

@@ -5,13 +5,10 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
@@ -81,7 +78,7 @@ func fromOptions(args []string) (settings, error) {
 	}
 	s.Route.Topics.PartitionMismatch = "modulo"
 	s.Route.Topics.MappingFile = v.String("topic_mappings")
-	err = errors.Join(s.readServer(v), s.readHelix(v), s.readGraphite(v), s.readConsumer(v), s.readProducer(v), s.readZooKeeperSecurity(v))
+	err = errors.Join(s.readServer(v), s.readHelix(v), s.readConsumer(v), s.readProducer(v), s.readZooKeeperSecurity(v))
 	if s.federated != nil {
 		s.federated.configure(&s.File)
 	}
@@ -110,27 +107,6 @@ func (s *settings) readServer(v *legacyflags.Values) error {
 	s.Server.Listen = net.JoinHostPort("", strconv.Itoa(port))
 	s.Server.AllowedHosts = v.List("allowed_hosts")
 	return config.ValidateHosts("-allowed_hosts", s.Server.AllowedHosts)
-}
-
-// readGraphite reads the Graphite options.
-func (s *settings) readGraphite(v *legacyflags.Values) error {
-	port := v.Int("graphite_port")
-	if port < 0 || port > 65535 {
-		return legacyflags.Invalid("graphite_port", strconv.Itoa(port), "must be between 0 and 65535")
-	}
-	host := v.String("graphite_host")
-	if port == 0 || host == "" || !v.Bool("enable_graphite_report") {
-		return nil
-	}
-	name := config.HostName(s.hostname, "localhost")
-	if s.federated != nil {
-		name = string(s.federated.deployment) + "." + federation.RouteInPrefix + "." + name
-	}
-	s.graphite = graphite.Config{
-		Address: net.JoinHostPort(host, strconv.Itoa(port)), Interval: time.Duration(max(1, v.Int("graphite_report_freq_in_sec"))) * time.Second,
-		Prefix: strings.Join([]string{"stats", v.String("region"), "counter", v.String("metrics_prefix"), name}, "."),
-	}
-	return nil
 }
 
 func millis(n int) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
@@ -79,7 +78,6 @@ fetch.message.max.bytes=1048576
 	require.True(t, s.rateAdjustable)
 	require.Equal(t, ":8090", s.Server.Listen)
 	require.False(t, s.noHTTP)
-	require.Equal(t, graphite.Config{Address: "g1:2003", Prefix: "stats.eu.counter.ureplicator-worker.h1", Interval: time.Minute}, s.graphite)
 	require.Equal(t, []string{"fetch.message.max.bytes"}, s.Route.Source.Ignored, "properties that the worker reads itself are not reported as ignored")
 	require.Equal(t, []string{"-enable_filter has no effect"}, s.warnings)
 }
@@ -101,7 +99,6 @@ func TestLegacyDefaultsApply(t *testing.T) {
 	require.True(t, s.noHTTP, "without worker_port there is no REST")
 	require.Zero(t, s.Route.Limits)
 	require.False(t, s.rateAdjustable)
-	require.Empty(t, s.graphite.Address)
 }
 
 func TestValuesThatWereReplacedSilentlyWarnOnce(t *testing.T) {

@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
@@ -145,14 +144,11 @@ func openStore(ctx context.Context, p *process.Route, s *settings, security zkco
 	return store, nil
 }
 
-// assemble adds the worker, its API and its Graphite reporter to a route.
+// assemble adds the worker and its API to a route.
 func assemble(p *process.Route, s *settings, deps Deps) (routes.Instance, error) {
 	w, err := New(p, &s.File, deps)
 	if err != nil {
 		return routes.Instance{}, err
-	}
-	if s.graphite.Address != "" {
-		p.Go(graphite.New(s.graphite, p.Log.Named("graphite"), newGraphiteMetrics(w, time.Now()).read).Run)
 	}
 	rateLimiter := rest.NewRateLimiter(func(recordsPerSecond float64) error { // implements the rate limit endpoint of uReplicator's worker
 		if !s.rateAdjustable {

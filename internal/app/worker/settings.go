@@ -5,7 +5,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/graphite"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
@@ -15,10 +14,9 @@ type settings struct {
 	config.File
 
 	id             string
-	noHTTP         bool            // no HTTP is served
-	hostname       string          // advertised to other processes; if empty, the machine's host name is used
-	rateAdjustable bool            // PUT /ratelimiter may change route.limits.records_per_second
-	graphite       graphite.Config // if no address is set, no Graphite metrics are reported
+	noHTTP         bool   // no HTTP is served
+	hostname       string // advertised to other processes; if empty, the machine's host name is used
+	rateAdjustable bool   // PUT /ratelimiter may change route.limits.records_per_second
 	warnings       []string
 	federated      *federated     // nil unless -federated_enabled is true
 	reload         process.Loader // nil if the worker is configured with uReplicator's options

@@ -108,25 +108,14 @@ func TestSetupErrorsAreReportedTogether(t *testing.T) {
 	}
 }
 
-func TestGraphiteMetricsKeepUReplicatorNames(t *testing.T) {
+func TestWorkerCanRunWithoutAnHTTPServer(t *testing.T) {
 	t.Parallel()
 	s := unreachableSettings(t)
 	s.noHTTP = true
 	p, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
-	v := p.Host.Component("default").(*Worker)
 	defer func() { require.NoError(t, p.Close()) }()
 	require.Empty(t, p.Address())
-	var names []string
-	for _, f := range newGraphiteMetrics(v, time.Now()).read() {
-		names = append(names, f.Name)
-	}
-	for _, name := range []string{
-		"OwnedPartitionsCount", "TotalBlockingQueueSize.0", "TotalBlockingQueueSize.3", "commitFailure.count", "addTopicPartitionFailure.m1_rate",
-		"deleteTopicPartitionFailure.mean_rate",
-	} {
-		require.Contains(t, names, name)
-	}
 }
 
 func TestFailedDataPathIsAnInternalError(t *testing.T) {

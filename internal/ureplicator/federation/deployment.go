@@ -47,14 +47,6 @@ func IsPipeline(f *config.File) bool {
 	return f.Group() == offsetsGroup(rest.Pipeline{Source: f.Route.Source.Name, Target: f.Route.Target.Name})
 }
 
-// RouteInPrefix stands for the route in the prefix of Graphite metric names; see GraphitePrefix.
-const RouteInPrefix = "{route}"
-
-// GraphitePrefix replaces RouteInPrefix with the name that uReplicator uses for the first route of a pipeline.
-func GraphitePrefix(prefix string, f *config.File) string {
-	return strings.ReplaceAll(prefix, RouteInPrefix, f.RouteName().Key()+"-0")
-}
-
 // connect returns a session with the ZooKeeper of the Helix clusters. It does not wait for the connection.
 func connect(ctx context.Context, f *config.File, log hclog.Logger) (*helix.Session, error) {
 	security, err := f.Coordination.Resolve("coordination", f.Coordination.ZooKeeper, f.Coordination)

@@ -169,7 +169,7 @@ func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
 }
 
 func (c *Controller) getHealth(w http.ResponseWriter, req request) {
-	measured, _ := req.term.LagRun()
+	measured := req.term.LagRun()
 	if measured.IsZero() { // no lag measurement has run yet
 		measured = req.term.StartTime()
 	}
