@@ -12,10 +12,10 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/app/backend"
 	"github.com/causeway-mirror/causeway/internal/app/process"
-	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
@@ -110,5 +110,6 @@ func storedRoutes(ctx context.Context, f *config.File) ([]control.RouteSpec, err
 	if err != nil {
 		return nil, err
 	}
-	return routes.Stored(ctx, catalog)
+	stored, err := coordination.ReadRoutes(ctx, catalog)
+	return stored.Routes, err
 }

@@ -1,6 +1,13 @@
 package coordination
 
-import "context"
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/offsets"
+)
 
 // Catalog stores one document for a whole deployment: the routes that were added at run time. It is safe for concurrent
 // use.
@@ -11,4 +18,57 @@ type Catalog interface {
 	Update(ctx context.Context, change func(old []byte) ([]byte, error)) error
 	// Changed receives a value when another process may have changed the document since the last Read.
 	Changed() <-chan struct{}
+}
+
+const catalogVersion = 1
+
+// StoredRoutes is the document in a Catalog. It holds only the names of clusters. Each process finds the addresses and
+// credentials in its own configuration.
+type StoredRoutes struct {
+	Version int                 `json:"v"`
+	Routes  []control.RouteSpec `json:"routes,omitempty"`
+	// Removed holds the fields that locate and identify the state of each removed route, because that state is kept.
+	Removed []control.RouteSpec `json:"removed,omitempty"`
+}
+
+// ReadRoutes returns the routes in a catalog.
+func ReadRoutes(ctx context.Context, from Catalog) (StoredRoutes, error) {
+	text, err := from.Read(ctx)
+	if err != nil {
+		return StoredRoutes{}, fmt.Errorf("read the stored routes: %w", err)
+	}
+	return decodeRoutes(text)
+}
+
+// UpdateRoutes changes the routes in a catalog with compare-and-set. It may call change more than once.
+func UpdateRoutes(ctx context.Context, in Catalog, change func(*StoredRoutes) error) error {
+	const maxBytes = offsets.MaxDocumentBytes / 2 // ZooKeeper stores the text as an escaped string
+	return in.Update(ctx, func(old []byte) ([]byte, error) {
+		stored, err := decodeRoutes(old)
+		if err == nil {
+			err = change(&stored)
+		}
+		if err != nil {
+			return nil, err
+		}
+		text, err := json.Marshal(stored)
+		if len(text) > maxBytes {
+			err = fmt.Errorf("%w: the stored routes would need %d bytes, but the limit is %d", control.ErrInvalid, len(text), maxBytes)
+		}
+		return text, err
+	})
+}
+
+func decodeRoutes(text []byte) (StoredRoutes, error) {
+	stored := StoredRoutes{Version: catalogVersion}
+	if text == nil {
+		return stored, nil
+	}
+	if err := json.Unmarshal(text, &stored); err != nil {
+		return stored, fmt.Errorf("decode the stored routes: %w", err)
+	}
+	if stored.Version != catalogVersion {
+		return stored, fmt.Errorf("the stored routes have format version %d, which needs a newer release", stored.Version)
+	}
+	return stored, nil
 }

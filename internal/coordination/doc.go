@@ -1,5 +1,5 @@
-// Package coordination defines how the controller and the workers of a route communicate. It has no implementation
-// of its own: the backends are in its subdirectories, and docs/adr/020-one-runtime.md gives the reasons.
+// Package coordination defines how the controller and the workers of a route communicate. The backends implement
+// its interfaces, and docs/adr/020-one-runtime.md gives the reasons.
 //
 //	controller ── Coordinator, Cluster ──► backend ◄── Member ── worker
 //	                                          └───────► Handler ───┘

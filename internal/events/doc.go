@@ -6,6 +6,5 @@
 // checkpoint is committed.
 //
 // Callers of Await wait in a purgatory, like delayed requests in a Kafka broker. The purgatory runs the package's only
-// goroutine, and only while a caller is waiting. The package imports only route, purgatory, the logger, the metrics
-// library and the standard library.
+// goroutine, and only while a caller is waiting. A History adds the events that other processes have stored.
 package events

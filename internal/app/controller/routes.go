@@ -36,7 +36,7 @@ func (h hostedRoutes) Controller(name string) (*Controller, bool) {
 // worker is nil if the process has no worker.
 func (c *Controller) Instance(check routecheck.Checker, worker func(context.Context) error) routes.Instance {
 	return routes.Instance{Component: c, Run: func(ctx context.Context, drained func()) error {
-		return check.Run(ctx, func(ctx context.Context) error {
+		return routecheck.Run(ctx, &check, func(ctx context.Context) error {
 			return c.RunWith(ctx, func(ctx context.Context) error {
 				defer drained()
 				if worker != nil {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
-	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -64,18 +64,14 @@ type pair struct{ from, to *config.File }
 // checkpoints if they are added again.
 func (d *deployment) pairRoutes(ctx context.Context, to *config.File) ([]pair, error) {
 	from := d.file
-	stored, err := routes.Stored(ctx, d.catalog)
-	var removed []control.RouteSpec
-	if err == nil {
-		removed, err = routes.Removed(ctx, d.catalog)
-	}
+	stored, err := coordination.ReadRoutes(ctx, d.catalog)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", location(from), err)
 	}
 	inFile := func(r control.RouteSpec) bool { return from.HasRoute(r.Name) }
-	active := append(from.RouteSpecs(), slices.DeleteFunc(stored, inFile)...)
+	active := append(from.RouteSpecs(), slices.DeleteFunc(stored.Routes, inFile)...)
 	var pairs []pair
-	for i, spec := range slices.Concat(active, slices.DeleteFunc(removed, inFile)) {
+	for i, spec := range slices.Concat(active, slices.DeleteFunc(stored.Removed, inFile)) {
 		p, err := pairRoute(from, to, spec)
 		if err != nil && i >= len(active) { // for example, its cluster is no longer in the files
 			d.Log.Warn("the checkpoints of a removed route are not copied", "route", spec.Name, "error", err)
@@ -97,7 +93,7 @@ func pairRoute(from, to *config.File, spec control.RouteSpec) (pair, error) {
 		return pair{}, errors.New("the route is missing from --to; a route keeps its state only under the same name")
 	}
 	old, fromErr := from.ForRoute(&spec)
-	next, toErr := to.ForRoute(new(routes.ForBackend(spec, to)))
+	next, toErr := to.ForRoute(new(forBackend(spec, to)))
 	return pair{old, next}, errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "))
 }
 
@@ -130,7 +126,7 @@ func (m *migration) run(ctx context.Context, pairs []pair, to *config.File) erro
 	if _, err = m.copyRoutes(ctx, unused); err != nil {
 		return err
 	}
-	return routes.Copy(ctx, m.old.catalog, m.next.catalog, to)
+	return copyCatalog(ctx, m.old.catalog, m.next.catalog, to)
 }
 
 // copyRoutes returns the routes that it has skipped because of ErrNoState.
@@ -247,4 +243,32 @@ func (*side) merge(record *coordination.Route, other coordination.Route) error {
 		}
 	}
 	return nil
+}
+
+// forBackend returns a stored route without the fields that the backend of f does not have.
+func forBackend(spec control.RouteSpec, f *config.File) control.RouteSpec {
+	if f.Offsets.Store != config.StoreZooKeeper {
+		spec.OffsetsGroup = ""
+	}
+	return spec
+}
+
+// copyCatalog copies the run-time routes to the backend of f. It fails if that backend already has other routes.
+func copyCatalog(ctx context.Context, from, to coordination.Catalog, f *config.File) error {
+	stored, err := coordination.ReadRoutes(ctx, from)
+	if err != nil || len(stored.Routes)+len(stored.Removed) == 0 {
+		return err
+	}
+	for _, specs := range [][]control.RouteSpec{stored.Routes, stored.Removed} {
+		for i := range specs {
+			specs[i] = forBackend(specs[i], f)
+		}
+	}
+	return coordination.UpdateRoutes(ctx, to, func(old *coordination.StoredRoutes) error {
+		if len(old.Routes)+len(old.Removed) > 0 && !reflect.DeepEqual(*old, stored) {
+			return fmt.Errorf("the new backend already stores other routes: %w", control.ErrConflict)
+		}
+		*old = stored
+		return nil
+	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -104,9 +103,9 @@ func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	result, err := Run(t.Context(), from, to, log)
 	require.NoError(t, err)
 	require.Equal(t, 2, result.Routes)
-	stored, err := routes.Stored(t.Context(), &local.Catalog{Dir: to.Offsets.Dir})
+	stored, err := coordination.ReadRoutes(t.Context(), &local.Catalog{Dir: to.Offsets.Dir})
 	require.NoError(t, err)
-	require.Equal(t, []control.RouteSpec{*back}, stored)
+	require.Equal(t, []control.RouteSpec{*back}, stored.Routes)
 	next, err := to.ForRoute(back)
 	require.NoError(t, err)
 	require.NoError(t, asLeader(t.Context(), next, log, func(ctx context.Context, s *side, c coordination.Cluster) error {
@@ -223,10 +222,10 @@ func TestRouteWithAnOffsetsGroupCanLeaveZooKeeper(t *testing.T) {
 		return json.Marshal(map[string]any{"v": 1, "routes": []any{spec}})
 	}))
 	for range 2 { // an interrupted migration is repeated
-		require.NoError(t, routes.Copy(t.Context(), old, next, to))
+		require.NoError(t, copyCatalog(t.Context(), old, next, to))
 	}
-	stored, err := routes.Stored(t.Context(), next)
+	stored, err := coordination.ReadRoutes(t.Context(), next)
 	require.NoError(t, err)
-	_, err = to.ForRoute(&stored[0])
+	_, err = to.ForRoute(&stored.Routes[0])
 	require.NoError(t, err)
 }

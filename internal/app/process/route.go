@@ -31,7 +31,7 @@ type Route struct {
 	Log      hclog.Logger
 	Registry *prometheus.Registry // every metric in it needs the label route
 	Events   *events.Log
-	History  *History
+	History  *events.History
 	// Handler is the route's topic mapping, which a reload updates. It is nil if this process does not know the mapping.
 	Handler *handler.Handler
 	// Overlaps returns, by source topic, another route of the deployment that selects the topic and gives it the same
@@ -60,8 +60,7 @@ func (p *Process) NewRoute(f *config.File) *Route {
 	if name.Name != "" {
 		r.Log = p.Log.With("route", name.Name)
 	}
-	r.History = NewHistory(r.Events, r.Log.Named("events"))
-	r.History.id = p.ID()
+	r.History = events.NewHistory(r.Events)
 	return r
 }
 

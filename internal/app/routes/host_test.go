@@ -13,7 +13,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/process"
-	"github.com/causeway-mirror/causeway/internal/app/routecheck"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -169,14 +168,14 @@ func TestNewTopicThatTwoRoutesSelectIsRejected(t *testing.T) {
 		h := start(t, fileWith("ord.*", ".*ers"), untilStopped)
 		files, err := local.Open("")
 		require.NoError(t, err)
-		check := routecheck.Checker{Store: files}
+		check := coordination.RouteCheck{Store: files}
 		_, err = check.Admit(t.Context(), "s", "t", map[string]string{"ordered-users": "ordered-users"})
 		require.NoError(t, err)
 		check.Overlaps = h.Component("a").(*process.Route).Overlaps
 		rejected, err := check.Admit(t.Context(), "s", "t", map[string]string{"orders": "orders", "ordinals": "ordinals", "ordered-users": "ordered-users"})
 		require.NoError(t, err)
 		require.Len(t, rejected, 1)
-		require.ErrorIs(t, rejected["orders"], routecheck.ErrOverlap)
+		require.ErrorIs(t, rejected["orders"], coordination.ErrOverlap)
 	})
 }
 

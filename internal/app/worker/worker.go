@@ -101,9 +101,7 @@ func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
 	})
 	if !deps.Standalone {
 		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled, events.OffsetsDiverged) // stored so that the controller can read them
-		if deps.WithController {
-			p.History.HasWorker()
-		} else {
+		if !deps.WithController {
 			p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
 		}
 		w.watchMappingFile(p, f)
@@ -132,7 +130,7 @@ func (w *Worker) join(ctx context.Context) error {
 	if w.deps.Standalone || w.deps.WithController { // the process has checked the route before it started its controller
 		return member(ctx)
 	}
-	return w.route.Run(ctx, member)
+	return routecheck.Run(ctx, &w.route, member)
 }
 
 // participate keeps the worker in the cluster until ctx ends, and then stops mirroring. The shutdown timeout covers

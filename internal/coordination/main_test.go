@@ -1,4 +1,4 @@
-package routecheck_test
+package coordination_test
 
 import (
 	"testing"

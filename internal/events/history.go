@@ -1,4 +1,4 @@
-package process
+package events
 
 import (
 	"cmp"
@@ -10,18 +10,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // storeRetryInterval is the delay before an unreachable event store is tried again.
 const storeRetryInterval = time.Second
 
-// EventFeed reads the events that the workers of a route store. The stores on ZooKeeper and Kafka implement it.
-type EventFeed interface {
+// Feed reads the events that the workers of a route store. The stores on ZooKeeper and Kafka implement it.
+type Feed interface {
 	// EventsAfter returns the events that were stored after the given cursor, oldest first. It also returns the cursor
 	// for the next call. An empty cursor returns all events.
 	EventsAfter(ctx context.Context, mark string) (found [][]byte, next string, err error)
@@ -29,24 +26,19 @@ type EventFeed interface {
 
 // History combines the stored events of earlier processes with the events of this process. It implements api.Events.
 type History struct {
-	*events.Log
+	*Log
 
-	logger    hclog.Logger
-	id        string // of this process
-	started   time.Time
-	hasWorker bool
+	started time.Time
 
 	mu     sync.Mutex
-	stored []events.Event // guarded by mu; sorted by ID
+	stored []Event // guarded by mu; sorted by ID
 }
 
 // NewHistory returns a history without stored events.
-func NewHistory(log *events.Log, logger hclog.Logger) *History {
-	return &History{Log: log, logger: logger, started: time.Now()}
-}
+func NewHistory(log *Log) *History { return &History{Log: log, started: time.Now()} }
 
 // Since returns the stored and the new events with an ID greater than id, oldest first.
-func (h *History) Since(id int64) []events.Event {
+func (h *History) Since(id int64) []Event {
 	fresh := h.Log.Since(id)
 	known := map[int64]bool{} // removes duplicates: the stored events may include events of this process
 	for i := range fresh {
@@ -54,7 +46,7 @@ func (h *History) Since(id int64) []events.Event {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var found []events.Event
+	var found []Event
 	for i := range h.stored {
 		if h.stored[i].ID > id && !known[h.stored[i].ID] {
 			found = append(found, h.stored[i])
@@ -71,7 +63,7 @@ func (h *History) Load(ctx context.Context, store offsets.EventReader) error {
 		return fmt.Errorf("load stored events: %w", err)
 	}
 	stored := h.decode(texts)
-	slices.SortFunc(stored, func(a, b events.Event) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(stored, func(a, b Event) int { return cmp.Compare(a.ID, b.ID) })
 	h.setStored(stored)
 	return nil
 }
@@ -83,7 +75,7 @@ func (h *History) LoadWhenAvailable(ctx context.Context, store offsets.EventRead
 		err = h.Load(ctx, store)
 	}
 	if err != nil && ctx.Err() == nil {
-		h.logger.Warn("failed to read the events of earlier processes", "error", err)
+		h.log.Warn("failed to read the events of earlier processes", "error", err)
 	}
 }
 
@@ -109,7 +101,7 @@ func (h *History) Persist(ctx context.Context) error {
 }
 
 // Follow periodically reads the events that the workers have stored and adds them to the history, until ctx ends.
-func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Duration) {
+func (h *History) Follow(ctx context.Context, feed Feed, interval time.Duration) {
 	mark, first, warned := "", true, false
 	for {
 		texts, next, err := feed.EventsAfter(ctx, mark)
@@ -123,7 +115,7 @@ func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Dura
 			}
 			mark = next
 		case !warned && ctx.Err() == nil:
-			h.logger.Warn("failed to read the events that workers have stored; retrying", "error", err)
+			h.log.Warn("failed to read the events that workers have stored; retrying", "error", err)
 			warned = true
 		}
 		if !backoff.Sleep(ctx, interval) {
@@ -132,19 +124,20 @@ func (h *History) Follow(ctx context.Context, feed EventFeed, interval time.Dura
 	}
 }
 
-// withoutOwn removes the events that a worker in this process has stored, because the history already has them.
-func (h *History) withoutOwn(stored []events.Event) []events.Event {
-	return slices.DeleteFunc(stored, func(e events.Event) bool { return h.hasWorker && e.Worker == h.id && !e.Time.Before(h.started) })
+// withoutOwn removes the events that this process has stored, because the history already has them. A process without
+// a worker stores none, and may have the same ID as a worker on the same host.
+func (h *History) withoutOwn(stored []Event) []Event {
+	h.Log.mu.Lock()
+	stores := h.store != nil
+	h.Log.mu.Unlock()
+	return slices.DeleteFunc(stored, func(e Event) bool { return stores && e.Worker == h.worker && !e.Time.Before(h.started) })
 }
-
-// HasWorker records that this process also stores events. Call it before Follow.
-func (h *History) HasWorker() { h.hasWorker = true }
 
 // numberByTime sorts the events of several workers by time. Each worker numbers its events independently, so
 // numberByTime replaces each event ID with the event's timestamp in microseconds. These IDs are usually lower than the
 // IDs of this process's own events. That limits the duplicates that a polling API client sees after a restart.
-func numberByTime(stored []events.Event) []events.Event {
-	slices.SortStableFunc(stored, func(a, b events.Event) int { return a.Time.Compare(b.Time) })
+func numberByTime(stored []Event) []Event {
+	slices.SortStableFunc(stored, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	last := int64(0)
 	for i := range stored {
 		last = max(last+1, stored[i].Time.UnixMicro())
@@ -153,7 +146,7 @@ func numberByTime(stored []events.Event) []events.Event {
 	return stored
 }
 
-func (h *History) setStored(stored []events.Event) {
+func (h *History) setStored(stored []Event) {
 	if n := len(stored); n > 0 {
 		h.After(stored[n-1].ID)
 	}
@@ -162,12 +155,12 @@ func (h *History) setStored(stored []events.Event) {
 	h.stored = stored
 }
 
-func (h *History) decode(texts [][]byte) []events.Event {
-	decoded := make([]events.Event, 0, len(texts))
+func (h *History) decode(texts [][]byte) []Event {
+	decoded := make([]Event, 0, len(texts))
 	for _, text := range texts {
-		var e events.Event
+		var e Event
 		if err := json.Unmarshal(text, &e); err != nil {
-			h.logger.Warn("skipping a malformed stored event", "error", err)
+			h.log.Warn("skipping a malformed stored event", "error", err)
 			continue
 		}
 		decoded = append(decoded, e)

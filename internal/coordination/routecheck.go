@@ -1,0 +1,201 @@
+package coordination
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+)
+
+const (
+	// ProbeTimeout limits how long a starting process tries to read the ID of an unreachable Kafka cluster. After this
+	// time, the process continues to start without the ID.
+	ProbeTimeout       = 2 * time.Second
+	checkRetryInterval = 5 * time.Second
+	checkTimeout       = 30 * time.Second
+)
+
+// ErrOverlap means that two routes of a deployment would copy a topic to the same target topic.
+var ErrOverlap = errors.New("two routes select the topic")
+
+// Probe reads the ID of a Kafka cluster. The ID is empty if the brokers do not report one.
+type Probe func(ctx context.Context) (string, error)
+
+// RouteCheck prevents a process from using state that belongs to another route. It compares the configuration of the
+// process with the stored Route record at three points:
+//
+//   - Verify, before the process joins. This check uses only the Kafka cluster IDs that can be read within
+//     ProbeTimeout, so that startup does not depend on Kafka. Only a controller whose bootstrap addresses have changed
+//     waits for the IDs.
+//   - Watch, when a cluster ID becomes readable later. If the ID differs from the record, the process leaves.
+//   - Admit, before a worker creates a target topic or writes to it. Both cluster IDs are known at that point, so this
+//     check guarantees that no records are copied for the wrong route.
+//
+// Each value of the record is stored by the first process that knows the value. A ZooKeeper tree that uReplicator
+// created has no record yet.
+type RouteCheck struct {
+	Store RouteStore
+	// Route holds the offsets group and the topic rename pattern of the process, if the process knows them.
+	Route Route
+	// TargetTopic returns the target topic for a source topic, or "" if the process does not know the mapping or does
+	// not select the topic. The function may be nil.
+	TargetTopic func(topic string) string
+	// Source and Target read the IDs of the two Kafka clusters. Each is nil if the process has no configuration for
+	// that cluster.
+	Source, Target Probe
+	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. They are set only for a
+	// controller, which compares them with the recorded addresses while it cannot read a cluster ID.
+	SourceBootstrap, TargetBootstrap []string
+	// Overlaps returns, by source topic, another route of the deployment that selects the topic and gives it the same
+	// target topic. The argument maps source topics to target topics. The function may be nil.
+	Overlaps func(targets map[string]string) map[string]string
+	// Hint is RouteMismatchError.Hint.
+	Hint string
+	Log  hclog.Logger
+
+	// The cluster IDs that Source and Target have returned. Admit does not read them, so it may run during Watch.
+	sourceID, targetID string
+}
+
+// Verify waits until the record is readable, and returns a *RouteMismatchError if it belongs to another route. It returns
+// nil if ctx ends first.
+func (c *RouteCheck) Verify(ctx context.Context) error {
+	c.probe(ctx, ProbeTimeout)
+	return c.check(ctx)
+}
+
+// Watch repeats the comparison when a cluster ID that Verify could not read becomes readable. It returns a
+// *RouteMismatchError, or nil when ctx ends.
+func (c *RouteCheck) Watch(ctx context.Context) error {
+	for (c.Source != nil || c.Target != nil) && backoff.Sleep(ctx, checkRetryInterval) {
+		if !c.probe(ctx, checkTimeout) {
+			continue
+		}
+		if err := c.check(ctx); err != nil {
+			return err
+		}
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// probe reads the Kafka cluster IDs that are still unknown. It sets c.Source or c.Target to nil after a
+// successful read, and reports whether it learned a new ID.
+func (c *RouteCheck) probe(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	source, target := c.sourceID, c.targetID
+	var probes sync.WaitGroup
+	for probe, id := range map[*Probe]*string{&c.Source: &c.sourceID, &c.Target: &c.targetID} {
+		if *probe == nil {
+			continue
+		}
+		probes.Go(func() {
+			if read, err := (*probe)(ctx); err == nil {
+				*id, *probe = read, nil
+			}
+		})
+	}
+	probes.Wait()
+	return source != c.sourceID || target != c.targetID
+}
+
+// check merges this process's route configuration into the stored route record. It retries until it has a result or ctx
+// ends. The only error that it returns is *RouteMismatchError.
+func (c *RouteCheck) check(ctx context.Context) error {
+	for {
+		err := c.Store.UpdateRoute(ctx, func(recorded *Route) error {
+			own := c.Route
+			own.SourceID, own.TargetID, own.Topics = c.sourceID, c.targetID, map[string]string{}
+			for topic := range recorded.Topics {
+				if c.TargetTopic != nil {
+					own.Topics[topic] = c.TargetTopic(topic)
+				}
+			}
+			if err := c.mismatch(recorded.Merge(own)); err != nil {
+				return err
+			}
+			return errors.Join(
+				confirm("route.source.bootstrap", c.SourceBootstrap, c.Source == nil, &recorded.SourceBootstrap),
+				confirm("route.target.bootstrap", c.TargetBootstrap, c.Target == nil, &recorded.TargetBootstrap),
+			)
+		})
+		if _, mismatch := errors.AsType[*RouteMismatchError](err); mismatch {
+			return err
+		}
+		if err == nil || ctx.Err() != nil {
+			return nil //nolint:nilerr // the process is stopping
+		}
+		c.Log.Warn("failed to compare the configuration with the stored route record; retrying", "record", c.Store.RouteLocation(), "error", err, "backoff", checkRetryInterval)
+		backoff.Sleep(ctx, checkRetryInterval)
+		c.probe(ctx, checkTimeout)
+	}
+}
+
+// confirm checks and updates the bootstrap addresses in the route record. If the Kafka cluster ID was read, confirm
+// stores the configured addresses. Otherwise at least one configured address must already be in the record.
+//
+// Controllers need this check, because Admit runs only on workers. Without the check, a controller of another route
+// could become the leader. That controller would stop this route's topics and assign its own topics to the workers.
+func confirm(key string, own []string, hasID bool, recorded *string) error {
+	isOwn := func(address string) bool { return slices.Contains(own, address) }
+	switch {
+	case len(own) == 0:
+	case hasID:
+		*recorded = strings.Join(own, ",")
+	case *recorded != "" && !slices.ContainsFunc(strings.Split(*recorded, ","), isOwn):
+		return fmt.Errorf("%s: cannot read the cluster ID from %s, and the recorded route uses other addresses (%s); "+
+			"the controller waits until it can read the cluster ID, which must match the ID in the recorded route", key, strings.Join(own, ","), *recorded)
+	}
+	return nil
+}
+
+// Admit is a connector.AdmitFunc. It stores the target topic name for each new source topic. It rejects a source topic
+// if a different target name is already stored. The other topics keep running, which allows a rolling change of the
+// topic mapping.
+func (c *RouteCheck) Admit(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	own := c.Route
+	own.SourceID, own.TargetID = sourceID, targetID
+	rejected, overlaps := map[string]error{}, map[string]string{}
+	if c.Overlaps != nil {
+		overlaps = c.Overlaps(targets)
+	}
+	err := c.Store.UpdateRoute(ctx, func(recorded *Route) error {
+		clear(rejected)
+		routeErr := c.mismatch(recorded.Merge(own))
+		for topic, target := range targets {
+			switch was := recorded.Topics[topic]; {
+			case routeErr != nil:
+				rejected[topic] = routeErr
+			case was != "" && was != target:
+				rejected[topic] = c.mismatch([]Difference{{Key: MappingKey + topic, Recorded: was, Own: target}})
+			case was == "" && overlaps[topic] != "": // a route that already mirrors the topic continues
+				rejected[topic] = fmt.Errorf("%w: route %s also copies %s to %s, so every record would be stored twice; "+
+					"exclude the topic from one of the routes", ErrOverlap, overlaps[topic], topic, target)
+			default:
+				recorded.Topics[topic] = target
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("check the route record: %w", err)
+	}
+	return rejected, nil
+}
+
+func (c *RouteCheck) mismatch(differences []Difference) error {
+	if differences == nil {
+		return nil
+	}
+	return &RouteMismatchError{Location: c.Store.RouteLocation(), Differences: differences, Hint: c.Hint}
+}

@@ -1,0 +1,188 @@
+package coordination_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/coordination"
+)
+
+// record is a route store in memory.
+type record struct{ route coordination.Route }
+
+func (*record) RouteLocation() string { return "the record in memory" }
+
+func (r *record) UpdateRoute(_ context.Context, change func(*coordination.Route) error) error {
+	next := r.route
+	next.Topics = maps.Clone(next.Topics)
+	err := change(&next)
+	if err == nil {
+		r.route = next
+	}
+	return err
+}
+
+// run calls join if a copy of the check accepts the record.
+func run(ctx context.Context, c coordination.RouteCheck, join func(context.Context) error) error {
+	if err := c.Verify(ctx); err != nil {
+		return err
+	}
+	return join(ctx)
+}
+
+func id(value string) coordination.Probe {
+	return func(context.Context) (string, error) { return value, nil }
+}
+
+func unreachable(ctx context.Context) (string, error) {
+	<-ctx.Done()
+	return "", ctx.Err()
+}
+
+// recorded returns the route checker of a worker. The worker has already started to mirror the topic "orders".
+func recorded(t *testing.T) coordination.RouteCheck {
+	t.Helper()
+	c := coordination.RouteCheck{
+		Store: &record{}, Route: coordination.Route{Group: "g", Rename: "{topic}"}, TargetTopic: func(topic string) string { return topic },
+		Source: id("s"), Target: id("t"), Log: hclog.NewNullLogger(),
+	}
+	rejected, err := c.Admit(t.Context(), "s", "t", map[string]string{"orders": "orders"})
+	require.NoError(t, err)
+	require.Empty(t, rejected)
+	return c
+}
+
+func differences(t *testing.T, err error) []coordination.Difference {
+	t.Helper()
+	if err == nil {
+		return nil
+	}
+	var mismatch *coordination.RouteMismatchError
+	require.ErrorAs(t, err, &mismatch)
+	return mismatch.Differences
+}
+
+func mapping(source, target string) func(string) string {
+	return func(topic string) string {
+		if topic == source {
+			return target
+		}
+		return topic
+	}
+}
+
+func TestOnlyAProcessOfTheRecordedRouteJoins(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		change func(*coordination.RouteCheck)
+		want   [3]string // the config key, the recorded value and the configured value
+	}{
+		"same":                 {change: func(*coordination.RouteCheck) {}},
+		"clusters are down":    {change: func(c *coordination.RouteCheck) { c.Source, c.Target = unreachable, unreachable }},
+		"brokers without IDs":  {change: func(c *coordination.RouteCheck) { c.Source = id("") }},
+		"knows nothing":        {change: func(c *coordination.RouteCheck) { *c = coordination.RouteCheck{Store: c.Store} }},
+		"maps a new topic":     {change: func(c *coordination.RouteCheck) { c.TargetTopic = mapping("clicks", "x") }},
+		"topic not selected":   {change: func(c *coordination.RouteCheck) { c.TargetTopic = mapping("orders", "") }},
+		"other source":         {func(c *coordination.RouteCheck) { c.Source = id("x") }, [3]string{"route.source.bootstrap (cluster ID)", "s", "x"}},
+		"other group":          {func(c *coordination.RouteCheck) { c.Route.Group = "x" }, [3]string{"offsets.group", "g", "x"}},
+		"other rename":         {func(c *coordination.RouteCheck) { c.Route.Rename = "x.{topic}" }, [3]string{"route.topics.rename", "{topic}", "x.{topic}"}},
+		"maps a running topic": {func(c *coordination.RouteCheck) { c.TargetTopic = mapping("orders", "x") }, [3]string{"route.topics.mapping.orders", "orders", "x"}},
+		"other target, source down": {
+			func(c *coordination.RouteCheck) { c.Source, c.Target = unreachable, id("x") }, [3]string{"route.target.bootstrap (cluster ID)", "t", "x"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				original, joined, began := recorded(t), false, time.Now()
+				c := original
+				row.change(&c)
+				err := run(t.Context(), c, func(context.Context) error { joined = true; return nil })
+				require.LessOrEqual(t, time.Since(began), coordination.ProbeTimeout)
+				require.Equal(t, row.want[0] == "", joined)
+				if joined {
+					require.NoError(t, err)
+				} else {
+					require.Equal(t, []coordination.Difference{{Key: row.want[0], Recorded: row.want[1], Own: row.want[2]}}, differences(t, err))
+					require.ErrorContains(t, err, c.Store.RouteLocation())
+				}
+				require.NoError(t, run(t.Context(), original, func(context.Context) error { return nil }), "the record was changed")
+			})
+		})
+	}
+}
+
+func TestProcessLeavesWhenItsTargetTurnsOutToBeAnotherCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, up := recorded(t), time.Now().Add(time.Hour)
+		c.Target = func(context.Context) (string, error) {
+			if time.Now().Before(up) {
+				return "", errors.New("connection refused")
+			}
+			return "other", nil
+		}
+		require.NoError(t, c.Verify(t.Context()))
+		err := c.Watch(t.Context())
+		require.Len(t, differences(t, err), 1)
+		require.WithinDuration(t, up, time.Now(), 10*time.Second)
+	})
+}
+
+func TestAdmitRejectsEveryTopicOfAnotherClusterButOnlyTheTopicWithAnotherTarget(t *testing.T) {
+	t.Parallel()
+	c := recorded(t)
+	rejected, err := c.Admit(t.Context(), "s", "other", map[string]string{"orders": "orders", "clicks": "foreign"})
+	require.NoError(t, err)
+	require.Len(t, rejected, 2)
+
+	rejected, err = c.Admit(t.Context(), "s", "t", map[string]string{"orders": "x", "clicks": "clicks"})
+	require.NoError(t, err)
+	require.Len(t, rejected, 1)
+	require.Equal(t, []coordination.Difference{{Key: "route.topics.mapping.orders", Recorded: "orders", Own: "x"}}, differences(t, rejected["orders"]))
+
+	rejected, err = c.Admit(t.Context(), "s", "t", map[string]string{"clicks": "x"})
+	require.NoError(t, err)
+	require.Contains(t, rejected, "clicks")
+}
+
+// Regression test: a controller that is configured for another route must not become the leader, even if it cannot read
+// the Kafka cluster IDs. It would replace this route's topics with its own.
+func TestControllerThatCannotReadAClusterIDJoinsOnlyWithAKnownAddress(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		bootstrap, id string
+		waits, joins  bool
+	}{
+		"known address":                {bootstrap: "b:1", id: "t", joins: true},
+		"new address of the target":    {bootstrap: "x:1", id: "t", waits: true, joins: true},
+		"address of a foreign cluster": {bootstrap: "x:1", id: "other", waits: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c, up, joined := recorded(t), time.Now().Add(time.Hour), false
+				c.TargetBootstrap = []string{"a:1", "b:1"}
+				require.NoError(t, run(t.Context(), c, func(context.Context) error { return nil }))
+				c.TargetBootstrap = []string{row.bootstrap}
+				c.Target = func(context.Context) (string, error) {
+					if time.Now().Before(up) {
+						return "", errors.New("connection refused")
+					}
+					return row.id, nil
+				}
+				err := run(t.Context(), c, func(context.Context) error { joined = true; return nil })
+				require.Equal(t, row.waits, !time.Now().Before(up))
+				require.Equal(t, row.joins, joined)
+				require.Equal(t, row.joins, differences(t, err) == nil)
+			})
+		})
+	}
+}
