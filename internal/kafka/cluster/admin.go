@@ -304,6 +304,10 @@ func (a *Admin) session(ctx context.Context) (s *session, fresh bool, err error)
 
 // open creates a session. Calling Close or canceling ctx aborts the connection attempt.
 func (a *Admin) open(ctx context.Context) (*session, error) {
+	cfg, err := a.cfg.Resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
 	s := &session{dialer: newSessionDialer(hclog.WithContext(ctx, a.log, "cluster", a.cfg.Name), a.cfg)}
 	a.mu.Lock()
 	if a.closed {
@@ -316,7 +320,7 @@ func (a *Admin) open(ctx context.Context) (*session, error) {
 	a.mu.Unlock()
 	stop := context.AfterFunc(ctx, s.dialer.abort)
 	defer stop()
-	if err := s.connect(a.cfg, topic); err != nil {
+	if err := s.connect(cfg, topic); err != nil {
 		ReportLoginFailure(s.dialer.mechanism, err)
 		a.drop(s)
 		return nil, err

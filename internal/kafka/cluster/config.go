@@ -1,6 +1,11 @@
 package cluster
 
-import "time"
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
 
 // Config describes how to connect to one Kafka cluster. With only Bootstrap set, it describes a plaintext cluster
 // without authentication. A Config is safe to print, log and marshal, because its secrets are masked.
@@ -17,6 +22,8 @@ type Config struct {
 	TLS TLS `json:"tls,omitzero" yaml:"tls,omitempty"`
 	// SASL is disabled unless its mechanism is set.
 	SASL SASL `json:"sasl,omitzero" yaml:"sasl,omitempty"`
+	// Lookup finds the brokers if Bootstrap is empty. Only uReplicator's options set it.
+	Lookup BrokerLookup `json:"-" yaml:"-"`
 	// Ignored is a sorted list of the keys in the Java properties file that Causeway ignores. The caller can log them.
 	Ignored []string `json:"-" yaml:"-"`
 
@@ -26,6 +33,41 @@ type Config struct {
 	role string
 	// login is nil unless the copies of this Config share one SASL mechanism. See WithRole.
 	login *sharedLogin
+}
+
+// BrokerLookup finds the brokers of a cluster that has no bootstrap addresses. Its String method returns the address at
+// which it looks.
+type BrokerLookup interface {
+	fmt.Stringer
+	// Brokers returns the addresses of the live brokers as host:port.
+	Brokers(ctx context.Context) ([]string, error)
+}
+
+// lookupTimeout limits one call of BrokerLookup.Brokers.
+const lookupTimeout = 30 * time.Second
+
+// Known reports whether the cluster is configured. With uReplicator's options, a controller can run without one.
+func (c Config) Known() bool { return len(c.Bootstrap) > 0 || c.Lookup != nil }
+
+// Address returns the bootstrap addresses, or else the address of Lookup, for messages.
+func (c Config) Address() string {
+	if len(c.Bootstrap) == 0 && c.Lookup != nil {
+		return c.Lookup.String()
+	}
+	return strings.Join(c.Bootstrap, ",")
+}
+
+// Resolve returns a copy of the configuration that has bootstrap addresses. It uses the network only if they must be
+// looked up. The clients call it whenever they have to find the cluster again.
+func (c Config) Resolve(ctx context.Context) (Config, error) {
+	if len(c.Bootstrap) > 0 || c.Lookup == nil {
+		return c, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	var err error
+	c.Bootstrap, err = c.Lookup.Brokers(ctx)
+	return c, err
 }
 
 // DefaultClientID is the client ID that is used when Config.ClientID is empty.

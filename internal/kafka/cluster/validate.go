@@ -15,7 +15,7 @@ import (
 // Validate reports all errors in the configuration at once. It reads the files that the configuration names, so a wrong
 // store password is detected at startup instead of on the first connection. It does not use the network.
 func (c Config) Validate() error {
-	if len(c.Bootstrap) == 0 {
+	if !c.Known() {
 		return errors.Join(c.withUserKey(&ConfigError{
 			Key: "bootstrap", Reason: "no broker is configured", Hint: "set one or more host:port addresses",
 		}), c.check())

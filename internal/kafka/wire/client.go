@@ -34,13 +34,14 @@ type Client struct {
 	probeTimeout atomic.Int64                     // time.Duration to wait for a broker before trying the next one
 	throttles    throttleLog
 
-	mu       sync.Mutex
-	closed   bool
-	id       string // cluster ID from the first Metadata response; never changes
-	brokers  map[int32]Broker
-	order    []int32 // keys of brokers, in Metadata order
-	controls map[string]*control
-	rotation int // a counter that changes which broker is tried first
+	mu        sync.Mutex
+	closed    bool
+	id        string   // cluster ID from the first Metadata response; never changes
+	bootstrap []string // the configured addresses, or the result of the latest broker lookup
+	brokers   map[int32]Broker
+	order     []int32 // keys of brokers, in Metadata order
+	controls  map[string]*control
+	rotation  int // a counter that changes which broker is tried first
 }
 
 // NewClient validates the configuration and returns a client with the default timeouts. Connections are opened on
@@ -61,7 +62,7 @@ func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid cluster configuration: %w", err)
 	}
-	c := &Client{cluster: cl, mechanism: mechanism, cfg: cfg, log: log, controls: make(map[string]*control)}
+	c := &Client{cluster: cl, mechanism: mechanism, cfg: cfg, log: log, bootstrap: cl.Bootstrap, controls: make(map[string]*control)}
 	c.probeTimeout.Store(int64(cfg.ProbeTimeout))
 	c.identity.Store(new(cl.Identity()))
 	return c, nil
@@ -160,8 +161,25 @@ func (c *Client) find(ctx context.Context, id int32) (Broker, error) {
 	return Broker{}, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: id, Err: errUnknownBroker}
 }
 
-// requestAny sends a request to one broker after another. It stops when the accept function returns nil for a response.
+// requestAny sends a request that any broker can serve. If the cluster has a broker lookup and no known broker
+// responds, requestAny looks up the brokers and tries again, because all of them may have been replaced.
 func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
+	r, err := c.tryCandidates(ctx, req, accept)
+	if err == nil || c.cluster.Lookup == nil {
+		return r, err
+	}
+	resolved, lookupErr := c.cluster.Resolve(ctx)
+	if lookupErr != nil {
+		return nil, fmt.Errorf("%s: %w", c.cluster.Label(), lookupErr)
+	}
+	c.mu.Lock()
+	c.bootstrap = resolved.Bootstrap
+	c.mu.Unlock()
+	return c.tryCandidates(ctx, req, accept)
+}
+
+// tryCandidates sends a request to one broker after another, until the accept function returns nil for a response.
+func (c *Client) tryCandidates(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
 	var errs []error
 	for _, b := range c.candidates() {
 		r, err := c.tryBroker(ctx, b, req)
@@ -244,8 +262,8 @@ func (c *Client) candidates() []Broker {
 	}
 	out := slices.Concat(live[:min(len(live), triesPerKind)], idle[:min(len(idle), triesPerKind)])
 	live, idle = nil, nil
-	for i := range c.cluster.Bootstrap {
-		sort(Broker{ID: -1, Addr: c.cluster.Bootstrap[(i+c.rotation)%len(c.cluster.Bootstrap)]})
+	for i := range c.bootstrap {
+		sort(Broker{ID: -1, Addr: c.bootstrap[(i+c.rotation)%len(c.bootstrap)]})
 	}
 	return slices.Concat(out, live, idle)
 }
@@ -272,11 +290,11 @@ func (c *Client) setBrokers(order []int32, brokers map[int32]Broker) {
 	for _, b := range brokers {
 		wanted[b.Addr] = true
 	}
-	for _, addr := range c.cluster.Bootstrap {
-		wanted[addr] = true
-	}
 	var unused []*control
 	c.mu.Lock()
+	for _, addr := range c.bootstrap {
+		wanted[addr] = true
+	}
 	c.brokers, c.order = brokers, order
 	for addr, ctl := range c.controls {
 		if !wanted[addr] {

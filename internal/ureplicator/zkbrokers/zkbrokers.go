@@ -19,6 +19,20 @@ import (
 // ErrNone means that no live broker has a plaintext listener.
 var ErrNone = errors.New("no live broker with a plaintext listener")
 
+// Lookup finds the brokers of a Kafka cluster in its ZooKeeper. It implements cluster.BrokerLookup.
+type Lookup struct {
+	Address  string // HOST:PORT,…/chroot
+	Security zkconn.Security
+}
+
+// String returns the address.
+func (l Lookup) String() string { return l.Address }
+
+// Brokers calls the function [Brokers].
+func (l Lookup) Brokers(ctx context.Context) ([]string, error) {
+	return Brokers(ctx, l.Address, l.Security)
+}
+
 // Brokers returns the sorted plaintext addresses (HOST:PORT) of the live brokers. address is a ZooKeeper connection
 // string: HOST:PORT,…/chroot. It returns ErrNone, a context error or a ZooKeeper error.
 func Brokers(ctx context.Context, address string, security zkconn.Security) ([]string, error) {

@@ -1,0 +1,76 @@
+// Package clients creates the Kafka clients of one cluster (docs/adr/035-one-client-set.md).
+//
+// A route has one [Set] for its source and one for its target. The wiring creates both, passes them to the route's
+// worker and controller, and closes them last. All clients of a Set share one login, and connect at their first
+// request, so a client that a process does not use costs nothing.
+//
+// A broker processes the requests of one connection in order, so a slow request delays all later ones. The following
+// users therefore never share a connection:
+//   - Two routes. Each route has its own sets, even if the routes use the same cluster.
+//   - The worker and the controller. A sync round or a Metadata request for all topics must not delay a takeover.
+//   - Fetch, Produce and DeleteRecords requests, and log scans. They use dedicated connections from wire.Client.Dial.
+//   - Two calls of the group client, and two group coordinators.
+//   - The state topic and `causeway verify`. They use franz-go, and have no part in a route's sets.
+package clients
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+)
+
+// dataTimeout applies to the worker's requests that do not wait for replication. It is short enough to detect a dead
+// broker within 30 seconds.
+const dataTimeout = 10 * time.Second
+
+// Set holds the clients of one Kafka cluster. All of them are safe for concurrent use.
+type Set struct {
+	Config cluster.Config
+
+	// Data and DataAdmin are reserved for the worker's connector. Partitions wait for their requests.
+	Data      *wire.Client
+	DataAdmin *cluster.Admin
+	// Control and Admin serve the controller, the checks and the commands.
+	Control *wire.Client
+	Admin   *cluster.Admin
+	// Groups sends all requests for consumer groups.
+	Groups *groups.Client
+}
+
+// New validates the connection settings and returns the clients. It does no network I/O. role is cluster.RoleSource or
+// cluster.RoleTarget; errors and log lines include it.
+func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
+	cfg, log = cfg.WithRole(role), log.Named(role)
+	s := &Set{Config: cfg, DataAdmin: cluster.NewAdmin(cfg, log), Admin: cluster.NewAdmin(cfg, log)}
+	data := wire.DefaultConfig()
+	data.RequestTimeout = dataTimeout
+	var err error
+	if s.Data, err = wire.New(cfg, data, log); err == nil {
+		s.Control, err = wire.NewClient(cfg, log)
+	}
+	if err == nil {
+		s.Groups, err = groups.NewClient(cfg, groups.DefaultTimeout, log)
+	}
+	if err != nil { // no client has a connection yet, so there is nothing to close
+		return nil, fmt.Errorf("%s: %w", cfg.Label(), err)
+	}
+	return s, nil
+}
+
+// Close closes all shared connections, and fails the requests that are in flight on them. It may be called more than
+// once, and on a nil Set.
+func (s *Set) Close() {
+	if s == nil {
+		return
+	}
+	s.Data.Close()
+	s.Control.Close()
+	s.Groups.Close()
+	_ = s.DataAdmin.Close() // Close never fails
+	_ = s.Admin.Close()
+}
