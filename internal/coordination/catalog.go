@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -72,3 +73,32 @@ func decodeRoutes(text []byte) (StoredRoutes, error) {
 	}
 	return stored, nil
 }
+
+// keyCatalog is the versioned key of the deployment's catalog.
+const keyCatalog = "catalog"
+
+// storedCatalog implements Catalog with a record of the state topic.
+type storedCatalog struct {
+	state *statelog.Log
+	watch *statelog.Watch
+}
+
+// NewCatalog returns the catalog in a state topic. It is usable until the log is closed.
+func NewCatalog(state *statelog.Log) Catalog {
+	return &storedCatalog{state: state, watch: state.Watch(keyCatalog)}
+}
+
+// Read implements Catalog.
+func (c *storedCatalog) Read(ctx context.Context) ([]byte, error) {
+	c.watch.Take()
+	entries, err := c.state.Get(ctx, keyCatalog)
+	return entries[keyCatalog].Value, err
+}
+
+// Update implements Catalog.
+func (c *storedCatalog) Update(ctx context.Context, change func([]byte) ([]byte, error)) error {
+	return c.state.Update(ctx, []string{keyCatalog}, func(_ string, old []byte) ([]byte, error) { return change(old) })
+}
+
+// Changed implements Catalog.
+func (c *storedCatalog) Changed() <-chan struct{} { return c.watch.Ready() }

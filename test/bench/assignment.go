@@ -13,9 +13,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/coordination/kafka"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -132,7 +132,7 @@ func (s simulatedSource) Rates(context.Context) (map[route.Partition]controller.
 type largeLeader struct {
 	*controller.Controller
 
-	lobby *kafka.Route
+	lobby *coordination.RouteClient
 	close func() error
 }
 
@@ -144,7 +144,7 @@ func startLeader(ctx context.Context, f *fleet, source simulatedSource) (*largeL
 	}
 	group := f.group
 	group.ID, group.Candidate = "controller", true
-	node, err := kafka.NewNode(ctx, group, state, log)
+	node, err := coordination.NewNode(ctx, group, state, log)
 	if err != nil {
 		state.Close()
 		return nil, err

@@ -13,9 +13,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/kafka"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -31,10 +30,10 @@ const (
 // docs/formats.md describes. Fifty real workers would need fifty copies of the route's state on one machine.
 type fleet struct {
 	topic   statelog.Config
-	group   kafka.Config
+	group   coordination.NodeConfig
 	state   *statelog.Log
 	running sync.WaitGroup
-	nodes   map[string]*kafka.Node // of the live workers
+	nodes   map[string]*coordination.Node // of the live workers
 	started int
 
 	mu       sync.Mutex
@@ -47,7 +46,7 @@ type fleet struct {
 // openFleet creates the state topic. The caller must cancel ctx and then call close.
 func openFleet(ctx context.Context, bootstrap []string, name string) (*fleet, error) {
 	f := &fleet{
-		topic: statelog.DefaultConfig(), group: kafka.DefaultConfig(), nodes: map[string]*kafka.Node{}, sessions: map[string]string{},
+		topic: statelog.DefaultConfig(), group: coordination.DefaultNodeConfig(), nodes: map[string]*coordination.Node{}, sessions: map[string]string{},
 		assigned: map[string]map[string]map[string][]int32{}, counts: map[string]int{},
 	}
 	f.topic.Cluster, f.topic.Topic = cluster.Config{Name: "target", Bootstrap: bootstrap}, name
@@ -76,7 +75,7 @@ func (f *fleet) join(ctx context.Context, n int) error {
 		f.started++
 		cfg := f.group
 		cfg.ID, cfg.Worker, cfg.Address = fmt.Sprintf("worker-%03d", f.started), true, "http://simulated"
-		node, err := kafka.NewNode(ctx, cfg, f.state, hclog.NewNullLogger())
+		node, err := coordination.NewNode(ctx, cfg, f.state, hclog.NewNullLogger())
 		if err != nil {
 			return err
 		}

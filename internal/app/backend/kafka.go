@@ -14,10 +14,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/kafka"
-	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
-	kafkastore "github.com/causeway-mirror/causeway/offsets/kafka"
+	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
 const (
@@ -37,7 +36,7 @@ type Roles struct {
 type Kafka struct {
 	catalog coordination.Catalog
 	state   *statelog.Log
-	node    *kafka.Node
+	node    *coordination.Node
 	roles   Roles
 }
 
@@ -57,15 +56,15 @@ func openKafka(ctx context.Context, p *process.Process, f *config.File, roles Ro
 	}
 	p.OnClose(func() error { state.Close(); return nil })
 
-	cfg := kafka.DefaultConfig()
+	cfg := coordination.DefaultNodeConfig()
 	cfg.Cluster, cfg.Group, cfg.SessionTimeout = topic.Cluster, f.StateName(), f.Coordination.SessionTimeout.Duration()
 	cfg.ID, cfg.Address, cfg.Host = p.ID(), p.Address(), config.HostName("", "")
 	cfg.Worker, cfg.Candidate = roles.Worker, roles.Controller
-	node, err := kafka.NewNode(ctx, cfg, state, log)
+	node, err := coordination.NewNode(ctx, cfg, state, log)
 	if err != nil {
 		return nil, err
 	}
-	k := &Kafka{catalog: kafka.NewCatalog(state), state: state, node: node, roles: roles}
+	k := &Kafka{catalog: coordination.NewCatalog(state), state: state, node: node, roles: roles}
 	k.setPatterns(f)
 	p.OnClose(func() error { node.Close(); return nil })
 	p.Go(func(ctx context.Context) { k.report(ctx, log) })
@@ -118,8 +117,8 @@ func (k *Kafka) foreignPatterns() map[string][]string {
 type KafkaRoute struct {
 	*Kafka
 
-	Store       *kafkastore.Store
-	Coordinator *kafka.Route
+	Store       *kvstore.Store
+	Coordinator *coordination.RouteClient
 
 	name string
 }
@@ -128,7 +127,7 @@ type KafkaRoute struct {
 // a renamed cluster keeps its checkpoints.
 func (k *Kafka) Route(p *process.Route) *KafkaRoute {
 	name := p.Name().Key()
-	r := &KafkaRoute{Kafka: k, Store: kafkastore.New(k.state, name), Coordinator: k.node.Route(name), name: name}
+	r := &KafkaRoute{Kafka: k, Store: kvstore.New(k.state, name), Coordinator: k.node.Route(name), name: name}
 	p.OnClose(func() error { r.Coordinator.Close(); return nil })
 	return r
 }

@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"context"
@@ -12,8 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 )
 
 // settleDelay is the minimum time between two snapshots, and between two reports of a worker. With a snapshot for each
@@ -27,8 +26,8 @@ const retryDelay = 500 * time.Millisecond
 // route never joins it.
 const joinTimeout = time.Second
 
-// Route is a node's connection to one route. It implements coordination.Coordinator.
-type Route struct {
+// RouteClient is a node's connection to one route. It implements Coordinator.
+type RouteClient struct {
 	node    *Node
 	prefix  string
 	log     hclog.Logger
@@ -41,13 +40,13 @@ type Route struct {
 	changed chan struct{} // closed and replaced together with current
 }
 
-var _ coordination.Coordinator = (*Route)(nil)
+var _ Coordinator = (*RouteClient)(nil)
 
 // Route starts to follow the route with the given name. The name must not contain "/" or "#". The caller must call
-// Route.Close.
-func (n *Node) Route(name string) *Route {
+// RouteClient.Close.
+func (n *Node) Route(name string) *RouteClient {
 	prefix, stopped := "routes/"+name+"/", make(chan struct{})
-	r := &Route{
+	r := &RouteClient{
 		node: n, prefix: prefix, log: n.log.With("route", name), watch: n.state.Watch(prefix),
 		stop: sync.OnceFunc(func() { close(stopped) }), current: emptySnapshot(), changed: make(chan struct{}),
 	}
@@ -56,13 +55,13 @@ func (n *Node) Route(name string) *Route {
 }
 
 // Close stops following the route. It may be called more than once.
-func (r *Route) Close() {
+func (r *RouteClient) Close() {
 	r.stop()
 	r.running.Wait()
 	r.watch.Close()
 }
 
-func (r *Route) follow(stopped <-chan struct{}) {
+func (r *RouteClient) follow(stopped <-chan struct{}) {
 	for {
 		_, nodeChanged := r.node.snapshot()
 		r.refresh()
@@ -81,7 +80,7 @@ func (r *Route) follow(stopped <-chan struct{}) {
 }
 
 // refresh publishes a snapshot with everything that the process has read so far, and returns it.
-func (r *Route) refresh() *snapshot {
+func (r *RouteClient) refresh() *snapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	status, _ := r.node.snapshot()
@@ -99,14 +98,14 @@ func (r *Route) refresh() *snapshot {
 }
 
 // snapshot returns the latest snapshot, and a channel that is closed when there is a newer one.
-func (r *Route) snapshot() (*snapshot, <-chan struct{}) {
+func (r *RouteClient) snapshot() (*snapshot, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.current, r.changed
 }
 
 // sync returns a snapshot that includes every write that completed before the call.
-func (r *Route) sync(ctx context.Context) (*snapshot, error) {
+func (r *RouteClient) sync(ctx context.Context) (*snapshot, error) {
 	if err := r.node.state.Sync(ctx); err != nil {
 		return nil, err
 	}
@@ -114,7 +113,7 @@ func (r *Route) sync(ctx context.Context) (*snapshot, error) {
 }
 
 // put writes plain keys of the route. A nil value deletes the key.
-func (r *Route) put(ctx context.Context, values map[string][]byte) error {
+func (r *RouteClient) put(ctx context.Context, values map[string][]byte) error {
 	defer r.refresh()
 	prefixed := make(map[string][]byte, len(values))
 	for key, value := range values {
@@ -125,7 +124,7 @@ func (r *Route) put(ctx context.Context, values map[string][]byte) error {
 
 // update changes versioned JSON records of a route with compare-and-set. In the argument and the result of change, nil
 // stands for an absent record. See statelog.Log.Update.
-func update[V any](ctx context.Context, r *Route, keys []string, change func(key string, old *V) (*V, error)) error {
+func update[V any](ctx context.Context, r *RouteClient, keys []string, change func(key string, old *V) (*V, error)) error {
 	defer r.refresh()
 	prefixed := make([]string, len(keys))
 	for i, key := range keys {
@@ -146,12 +145,12 @@ func update[V any](ctx context.Context, r *Route, keys []string, change func(key
 	})
 }
 
-// UpdateRoute implements coordination.RouteStore.
-func (r *Route) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) error {
+// UpdateRoute implements RouteStore.
+func (r *RouteClient) UpdateRoute(ctx context.Context, change func(*Route) error) error {
 	for {
-		err := update(ctx, r, []string{keyRoute}, func(_ string, record *coordination.Route) (*coordination.Route, error) {
+		err := update(ctx, r, []string{keyRoute}, func(_ string, record *Route) (*Route, error) {
 			if record == nil {
-				record = &coordination.Route{}
+				record = &Route{}
 			}
 			return record, change(record)
 		})
@@ -161,36 +160,36 @@ func (r *Route) UpdateRoute(ctx context.Context, change func(*coordination.Route
 	}
 }
 
-// RouteLocation implements coordination.RouteStore.
-func (r *Route) RouteLocation() string {
+// RouteLocation implements RouteStore.
+func (r *RouteClient) RouteLocation() string {
 	return fmt.Sprintf("the record %s in %s", r.prefix+keyRoute, r.node.state)
 }
 
-// Leader implements coordination.Coordinator.
-func (r *Route) Leader(context.Context) (coordination.Leader, error) {
+// Leader implements Coordinator.
+func (r *RouteClient) Leader(context.Context) (Leader, error) {
 	status, _ := r.node.snapshot()
 	if status.expired {
-		return coordination.Leader{}, status.problem
+		return Leader{}, status.problem
 	}
 	leader, _ := status.roster.find(status.roster.Leader)
-	return coordination.Leader{ID: leader.ID, Address: leader.Address}, nil
+	return Leader{ID: leader.ID, Address: leader.Address}, nil
 }
 
-// Workers implements coordination.Coordinator.
-func (r *Route) Workers(context.Context) (map[string]coordination.Endpoint, error) {
+// Workers implements Coordinator.
+func (r *RouteClient) Workers(context.Context) (map[string]Endpoint, error) {
 	s, _ := r.snapshot()
-	endpoints := map[string]coordination.Endpoint{}
+	endpoints := map[string]Endpoint{}
 	for id, session := range s.sessions {
 		if node, _ := s.roster.find(session); node.Address != "" {
-			endpoints[id] = coordination.Endpoint{Address: node.Address, Session: session}
+			endpoints[id] = Endpoint{Address: node.Address, Session: session}
 		}
 	}
 	return endpoints, nil
 }
 
-// Campaign implements coordination.Coordinator. The group elects one node for all routes, so leadership passes to
+// Campaign implements Coordinator. The group elects one node for all routes, so leadership passes to
 // another node only when this node is closed.
-func (r *Route) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+func (r *RouteClient) Campaign(ctx context.Context, lead func(context.Context, Cluster) error) error {
 	r.node.Join()
 	for ctx.Err() == nil {
 		status, changed := r.node.snapshot()
@@ -213,7 +212,7 @@ func (r *Route) Campaign(ctx context.Context, lead func(context.Context, coordin
 }
 
 // runTerm records this node as the route's leader, and calls lead until the node loses its leadership.
-func (r *Route) runTerm(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
+func (r *RouteClient) runTerm(ctx context.Context, lead func(context.Context, Cluster) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -243,7 +242,7 @@ func (r *Route) runTerm(ctx context.Context, lead func(context.Context, coordina
 
 // awaitWorkers waits until every worker of the group has joined the route. When all processes start a route together,
 // the first worker would otherwise get all partitions, and most of them would move again a moment later.
-func (r *Route) awaitWorkers(ctx context.Context) {
+func (r *RouteClient) awaitWorkers(ctx context.Context) {
 	timeout := time.After(joinTimeout)
 	for {
 		s, changed := r.snapshot()

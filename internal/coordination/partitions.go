@@ -1,11 +1,10 @@
-package kafka
+package coordination
 
 import (
 	"maps"
 	"slices"
 	"sync"
 
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -56,8 +55,8 @@ func (ps *partitions) plan(s *snapshot) (plan []transition) {
 	defer ps.mu.Unlock()
 	for name, topic := range s.Topics {
 		for n, workers := range topic.Assigned {
-			if p := (route.Partition{Topic: name, Partition: n}); workers[ps.worker] == coordination.Online && ps.states[p] == nil {
-				ps.states[p] = &partition{state: coordination.Offline}
+			if p := (route.Partition{Topic: name, Partition: n}); workers[ps.worker] == Online && ps.states[p] == nil {
+				ps.states[p] = &partition{state: Offline}
 			}
 		}
 	}
@@ -66,7 +65,7 @@ func (ps *partitions) plan(s *snapshot) (plan []transition) {
 			continue
 		}
 		to := ps.next(s, p, own)
-		if start := to == coordination.Online; start != (own.claim != nil) {
+		if start := to == Online; start != (own.claim != nil) {
 			if own.claim = nil; start {
 				own.claim = &claim{partition: p}
 			}
@@ -85,19 +84,19 @@ func (ps *partitions) plan(s *snapshot) (plan []transition) {
 func (ps *partitions) next(s *snapshot, p route.Partition, own *partition) string {
 	assigned := s.Topics[p.Topic].Assigned[p.Partition]
 	switch want := assigned[ps.worker]; {
-	case own.state == coordination.Online && want != coordination.Online, own.state == coordination.Failed && own.reset:
-		return coordination.Offline
+	case own.state == Online && want != Online, own.state == Failed && own.reset:
+		return Offline
 	case want == "":
-		return coordination.Dropped
-	case own.state != coordination.Offline || want != coordination.Online:
+		return Dropped
+	case own.state != Offline || want != Online:
 		return ""
 	}
 	for other, state := range s.holders[p.Topic][p.Partition] {
-		if assigned[other] != coordination.Online && (state == coordination.Online || state == starting) {
+		if assigned[other] != Online && (state == Online || state == starting) {
 			return "" // wait until the old owner has stopped the partition
 		}
 	}
-	return coordination.Online
+	return Online
 }
 
 // finish records the result of a transition.
@@ -107,8 +106,8 @@ func (ps *partitions) finish(t transition, err error) {
 	ps.running--
 	switch {
 	case err != nil:
-		ps.states[t.partition] = &partition{state: coordination.Failed}
-	case t.to == coordination.Dropped:
+		ps.states[t.partition] = &partition{state: Failed}
+	case t.to == Dropped:
 		delete(ps.states, t.partition)
 	default:
 		ps.states[t.partition] = &partition{state: t.to}
@@ -150,7 +149,7 @@ func (ps *partitions) confirm(claims []*claim, s *snapshot) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, c := range claims {
-		if own := ps.states[c.partition]; own != nil && ps.next(s, c.partition, own) == coordination.Online {
+		if own := ps.states[c.partition]; own != nil && ps.next(s, c.partition, own) == Online {
 			c.confirmed = true
 			signal(ps.finished)
 		}
@@ -162,7 +161,7 @@ func (ps *partitions) reset(topic string, partitions []int32) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, n := range partitions {
-		if own := ps.states[route.Partition{Topic: topic, Partition: n}]; own != nil && own.state == coordination.Failed {
+		if own := ps.states[route.Partition{Topic: topic, Partition: n}]; own != nil && own.state == Failed {
 			own.reset = true
 			signal(ps.finished)
 		}

@@ -1,4 +1,4 @@
-package kafka_test
+package kvstore_test
 
 import (
 	"strconv"
@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/kafka"
+	"github.com/causeway-mirror/causeway/offsets/kvstore"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { kafkatest.Main(m) }
 
 // owningStore closes its log, so that a reopened store reads the topic from the start.
 type owningStore struct {
-	*kafka.Store
+	*kvstore.Store
 
 	log *statelog.Log
 }
@@ -47,7 +47,7 @@ func TestConformance(t *testing.T) {
 		return func() offsets.Store {
 			log, err := statelog.Open(t.Context(), cfg, hclog.NewNullLogger())
 			require.NoError(t, err)
-			return owningStore{kafka.New(log, name), log}
+			return owningStore{kvstore.New(log, name), log}
 		}
 	})
 }

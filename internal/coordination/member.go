@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"cmp"
@@ -10,13 +10,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// member implements coordination.Member and coordination.Commands.
+// member implements Member and Commands.
 type member struct {
-	*Route
+	*RouteClient
 
 	partitions      *partitions
 	running         atomic.Bool
@@ -24,13 +23,13 @@ type member struct {
 }
 
 // Member returns the connection of the node's worker to the route. Call its Run method once.
-func (r *Route) Member() coordination.Member {
-	return &member{Route: r, partitions: newPartitions(r.node.cfg.ID), commandsChanged: make(chan struct{}, 1)}
+func (r *RouteClient) Member() Member {
+	return &member{RouteClient: r, partitions: newPartitions(r.node.cfg.ID), commandsChanged: make(chan struct{}, 1)}
 }
 
-// Status implements coordination.Member.
-func (m *member) Status() coordination.Membership {
-	var membership coordination.Membership
+// Status implements Member.
+func (m *member) Status() Membership {
+	var membership Membership
 	status, _ := m.node.snapshot()
 	if s, _ := m.snapshot(); m.running.Load() && m.joined(s) {
 		membership.Session = m.node.session
@@ -48,8 +47,8 @@ func (m *member) joined(s *snapshot) bool {
 	return s.roster.has(m.node.session) && s.sessions[m.node.cfg.ID] == m.node.session
 }
 
-// Run implements coordination.Member.
-func (m *member) Run(ctx context.Context, h coordination.Handler) error {
+// Run implements Member.
+func (m *member) Run(ctx context.Context, h Handler) error {
 	m.node.Join()
 	m.running.Store(true)
 	defer m.running.Store(false)
@@ -69,7 +68,7 @@ func (m *member) Run(ctx context.Context, h coordination.Handler) error {
 }
 
 // follow starts transitions until ctx ends or the node is refused.
-func (m *member) follow(ctx context.Context, h coordination.Handler, work *sync.WaitGroup) error {
+func (m *member) follow(ctx context.Context, h Handler, work *sync.WaitGroup) error {
 	for ctx.Err() == nil {
 		status, nodeChanged := m.node.snapshot()
 		if status.refused != nil {
@@ -94,9 +93,9 @@ func (m *member) follow(ctx context.Context, h coordination.Handler, work *sync.
 	return nil
 }
 
-func (m *member) apply(ctx context.Context, h coordination.Handler, t transition) {
+func (m *member) apply(ctx context.Context, h Handler, t transition) {
 	err := h.Transition(ctx, t.partition, t.from, t.to)
-	if err != nil && t.to == coordination.Dropped {
+	if err != nil && t.to == Dropped {
 		backoff.Sleep(ctx, retryDelay)
 	}
 	m.partitions.finish(t, err)
@@ -156,7 +155,7 @@ func (m *member) publish(ctx context.Context) error {
 
 // leave drains the worker's partitions and then notifies the other nodes. The last worker skips the handover, because the
 // process is stopping and the data path then drains all partitions with a single commit.
-func (m *member) leave(ctx context.Context, h coordination.Handler) {
+func (m *member) leave(ctx context.Context, h Handler) {
 	s, id := m.refresh(), m.node.cfg.ID
 	if !m.joined(s) {
 		return
@@ -179,11 +178,11 @@ func (m *member) leave(ctx context.Context, h coordination.Handler) {
 	}
 }
 
-// Changed implements coordination.Commands.
+// Changed implements Commands.
 func (m *member) Changed() <-chan struct{} { return m.commandsChanged }
 
-// Pending implements coordination.Commands.
-func (m *member) Pending(ctx context.Context) ([]coordination.Command, error) {
+// Pending implements Commands.
+func (m *member) Pending(ctx context.Context) ([]Command, error) {
 	s, _ := m.snapshot()
 	if len(s.pendingCommands()) == 0 {
 		return nil, nil
@@ -195,29 +194,29 @@ func (m *member) Pending(ctx context.Context) ([]coordination.Command, error) {
 	return s.pendingCommands(), nil
 }
 
-func (s *snapshot) pendingCommands() (all []coordination.Command) {
+func (s *snapshot) pendingCommands() (all []Command) {
 	for p, stored := range s.commands {
 		if c, ok := stored.pending(); ok {
-			all = append(all, coordination.Command{Command: c, Partition: p, Version: stored.Version})
+			all = append(all, Command{Command: c, Partition: p, Version: stored.Version})
 		}
 	}
 	return all
 }
 
-// SaveFrom implements coordination.Commands.
-func (m *member) SaveFrom(ctx context.Context, c *coordination.Command, from control.Epoch) error {
+// SaveFrom implements Commands.
+func (m *member) SaveFrom(ctx context.Context, c *Command, from control.Epoch) error {
 	return m.updateCommand(ctx, c.Partition, c.Version, func(stored *storedCommand) {
 		control.Command{To: c.To, From: &from}.Write(stored.Fields)
 	})
 }
 
-// Complete implements coordination.Commands.
-func (m *member) Complete(ctx context.Context, c coordination.Command, rejection string) error {
+// Complete implements Commands.
+func (m *member) Complete(ctx context.Context, c Command, rejection string) error {
 	return m.updateCommand(ctx, c.Partition, c.Version, func(stored *storedCommand) { stored.Done, stored.Rejection = true, rejection })
 }
 
 func (m *member) updateCommand(ctx context.Context, p route.Partition, version int32, change func(*storedCommand)) error {
-	return update(ctx, m.Route, []string{commandKey(p)}, func(_ string, stored *storedCommand) (*storedCommand, error) {
+	return update(ctx, m.RouteClient, []string{commandKey(p)}, func(_ string, stored *storedCommand) (*storedCommand, error) {
 		if _, pending := stored.pending(); !pending || stored.Version != version {
 			return nil, control.ErrConflict
 		}

@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"context"
@@ -8,13 +8,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// term implements coordination.Cluster.
+// term implements Cluster.
 type term struct {
-	route *Route
+	route *RouteClient
 	over  <-chan struct{}
 }
 
@@ -71,20 +70,20 @@ func (t *term) setFlag(ctx context.Context, on bool, keys ...string) error {
 	})
 }
 
-// State implements coordination.Cluster.
-func (t *term) State() *coordination.State {
+// State implements Cluster.
+func (t *term) State() *State {
 	s, _ := t.route.snapshot()
 	return &s.State
 }
 
-// Changed implements coordination.Cluster.
+// Changed implements Cluster.
 func (t *term) Changed() <-chan struct{} {
 	_, changed := t.route.snapshot()
 	return changed
 }
 
-func (t *term) writeTopics(ctx context.Context, topics []coordination.Topic, change func(coordination.Topic, *storedTopic) (*storedTopic, error)) error {
-	byKey := make(map[string]coordination.Topic, len(topics))
+func (t *term) writeTopics(ctx context.Context, topics []Topic, change func(Topic, *storedTopic) (*storedTopic, error)) error {
+	byKey := make(map[string]Topic, len(topics))
 	for _, topic := range topics {
 		byKey[keyTopic+topic.Name] = topic
 	}
@@ -93,9 +92,9 @@ func (t *term) writeTopics(ctx context.Context, topics []coordination.Topic, cha
 	})
 }
 
-// Create implements coordination.Cluster.
-func (t *term) Create(ctx context.Context, topics ...coordination.Topic) error {
-	return t.writeTopics(ctx, topics, func(topic coordination.Topic, old *storedTopic) (*storedTopic, error) {
+// Create implements Cluster.
+func (t *term) Create(ctx context.Context, topics ...Topic) error {
+	return t.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
 		if old != nil {
 			return nil, &control.ExistsError{Topic: topic.Name}
 		}
@@ -104,9 +103,9 @@ func (t *term) Create(ctx context.Context, topics ...coordination.Topic) error {
 	})
 }
 
-// Write implements coordination.Cluster.
-func (t *term) Write(ctx context.Context, topics []coordination.Topic) error {
-	return t.writeTopics(ctx, topics, func(topic coordination.Topic, old *storedTopic) (*storedTopic, error) {
+// Write implements Cluster.
+func (t *term) Write(ctx context.Context, topics []Topic) error {
+	return t.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
 		if old == nil || old.Version != topic.Version {
 			return nil, control.ErrConflict
 		}
@@ -115,7 +114,7 @@ func (t *term) Write(ctx context.Context, topics []coordination.Topic) error {
 	})
 }
 
-// Drop implements coordination.Cluster. It deletes the assignment last, so that the call can be repeated after a
+// Drop implements Cluster. It deletes the assignment last, so that the call can be repeated after a
 // failure.
 func (t *term) Drop(ctx context.Context, topics ...string) error {
 	keys := prefixed(keyPins, topics)
@@ -128,7 +127,7 @@ func (t *term) Drop(ctx context.Context, topics ...string) error {
 	if err := write(ctx, t, keys, remove); err != nil {
 		return err
 	}
-	err := write(ctx, t, []string{keyRoute}, func(_ string, record *coordination.Route) (*coordination.Route, error) {
+	err := write(ctx, t, []string{keyRoute}, func(_ string, record *Route) (*Route, error) {
 		if record != nil {
 			for _, topic := range topics {
 				delete(record.Topics, topic)
@@ -150,7 +149,7 @@ func prefixed(prefix string, names []string) []string {
 	return keys
 }
 
-// Drain implements coordination.Cluster.
+// Drain implements Cluster.
 func (t *term) Drain(ctx context.Context, worker string, on bool) error {
 	if _, known := t.State().Workers[worker]; !known {
 		return &control.NotFoundError{What: "worker", Name: worker}
@@ -158,17 +157,17 @@ func (t *term) Drain(ctx context.Context, worker string, on bool) error {
 	return t.setFlag(ctx, on, keyDraining+worker)
 }
 
-// SetBalancing implements coordination.Cluster.
+// SetBalancing implements Cluster.
 func (t *term) SetBalancing(ctx context.Context, on bool) error {
 	return t.setFlag(ctx, !on, keyFrozen)
 }
 
-// Exclude implements coordination.Cluster.
+// Exclude implements Cluster.
 func (t *term) Exclude(ctx context.Context, on bool, topics ...string) error {
 	return t.setFlag(ctx, on, prefixed(keyExcluded, topics)...)
 }
 
-// Pin implements coordination.Cluster.
+// Pin implements Cluster.
 func (t *term) Pin(ctx context.Context, p route.Partition, worker string) error {
 	return write(ctx, t, []string{keyPins + p.Topic}, func(_ string, old *map[int32]string) (next *map[int32]string, _ error) {
 		pins := map[int32]string{}
@@ -185,7 +184,7 @@ func (t *term) Pin(ctx context.Context, p route.Partition, worker string) error 
 	})
 }
 
-// Configure implements coordination.Cluster.
+// Configure implements Cluster.
 func (t *term) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
 	return write(ctx, t, []string{keySettings + topic}, func(_ string, old *control.Topic) (next *control.Topic, _ error) {
 		if old == nil {
@@ -199,7 +198,7 @@ func (t *term) Configure(ctx context.Context, topic string, change func(*control
 	})
 }
 
-// Command implements coordination.Cluster.
+// Command implements Cluster.
 func (t *term) Command(ctx context.Context, p route.Partition, c control.Command) error {
 	return write(ctx, t, []string{commandKey(p)}, func(_ string, old *storedCommand) (*storedCommand, error) {
 		if pending, ok := old.pending(); ok && !c.Replaces(pending) {
@@ -214,8 +213,8 @@ func (t *term) Command(ctx context.Context, p route.Partition, c control.Command
 	})
 }
 
-// Pending implements coordination.Cluster.
-func (t *term) Pending(ctx context.Context) ([]coordination.Command, error) {
+// Pending implements Cluster.
+func (t *term) Pending(ctx context.Context) ([]Command, error) {
 	s, err := t.route.sync(ctx)
 	if err != nil {
 		return nil, err
@@ -223,7 +222,7 @@ func (t *term) Pending(ctx context.Context) ([]coordination.Command, error) {
 	return s.pendingCommands(), nil
 }
 
-// AwaitCommand implements coordination.Cluster.
+// AwaitCommand implements Cluster.
 func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (string, error) {
 	for {
 		s, changed := t.route.snapshot()
@@ -244,7 +243,7 @@ func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Co
 	}
 }
 
-// Reset implements coordination.Cluster.
+// Reset implements Cluster.
 func (t *term) Reset(ctx context.Context, worker, topic string, partitions ...int32) error {
 	s, err := t.route.sync(ctx)
 	if err != nil {
@@ -254,8 +253,8 @@ func (t *term) Reset(ctx context.Context, worker, topic string, partitions ...in
 		return err
 	}
 	for _, p := range partitions {
-		if s.Views[topic][p][worker] != coordination.Failed {
-			return coordination.ErrNotFailed
+		if s.Views[topic][p][worker] != Failed {
+			return ErrNotFailed
 		}
 	}
 	requested := slices.Concat(s.resets[topic][worker], partitions)
@@ -263,7 +262,7 @@ func (t *term) Reset(ctx context.Context, worker, topic string, partitions ...in
 	return t.route.put(ctx, map[string][]byte{keyReset + topic + "/" + worker: encode(slices.Compact(requested))})
 }
 
-// forgetWorkers deletes the records of the workers that have been gone for Config.ForgetAfter and have no partitions.
+// forgetWorkers deletes the records of the workers that have been gone for NodeConfig.ForgetAfter and have no partitions.
 // A worker that returns writes its records again.
 func (t *term) forgetWorkers(ctx context.Context) {
 	after := t.route.node.cfg.ForgetAfter
@@ -291,7 +290,7 @@ func (t *term) forgetWorkers(ctx context.Context) {
 // unusedWorkers lists the workers that are not live, and that neither an assignment nor a pin refers to.
 func (s *snapshot) unusedWorkers() []string {
 	unused := maps.Clone(s.Workers)
-	maps.DeleteFunc(unused, func(_ string, w coordination.Worker) bool { return w.Live })
+	maps.DeleteFunc(unused, func(_ string, w Worker) bool { return w.Live })
 	for _, worker := range s.Pins {
 		delete(unused, worker)
 	}

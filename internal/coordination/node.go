@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"cmp"
@@ -18,9 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 )
 
 // The protocol type is not "consumer", so consumer tools and group sync do not treat the group as a consumer group.
@@ -35,8 +34,8 @@ var ErrDuplicateID = errors.New("the process ID is already in use")
 // ErrOtherTopics means that the process has no route or no topic pattern in common with a running process of the deployment.
 var ErrOtherTopics = errors.New("the deployment mirrors other topics")
 
-// Config describes one node.
-type Config struct {
+// NodeConfig describes one node.
+type NodeConfig struct {
 	Cluster cluster.Config // the cluster that holds the state topic
 	Group   string
 	ID      string
@@ -53,14 +52,14 @@ type Config struct {
 	ForgetAfter time.Duration
 }
 
-// DefaultConfig returns a configuration that has only the timeouts.
-func DefaultConfig() Config {
-	return Config{SessionTimeout: 10 * time.Second, HeartbeatInterval: 250 * time.Millisecond, ForgetAfter: 10 * time.Minute}
+// DefaultNodeConfig returns a configuration that has only the timeouts.
+func DefaultNodeConfig() NodeConfig {
+	return NodeConfig{SessionTimeout: 10 * time.Second, HeartbeatInterval: 250 * time.Millisecond, ForgetAfter: 10 * time.Minute}
 }
 
 // Node is one process's membership in a deployment. It is safe for concurrent use.
 type Node struct {
-	cfg      Config
+	cfg      NodeConfig
 	state    *statelog.Log
 	log      hclog.Logger
 	client   *kgo.Client
@@ -87,7 +86,7 @@ type status struct {
 
 // NewNode returns a node that has not joined its group yet. The caller must call Close, and must keep state open until
 // then.
-func NewNode(ctx context.Context, cfg Config, state *statelog.Log, log hclog.Logger) (*Node, error) {
+func NewNode(ctx context.Context, cfg NodeConfig, state *statelog.Log, log hclog.Logger) (*Node, error) {
 	client, err := statelog.NewClient(cfg.Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("join group %s: %w", cfg.Group, err)
@@ -103,7 +102,7 @@ func NewNode(ctx context.Context, cfg Config, state *statelog.Log, log hclog.Log
 	return n, nil
 }
 
-// Join starts to take part in the group, and does not wait for the cluster. Route.Campaign and the Run method of a
+// Join starts to take part in the group, and does not wait for the cluster. RouteClient.Campaign and the Run method of a
 // member call it. A process that has not passed the route check therefore cannot be elected.
 func (n *Node) Join() { n.start() }
 
@@ -185,7 +184,7 @@ func (n *Node) run(ctx context.Context) {
 		case errors.Is(err, ErrDuplicateID), errors.Is(err, ErrOtherTopics),
 			errors.Is(err, kerr.InvalidSessionTimeout), errors.Is(err, kerr.InconsistentGroupProtocol):
 			n.update(func(s *status) {
-				s.refused, s.expired = fmt.Errorf("%w: %w", coordination.ErrRefused, n.explain(err)), true
+				s.refused, s.expired = fmt.Errorf("%w: %w", ErrRefused, n.explain(err)), true
 			})
 			return
 		default:

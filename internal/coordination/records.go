@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"encoding/json"
@@ -8,7 +8,6 @@ import (
 	"strconv"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -16,7 +15,7 @@ import (
 const (
 	// Versioned keys.
 	keyLeader   = "leader"    // the session of the node whose term is current
-	keyRoute    = "route"     // coordination.Route
+	keyRoute    = "route"     // Route
 	keyFrozen   = "frozen"    // present while partition moves are disabled
 	keyTopic    = "topics/"   // storedTopic
 	keySettings = "settings/" // control.Topic
@@ -45,7 +44,7 @@ type storedTopic struct {
 	First      map[string][]int32            `json:"first,omitempty"`    // by worker
 }
 
-func storeTopic(t coordination.Topic) *storedTopic {
+func storeTopic(t Topic) *storedTopic {
 	s := &storedTopic{Version: t.Version, Partitions: t.Partitions, Origin: t.Origin, Assigned: map[string]map[string][]int32{}, First: group(t.First)}
 	for _, p := range slices.Sorted(maps.Keys(t.Assigned)) {
 		for worker, state := range t.Assigned[p] {
@@ -58,13 +57,13 @@ func storeTopic(t coordination.Topic) *storedTopic {
 	return s
 }
 
-func (s storedTopic) topic(name string, shared singles) (coordination.Topic, error) {
-	t := coordination.Topic{
+func (s storedTopic) topic(name string, shared singles) (Topic, error) {
+	t := Topic{
 		Name: name, Partitions: s.Partitions, Origin: s.Origin, Version: s.Version,
-		Assigned: coordination.Assignment{}, First: ungroup(s.First),
+		Assigned: Assignment{}, First: ungroup(s.First),
 	}
-	if s.Partitions < 0 || s.Partitions > coordination.MaxPartitions {
-		return t, fmt.Errorf("partitions: %d: must be 0 to %d", s.Partitions, coordination.MaxPartitions)
+	if s.Partitions < 0 || s.Partitions > MaxPartitions {
+		return t, fmt.Errorf("partitions: %d: must be 0 to %d", s.Partitions, MaxPartitions)
 	}
 	for worker, states := range s.Assigned {
 		shared.addStates(t.Assigned, worker, states)
@@ -77,7 +76,7 @@ func (s storedTopic) topic(name string, shared singles) (coordination.Topic, err
 type singles map[[2]string]map[string]string
 
 // addStates adds the partition states of one worker to an assignment.
-func (s singles) addStates(to coordination.Assignment, worker string, states map[string][]int32) {
+func (s singles) addStates(to Assignment, worker string, states map[string][]int32) {
 	for state, partitions := range states {
 		key := [2]string{worker, state}
 		if s[key] == nil {

@@ -1,4 +1,4 @@
-package kafka_test
+package coordination_test
 
 import (
 	"context"
@@ -12,9 +12,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/kafka"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -29,12 +28,12 @@ func TestMain(m *testing.M) { kafkatest.Main(m) }
 type deployment struct {
 	t     *testing.T
 	state statelog.Config
-	node  kafka.Config
+	node  coordination.NodeConfig
 }
 
 func newDeployment(t *testing.T, k *kafkatest.Cluster) deployment {
 	t.Helper()
-	d := deployment{t: t, state: statelog.DefaultConfig(), node: kafka.DefaultConfig()}
+	d := deployment{t: t, state: statelog.DefaultConfig(), node: coordination.DefaultNodeConfig()}
 	d.state.Topic, d.node.Group = kafkatest.Name(t, "state"), kafkatest.Name(t, "group")
 	d.state.TopicConfigs = map[string]string{"segment.ms": "200", "min.cleanable.dirty.ratio": "0", "min.compaction.lag.ms": "2000"}
 	d.node.HeartbeatInterval = 50 * time.Millisecond
@@ -48,12 +47,12 @@ func (d deployment) via(bootstrap []string) deployment {
 	return d
 }
 
-func (d deployment) start(id, address string, worker bool) (r *kafka.Route, stop func()) {
+func (d deployment) start(id, address string, worker bool) (r *coordination.RouteClient, stop func()) {
 	cfg := d.node
 	cfg.ID, cfg.Address, cfg.Worker, cfg.Candidate = id, address, worker, !worker
 	state, err := statelog.Open(d.t.Context(), d.state, hclog.NewNullLogger())
 	require.NoError(d.t, err)
-	node, err := kafka.NewNode(d.t.Context(), cfg, state, hclog.NewNullLogger())
+	node, err := coordination.NewNode(d.t.Context(), cfg, state, hclog.NewNullLogger())
 	require.NoError(d.t, err)
 	node.Join()
 	r = node.Route("a-b")
@@ -217,7 +216,7 @@ func TestSecondProcessWithTheSameIDIsRefused(t *testing.T) {
 	first, member := d.work("same")
 	require.NoError(t, leader.Create(t.Context(), orders("same")))
 	second := &counter{}
-	require.ErrorIs(t, d.Member("same", "").Run(t.Context(), second), kafka.ErrDuplicateID)
+	require.ErrorIs(t, d.Member("same", "").Run(t.Context(), second), coordination.ErrDuplicateID)
 	require.Eventually(t, func() bool { return first.online.Load() == 1 }, timeout, poll)
 	require.Zero(t, second.online.Load())
 	require.Zero(t, first.interruptions.Load())

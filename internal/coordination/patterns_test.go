@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"slices"
@@ -19,7 +19,7 @@ func TestIgnoredPatternsFollowAReloadOfAnotherNode(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	join := func(id string, patterns ...string) *Node {
-		cfg := DefaultConfig()
+		cfg := DefaultNodeConfig()
 		cfg.Cluster.Bootstrap, cfg.Group, cfg.ID, cfg.Candidate = c.ListenAddrs(), "group", id, true
 		n, err := NewNode(t.Context(), cfg, nil, hclog.NewNullLogger())
 		require.NoError(t, err)

@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"encoding/json"
@@ -9,13 +9,12 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // snapshot is the immutable state of a route, computed from the route's records and the roster.
 type snapshot struct {
-	coordination.State
+	State
 
 	roster   *roster
 	leader   string                           // the session in the record keyLeader
@@ -25,19 +24,19 @@ type snapshot struct {
 	resets   map[string]map[string][]int32    // topic → worker → partitions
 	commands map[route.Partition]*storedCommand
 	// holders is like State.Views, and also has the partitions in the state starting.
-	holders map[string]coordination.Assignment
+	holders map[string]Assignment
 }
 
 func emptySnapshot() *snapshot {
 	return &snapshot{
-		State: coordination.State{
-			Topics: map[string]coordination.Topic{}, Unreadable: map[string]bool{}, Workers: map[string]coordination.Worker{},
-			Views: map[string]coordination.Assignment{}, Balancing: true, Excluded: map[string]bool{},
+		State: State{
+			Topics: map[string]Topic{}, Unreadable: map[string]bool{}, Workers: map[string]Worker{},
+			Views: map[string]Assignment{}, Balancing: true, Excluded: map[string]bool{},
 			Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
 		},
 		roster: &roster{}, sessions: map[string]string{}, draining: map[string]bool{}, views: map[string]map[string]storedView{},
 		resets: map[string]map[string][]int32{}, commands: map[route.Partition]*storedCommand{},
-		holders: map[string]coordination.Assignment{},
+		holders: map[string]Assignment{},
 	}
 }
 
@@ -58,9 +57,9 @@ func (s *snapshot) next(changes map[string][]byte, r *roster) (*snapshot, error)
 			errs = append(errs, fmt.Errorf("record %s: %w", key, err))
 		}
 	}
-	n.Workers = make(map[string]coordination.Worker, len(n.sessions))
+	n.Workers = make(map[string]Worker, len(n.sessions))
 	for id, session := range n.sessions {
-		n.Workers[id] = coordination.Worker{ID: id, Live: r.has(session), Draining: n.draining[id]}
+		n.Workers[id] = Worker{ID: id, Live: r.has(session), Draining: n.draining[id]}
 	}
 	for _, id := range n.changedWorkers(s) {
 		for topic, views := range n.views {
@@ -177,7 +176,7 @@ func (s *snapshot) applyPins(topic string, value []byte) error {
 
 // computeViews combines the states that the live workers report for a topic.
 func (s *snapshot) computeViews(topic string, shared singles) {
-	holders, claims := coordination.Assignment{}, map[string][]int32{}
+	holders, claims := Assignment{}, map[string][]int32{}
 	for worker, stored := range s.views[topic] {
 		if s.Workers[worker].Live && stored.Session == s.sessions[worker] {
 			shared.addStates(holders, worker, stored.States)
@@ -191,7 +190,7 @@ func (s *snapshot) computeViews(topic string, shared singles) {
 		view = maps.Clone(holders)
 	}
 	for worker, partitions := range claims { // the controller sees a starting partition as Offline
-		shared.addStates(view, worker, map[string][]int32{coordination.Offline: partitions})
+		shared.addStates(view, worker, map[string][]int32{Offline: partitions})
 	}
 	s.holders[topic], s.Views[topic] = holders, view
 	if len(holders) == 0 {

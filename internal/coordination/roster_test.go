@@ -1,4 +1,4 @@
-package kafka
+package coordination
 
 import (
 	"testing"
@@ -27,7 +27,7 @@ func TestRosterAllowsARollingChangeOfTopicsButNoOtherDeployment(t *testing.T) {
 
 func TestNewProcessCannotEvictAProcessWhoseSessionHasExpired(t *testing.T) {
 	t.Parallel()
-	n := &Node{cfg: Config{ID: "z", Candidate: true}, session: "z"}
+	n := &Node{cfg: NodeConfig{ID: "z", Candidate: true}, session: "z"}
 	n.status = &status{roster: &roster{Leader: "z", Nodes: []participant{{Session: "z"}}}, expired: true}
 	n.SetTopics([]string{"orders"})
 	n.SetRoutes(nil)
