@@ -293,15 +293,21 @@ func (o *outage) awaitCopied(records int64) {
 	}, 30*time.Second, 20*time.Millisecond, "the target does not have all records")
 }
 
-func resend(cfg *connector.Config) { cfg.On.TargetLost = mirror.Resend }
+// copyAgain resets the partition to the end of its target partition.
+func copyAgain(t *testing.T, c *connector.Connector) {
+	t.Helper()
+	to, err := control.ParseOffsetSpec(control.Target)
+	require.NoError(t, err)
+	require.NoError(t, c.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}))
+}
 
-// Regression test: a resend of lost records must never move the checkpoint forward to the source's log start offset.
+// Regression test: copying a recreated target topic again must never move the checkpoint forward to the source's log start offset.
 // That would delete spilled records without an event.
 func TestRecreatedTargetReceivesSpilledRecords(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(resend)
+	c, stop := o.start(nil)
 	caughtUp(t, c, "orders")
 	o.targetDown.Store(true)
 	o.produce(100)
@@ -309,7 +315,8 @@ func TestRecreatedTargetReceivesSpilledRecords(t *testing.T) {
 	o.expire()
 	stop()
 	o.restoreTargetWithoutTopic()
-	_, stop = o.start(resend)
+	c, stop = o.start(nil)
+	copyAgain(t, c)
 	o.awaitCopied(100)
 	stop()
 }
@@ -318,7 +325,7 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	o.produce(50)
-	c, stop := o.start(resend)
+	c, stop := o.start(nil)
 	caughtUp(t, c, "orders")
 	stop()
 	o.produce(30)
@@ -327,8 +334,9 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	o.restoreTargetWithoutTopic()
 	store, err := bolt.Open(o.state)
 	require.NoError(t, err)
-	c, log, stop := startWith(t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, resend)
+	c, log, stop := startWith(t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, nil)
 	c.Add(parts("orders", 1)...)
+	copyAgain(t, c)
 	o.awaitCopied(10)
 	require.Contains(t, eventTypes(log, parts("orders", 1)[0]), events.RangeSkipped)
 	stop()

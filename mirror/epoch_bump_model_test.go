@@ -22,7 +22,7 @@ func (w *world) bumpExpected(a EpochBump) bool {
 		return w.variant.truncates
 	case Uncounted:
 		return a.ProducerID < 0 // a former owner with at-least-once delivery
-	case Recreated, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
+	case Recreated, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return false
 }

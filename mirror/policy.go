@@ -21,7 +21,6 @@ const (
 	Recopy   Policy = "recopy"   // start again at the source's log start offset
 	Skip     Policy = "skip"     // skip the record
 	Raise    Policy = "raise"    // raise the target's max.message.bytes so that the record fits
-	Resend   Policy = "resend"   // copy the lost records again
 	Stop     Policy = "stop"     // stop without reporting an error
 	// DeadLetter writes the record to a dead-letter topic and then skips it.
 	DeadLetter Policy = "dead-letter"
@@ -42,7 +41,7 @@ type Policies struct {
 	// automatically if the topic reappears.
 	Deleted Policy
 	// TargetLost applies if the target has lost acknowledged records or its topic was recreated. Continue accepts the
-	// loss. Resend copies the lost records again; for a recreated topic, that is everything the source has.
+	// loss. After Halt, an operator copies the lost records again with a reset.
 	TargetLost Policy
 	// ForeignWriter applies if another producer writes to the target partition.
 	ForeignWriter Policy
@@ -63,18 +62,6 @@ func (p Policies) forRejection(code string) (Policy, string) {
 		return p.Refused, "refused"
 	}
 	return Halt, ""
-}
-
-// targetLostCause returns the cause of the epoch bump after data loss on the target, or 0 if the policy is to halt.
-func (p Policies) targetLostCause() Cause {
-	switch p.TargetLost {
-	case Continue:
-		return Lost
-	case Resend:
-		return Resent
-	default:
-		return 0
-	}
 }
 
 // byKey maps the keys of route.Policies to the fields of p.
@@ -124,7 +111,6 @@ const (
 	RecordSkipped                   // the target rejects a record and has acknowledged all earlier ones; resume after the record
 	RecordsDeleted                  // the source deleted uncopied records and the target has all earlier ones; resume after them
 	Lost                            // the target has lost acknowledged records; resume at the checkpoint without them
-	Resent                          // the target has lost acknowledged records; resume at the first lost record
 
 	// ProducerIDForgotten means that the target broker has lost its state for the producer ID and accepts only sequence
 	// 0. The target has no records after the checkpoint. EpochBump.At is the checkpoint's source offset.
@@ -164,7 +150,7 @@ func (a EpochBump) note() string {
 		return fmt.Sprintf("the record at offset %d was skipped: %s", a.At, a.Kind)
 	case RecordsDeleted:
 		return a.Reason
-	case Recreated, Uncounted, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID:
+	case Recreated, Uncounted, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID:
 	}
 	return ""
 }
@@ -204,7 +190,7 @@ func (l *Lane) applyDivergedPolicyLocked(f *route.PartitionError) *route.Partiti
 			return &unknown
 		}
 		l.bumpEpochLocked(EpochBump{Cause: Diverged, At: at, Reason: f.Error()})
-	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // only Halt is valid for this kind of error
+	case Halt, Skip, DeadLetter, Raise, Stop: // only Halt is valid for this kind of error
 	}
 	return f
 }
@@ -218,7 +204,7 @@ func (l *Lane) haltDivergedLocked(f *route.PartitionError) {
 		l.bumpEpochLocked(EpochBump{Cause: CopyAgain, Reason: f.Error()})
 	case Continue: // it is unknown which of the copied records the source still has, so copy again from the checkpoint
 		l.bumpEpochLocked(EpochBump{Cause: Uncounted, Reason: f.Error()})
-	case Halt, Skip, DeadLetter, Raise, Stop, Resend: // only Halt is valid for this kind of error
+	case Halt, Skip, DeadLetter, Raise, Stop: // only Halt is valid for this kind of error
 	}
 	l.haltLocked(f)
 }

@@ -85,11 +85,11 @@ func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 
 func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, afterTwoRecords(), 1, Plan{On: Policies{TargetLost: Resend}})
+	r := newRig(t, afterTwoRecords(), 1, Plan{On: Policies{TargetLost: Continue}})
 	for start := r.clock; r.lane.PendingEpochBump().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; {
 		r.respond(logEndsWith(2, 1))
 	}
-	require.Equal(t, Resent, r.lane.PendingEpochBump().Cause)
+	require.Equal(t, Lost, r.lane.PendingEpochBump().Cause)
 }
 
 func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {

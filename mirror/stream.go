@@ -105,7 +105,7 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 			m.metrics.skipped.WithLabelValues(plan.Source.Topic, plan.Skipped.Kind).Inc()
 		case RecordsDeleted:
 			c.truncated.Add(float64(plan.Skipped.LostOffsets))
-		case Recreated, Uncounted, Diverged, CopyAgain, Lost, Resent, ProducerIDForgotten, RecreatedWithoutID: // no records were skipped
+		case Recreated, Uncounted, Diverged, CopyAgain, Lost, ProducerIDForgotten, RecreatedWithoutID: // no records were skipped
 		}
 	})
 	// Look up the rate limits only after the lane is registered. Otherwise a concurrent change of the limits could be

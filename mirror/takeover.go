@@ -112,18 +112,27 @@ const messageTargetLost = "the target has lost records that it had acknowledged"
 // policy. The policy does not apply if another worker has fenced this producer epoch, because a new epoch would then
 // fence that worker.
 func (l *Lane) targetLostLocked(d takeover.Decision) {
-	message, cause := messageTargetLost, l.plan.On.targetLostCause()
+	message, err := messageTargetLost, d.Err
 	if d.Err.Code == takeover.CodeFenced {
-		message, cause = "another worker started a newer producer epoch on the target, and that epoch is not in the checkpoint store", 0
+		message = "another worker started a newer producer epoch on the target, and that epoch is not in the checkpoint store"
+	} else {
+		err = l.applyTargetLostPolicyLocked(*d.Err, d.Reason)
 	}
 	if at := l.pos.checkpoint.SourceOffset; !l.pos.changed {
 		l.pos.changed = true
 		l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, message).Range(at, at).Because(d.Reason))
 	}
-	if cause != 0 {
-		l.bumpEpochLocked(EpochBump{Cause: cause, Reason: d.Reason})
+	l.haltLocked(err)
+}
+
+// applyTargetLostPolicyLocked applies the route.on.target_lost policy, and returns the error to report.
+func (l *Lane) applyTargetLostPolicyLocked(err route.PartitionError, reason string) *route.PartitionError {
+	if l.plan.On.TargetLost == Continue {
+		l.bumpEpochLocked(EpochBump{Cause: Lost, Reason: reason})
+	} else {
+		err.Err = fmt.Errorf("%w; %s", err.Err, route.CopyAgainHint(l.plan.Source.Topic))
 	}
-	l.haltLocked(d.Err)
+	return &err
 }
 
 // requestEpochLocked requests a new producer epoch because the broker has forgotten the producer ID.
@@ -172,10 +181,7 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 		"the target may have lost records: it stored a new batch at offset %d, although it had already acknowledged all records before offset %d", base, c.TargetOffset)
 	l.emit(events.Of(l.plan.Source, events.TargetChanged, events.Error, messageTargetLost).
 		Range(c.SourceOffset, c.SourceOffset).Because(err.Error()))
-	if cause := l.plan.On.targetLostCause(); cause != 0 {
-		l.bumpEpochLocked(EpochBump{Cause: cause, Reason: err.Error()})
-	}
-	return &route.PartitionError{Class: route.Rejected, Code: codeTargetChanged, Err: err}
+	return l.applyTargetLostPolicyLocked(route.PartitionError{Class: route.Rejected, Code: codeTargetChanged, Err: err}, err.Error())
 }
 
 // targetSuspectLocked reports whether repeated queries have shown that the target partition is missing, was recreated,

@@ -58,7 +58,7 @@ func TestForeignWriterByPolicy(t *testing.T) {
 // owner is not a loss.
 func TestLostTargetByPolicy(t *testing.T) {
 	t.Parallel()
-	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Lost, Resend: Resent} {
+	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Lost} {
 		at := firstAt(10)
 		at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
 		r := newRig(t, at, 1, Plan{On: Policies{TargetLost: policy}})
@@ -67,6 +67,9 @@ func TestLostTargetByPolicy(t *testing.T) {
 		}
 		require.Equal(t, 1, r.countEvents(events.TargetChanged))
 		r.requireBump(cause)
+		if policy == Halt {
+			require.Contains(t, r.lane.Status().Reason, route.CopyAgainHint(r.lane.plan.Source.Topic))
+		}
 
 		other := newRig(t, at, 1, Plan{On: Policies{TargetLost: policy}})
 		for other.lane.Status().State != Halted {

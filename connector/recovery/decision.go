@@ -19,6 +19,7 @@ type decision struct {
 	at             offsets.Checkpoint // the stored checkpoint; only storePadding changes it
 	next           offsets.Checkpoint // the checkpoint that is being computed; not valid after an error
 	sourceReplaced bool               // the source topic was recreated, even if it has no topic ID that shows it
+	repeatsStrays  bool               // a reset copies records again that reached a recreated target topic (see locateTarget)
 	onStored       []func()           // run after next has been stored in a new epoch
 }
 
@@ -93,7 +94,7 @@ func (d *decision) emitOnce(key string, all ...events.Event) {
 	}
 }
 
-// flushEvents stores the emitted events. It must be called before storing a checkpoint that skips or resends records.
+// flushEvents stores the emitted events. It must be called before storing a checkpoint that skips or repeats records.
 func (d *decision) flushEvents(ctx context.Context) error {
 	if err := d.deps.Events.Flush(ctx); err != nil {
 		return halt.StoreError("store events", err)

@@ -7,14 +7,14 @@
 //  2. An operator has requested a reset (reset.go).
 //  3. Its checkpoint was lost: it halts, or resumes after the target's last record (missing_checkpoint.go).
 //  4. Another program wrote the checkpoint, a topic was recreated, or the mapping or filter has changed (resume.go).
-//  5. It was stopped because it could not continue in its producer epoch (restart.go, resend.go).
+//  5. It was stopped because it could not continue in its producer epoch (restart.go).
 //  6. Otherwise it resumes from the checkpoint.
 //
 // With route.preserve_offsets, a checkpoint for an unused target partition is first stored with a padding. The
 // partition waits until the padding has ended, and rules 4 to 6 apply afterwards (padding.go).
 //
 // Sequence numbers count records from the checkpoint, so every rule that moves a checkpoint starts a new producer epoch
-// (epoch.go). An event that explains skipped or resent records is stored before the checkpoint. After a crash between
+// (epoch.go). An event that explains skipped or repeated records is stored before the checkpoint. After a crash between
 // these two writes, the next owner repeats the decision, so a gap is never unreported.
 //
 // The only goroutines are those of log searches (search.go). Resolver.Wait waits for them.

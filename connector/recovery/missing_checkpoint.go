@@ -92,7 +92,7 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 			"the target's last record, or run `causeway partitions reset --topic %s --partition %d --to target|earliest|latest|OFFSET`",
 			evidence, d.source.Topic, d.source.Partition)
 	}
-	err := d.seekAfterTarget(ctx)
+	_, err := d.seekAfterTarget(ctx)
 	if unmatched, ok := errors.AsType[*NoMatchError](err); ok {
 		return halt.Errorf("%w, and `--start target` failed: %w", evidence, unmatched)
 	}
@@ -107,24 +107,24 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 // seekAfterTarget finds the source record that matches the last record of the target partition, and moves d.next to the
 // following source offset. It returns errSearching while the logs are being read. It returns a *NoMatchError unless
 // exactly one source position matches.
-func (d *decision) seekAfterTarget(ctx context.Context) error {
+func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	d.startResumeSearch(ctx, d.part, d.at.ProducerID)
 	result, err := d.awaitSearch(ctx, d.part.searches[searchResume])
 	if err != nil {
-		return err
+		return result, err
 	}
 	d.part.searches[searchResume] = nil // the target may change, so a search result is used only once
 	d.reposition(result.resume)
 	d.next.TargetOffset = result.targetEnd
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
-		return nil
+		return result, nil
 	}
 	// Reuse the producer ID of the lost checkpoint with a newer epoch. This fences any worker that still uses the lost
 	// checkpoint, including a checkpoint restored from a backup.
 	d.next.ProducerID = result.tail.ProducerID
 	seen, _, err := d.newestEpoch(ctx, d.next)
 	d.next.ProducerEpoch = max(result.tail.ProducerEpoch, seen)
-	return err
+	return result, err
 }
 
 // startResumeSearch starts a background search of the source log for the last record of the target partition. Copying

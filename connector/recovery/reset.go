@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Reset is an operator's request to move a partition's checkpoint.
@@ -95,7 +96,7 @@ func (d *decision) decide(ctx context.Context) error {
 // locateReset moves d.next to the offset of a reset.
 func (d *decision) locateReset(ctx context.Context, to control.OffsetSpec) error {
 	if to.IsTarget() {
-		err := d.seekAfterTarget(ctx)
+		err := d.locateTarget(ctx)
 		if ResetRejected(err) && !d.cfg.StartAtTarget {
 			d.part.searches[searchResume] = nil // the operator may fix the cause and try again at once
 		}
@@ -107,6 +108,59 @@ func (d *decision) locateReset(ctx context.Context, to control.OffsetSpec) error
 	}
 	d.reposition(offset)
 	return d.moveToTargetEnd(ctx)
+}
+
+// locateTarget moves d.next to the first source record that the target partition lacks. This is how an operator copies
+// lost records again, after an unclean leader election on the target or after the target topic was recreated.
+//
+// That record normally follows the target's last record. Stray records are the exception. A broker that has no state
+// for a producer ID accepts any sequence number (KIP-360), so a recreated topic stores the next batches of a running
+// partition. The worker sees the loss only in the offset of the Produce response. Resuming after these stray records
+// would skip all earlier records, and the partition would look healthy.
+func (d *decision) locateTarget(ctx context.Context) error {
+	found, err := d.seekAfterTarget(ctx)
+	if err != nil {
+		return err
+	}
+	recreated := d.at.TargetTopicID.Differs(d.pair.Target.ID)
+	switch strays := d.strayRecords(found, recreated); {
+	case found.targetEnd == 0:
+	case strays == 0:
+		return nil
+	case recreated || int64(found.tail.Offset) < strays: // the target has none of the records before the checkpoint
+		d.repeatsStrays = true
+	default:
+		return &NoMatchError{Source: d.source, Target: d.target, Reason: fmt.Sprintf(
+			"the record at target offset %d was written after the target had lost records, so resuming after it would leave a gap", found.tail.Offset)}
+	}
+	// Copy everything again, but never move forward. If the source has deleted records that follow the checkpoint, the
+	// spill files may still have them. Otherwise the lane reports them as lost.
+	first, err := d.sourceOffset(ctx, wire.AtStart)
+	if d.at.SourceOffset >= 0 && !d.at.SourceTopicID.Differs(d.pair.Source.ID) {
+		first = min(first, d.at.SourceOffset)
+	}
+	d.seek(first)
+	return err
+}
+
+// strayRecords returns how many records the target stored after it had lost earlier ones, or 0. Such records follow the
+// checkpoint in the source, but have lower target offsets than the checkpoint allows.
+func (d *decision) strayRecords(found searchResult, recreated bool) int64 {
+	tail := found.tail
+	if !tail.Found || d.at.TargetOffset <= 0 || tail.ProducerID != d.at.ProducerID {
+		return 0
+	}
+	if !d.at.Idempotent() { // without sequence numbers, only the source offsets give an upper bound
+		if recreated || tail.Offset < d.at.TargetOffset {
+			return max(0, int64(found.resume-d.at.SourceOffset))
+		}
+		return 0
+	}
+	after := offsets.Ahead(d.at.Sequence, tail.Sequence) + 1
+	if tail.ProducerEpoch != d.at.ProducerEpoch || after <= 0 || int64(tail.Offset-d.at.TargetOffset)+1 >= after {
+		return 0
+	}
+	return after
 }
 
 // reposition moves d.next to a source offset that has no relation to the stored checkpoint.
@@ -145,6 +199,9 @@ func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error 
 	}
 	switch {
 	case was < 0: // nothing was copied yet, and the start offset was not known
+	case d.repeatsStrays:
+		reports = append(reports, d.event(events.DuplicatesPossible, events.Warning,
+			"records that reached the recreated target topic before the partition halted are stored twice", reason))
 	// The partition is reset to the offset that follows the last copied record, so no record is skipped or repeated.
 	case to.IsTarget():
 	case now > was:

@@ -114,10 +114,6 @@ type Resolver struct {
 type history struct {
 	eventKey   string // identifies the events that were emitted last, so that they are not repeated
 	deadLetter string // identifies the last record that was written to the dead-letter topic
-	// unresolvedLoss identifies a data loss on the target. It is set if the search for the first lost record has
-	// failed, so that this expensive search is not repeated.
-	unresolvedLoss string
-	unresolvedErr  error
 }
 
 // New returns a Resolver. It does no I/O.

@@ -49,8 +49,6 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 		if err := d.moveToTargetEnd(ctx); err != nil {
 			return err
 		}
-	case mirror.Resent:
-		return d.resend(ctx, restart.Reason)
 	case mirror.RecreatedWithoutID:
 		if err := d.restartSource(ctx, "source recreated in "+d.epochKey(), restart.Reason); err != nil {
 			return err

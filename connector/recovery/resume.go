@@ -64,8 +64,8 @@ func (d *decision) resume(ctx context.Context) error {
 // epoch, because the stored sequence number does not correspond to that offset.
 func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
-		return halt.Errorf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s",
-			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID)
+		return halt.Errorf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
+			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID, route.CopyAgainHint(d.source.Topic))
 	}
 	if err := d.moveToTargetEnd(ctx); err != nil {
 		return err
@@ -95,8 +95,8 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	if d.cfg.On.TargetLost == mirror.Halt {
 		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged, "the target topic's ID differs from the ID in the checkpoint",
 			fmt.Errorf("target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
-				"and %s was copied to another topic before; undo the mapping change, or copy the topic again: causeway partitions reset --to earliest",
-				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic))
+				"and %s was copied to another topic before; undo the mapping change, or, %s",
+				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic, route.CopyAgainHint(d.source.Topic)))
 	}
 	if d.Replaced(id) {
 		return staleTopicIDError("target", d.target.Topic, id)
@@ -107,26 +107,10 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	d.next.TargetTopicID = id
 	d.markReplaced(d.at.TargetTopicID)
 	reason := fmt.Sprintf("the target topic was recreated: its topic ID is %s, and the checkpoint has %s", id, d.at.TargetTopicID)
-	if d.cfg.On.TargetLost != mirror.Resend {
-		d.emitWhenStored(d.event(events.TargetChanged, events.Error,
-			"continued in the recreated target topic, which lacks the records that were copied before", reason))
-		d.warnIfUnclean(reason)
-		return nil
-	}
-	if _, err := d.removeMisplaced(ctx); err != nil {
-		return err
-	}
-	if err := d.rewindToLogStart(ctx); err != nil {
-		return err
-	}
-	reports := []events.Event{d.resendEvent(reason)}
-	if d.next.TargetOffset > 0 {
-		reports = append(reports, d.event(events.DuplicatesPossible, events.Warning,
-			"the recreated target topic already had records; records that were in flight may be stored twice", reason).
-			Range(d.next.SourceOffset, d.at.SourceOffset))
-	}
-	d.emitOnce(reason, reports...)
-	return d.flushEvents(ctx)
+	d.emitWhenStored(d.event(events.TargetChanged, events.Error,
+		"continued in the recreated target topic, which lacks the records that were copied before", reason))
+	d.warnIfUnclean(reason)
+	return nil
 }
 
 // sourceRecreated applies the route.on.recreated policy to a source topic whose ID differs from the ID in the

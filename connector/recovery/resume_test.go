@@ -257,3 +257,19 @@ func TestTopicIDThatIsOlderThanTheCheckpointIsRetried(t *testing.T) {
 		})
 	}
 }
+
+// After a filter change, the partition resumes after the records that were already copied with the old filter. If the
+// target has lost acknowledged records, the checkpoint must keep its target offset, or the loss would not be detected.
+func TestChangedFilterHidesNoTargetLoss(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.hideProducers()
+	f.produce(10)
+	for _, row := range []struct{ stored, want route.Offset }{{8, 10}, {12, 12}} {
+		f.at.SourceOffset, f.at.TargetOffset = 10, row.stored
+		d := f.decision(f.at, mirror.EpochBump{})
+		require.NoError(t, d.filterChanged(t.Context()))
+		require.Equal(t, row.want, d.next.TargetOffset)
+		require.Equal(t, route.Offset(10), d.next.SourceOffset)
+	}
+}

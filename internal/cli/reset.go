@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,18 +21,59 @@ import (
 
 func newPartitionsReset(stdout io.Writer) *cobra.Command {
 	var to resetTarget
-	return partitionMutation{
+	var p route.Partition
+	var wholeTopic bool
+	return mutation{
 		use: "reset", short: "Reset a partition to a source offset (can skip records or copy them again)",
-		example: "  causeway partitions reset --topic orders --partition 3 --to 2026-01-02T15:04:05Z",
-		args:    requireFlags(argsFromUsage, "to"),
+		example: "  causeway partitions reset --topic orders --partition 3 --to 2026-01-02T15:04:05Z\n" +
+			"  causeway partitions reset --topic orders --to target",
+		args: func(cmd *cobra.Command, positional []string) error {
+			// Any other position could skip or repeat the records of a whole topic because of one forgotten flag.
+			if to == control.Target {
+				wholeTopic = !cmd.Flags().Changed("partition")
+				return requireFlags(argsFromUsage, "topic")(cmd, positional)
+			}
+			return requireFlags(argsFromUsage, "to", "topic", "partition")(cmd, positional)
+		},
 		flags: func(cmd *cobra.Command) {
+			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
+			cmd.Flags().Var(number{&p.Partition, 0}, "partition", "`NUMBER` of the partition; with --to target, omit it to reset all partitions of the topic")
 			cmd.Flags().Var(&to, "to", "new `POSITION`: earliest, latest, target (after the last record of the target partition), a source offset or a time (RFC 3339)")
 			choices(cmd, "to", "earliest", "latest", "target")
 		},
-		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
-			return reset(ctx, c, p, to)
+		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
+			if wholeTopic {
+				return resetTopic(ctx, c, p.Topic, to)
+			}
+			done, err := reset(ctx, c, p, to)
+			return p.String() + ": " + done, err
 		},
 	}.command(stdout)
+}
+
+// resetTopic resets every partition of a topic. A rejected reset does not stop the others.
+func resetTopic(ctx context.Context, c *client.Client, topic string, to resetTarget) (string, error) {
+	parts, err := partitionsOf(ctx, c, topic, url.Values{})
+	if err != nil {
+		return "", err
+	}
+	if len(parts) == 0 {
+		return "", fmt.Errorf("topic %s: no partitions are listed yet; try again when `causeway partitions list` shows them", topic)
+	}
+	var results []string
+	var errs []error
+	for i := range parts {
+		p := route.Partition{Topic: topic, Partition: parts[i].Partition}
+		if done, err := reset(ctx, c, p, to); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", p, err))
+		} else {
+			results = append(results, p.String()+": "+done)
+		}
+	}
+	if len(errs) > 0 {
+		return "", fmt.Errorf("reset %d of %d partitions: %w", len(results), len(parts), errors.Join(errs...))
+	}
+	return strings.Join(results, "\n"), nil
 }
 
 // reset requests an offset reset and returns a description of the result. If the worker has already applied the reset,

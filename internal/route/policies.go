@@ -12,9 +12,14 @@ func Policies() map[string][]string {
 		"recreated":      {"continue", "halt", "recopy"},
 		"diverged":       {"halt", "continue", "recopy"},
 		"deleted":        {"halt", "stop"},
-		"target_lost":    {"halt", "continue", "resend"},
+		"target_lost":    {"halt", "continue"},
 		"foreign_writer": {"continue", "halt"},
 		"oversized":      {"halt", "skip", "dead-letter", "raise"},
 		"refused":        {"halt", "skip", "dead-letter"},
 	}
+}
+
+// CopyAgainHint is the advice for a target topic that was recreated or has lost records. topic is the source topic.
+func CopyAgainHint(topic string) string {
+	return "to copy the missing records again, run `causeway partitions reset --topic " + topic + " --to target`"
 }

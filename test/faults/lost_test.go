@@ -2,11 +2,14 @@ package faults_test
 
 import (
 	"fmt"
+	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -41,16 +44,6 @@ func ahead(positions route.Offset, records int32) func(*offsets.Checkpoint) {
 	}
 }
 
-// awaitRange waits for an event of the given type that reports exactly the given offset range of a topic.
-func (m *mirrorProcess) awaitRange(t *testing.T, kind, topic string, first, last int64) {
-	t.Helper()
-	require.Eventually(t, func() bool {
-		return slices.ContainsFunc(m.events(t, kind), func(e apiEvent) bool {
-			return e.Topic == topic && e.FirstOffset != nil && e.LastOffset != nil && *e.FirstOffset == first && *e.LastOffset == last
-		})
-	}, catchUpTimeout, 50*time.Millisecond, "no %s event for topic %s and offsets %d to %d", kind, topic, first, last)
-}
-
 // transact writes numbered records in one transaction, which it commits or aborts.
 func transact(t *testing.T, k *kafkatest.Cluster, topic string, numbers []int, commit kgo.TransactionEndTry) {
 	t.Helper()
@@ -62,69 +55,111 @@ func transact(t *testing.T, k *kafkatest.Cluster, topic string, numbers []int, c
 	require.NoError(t, cl.EndTransaction(t.Context(), commit))
 }
 
-// TestLostRecordsAreSentAgainByPolicy tests target_lost: resend. The mirror appends the lost records again exactly
-// once, and does not resend records that the target still has. Lost records that the source has deleted are reported as
-// a gap. If the first lost record cannot be determined, the partition halts.
-func TestLostRecordsAreSentAgainByPolicy(t *testing.T) {
+// haltCommand waits until all partitions of a topic have halted with the same command in their reason, and returns it.
+func (m *mirrorProcess) haltCommand(t *testing.T, topic string, partitions int) *exec.Cmd {
+	t.Helper()
+	command := regexp.MustCompile("`causeway (partitions reset [^`]*)`")
+	var args []string
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		args = nil
+		for _, p := range m.partitions(t, topic) {
+			match := command.FindStringSubmatch(p.Reason)
+			require.True(c, p.State == "halted" && match != nil, "%+v", p)
+			args = append(args, match[1])
+		}
+		require.Len(c, args, partitions)
+	}, catchUpTimeout, 50*time.Millisecond)
+	require.Len(t, slices.Compact(args), 1)
+	return exec.CommandContext(t.Context(), m.program, append(strings.Fields(args[0]), "--api", m.api(t))...)
+}
+
+// runHaltCommand runs the command that haltCommand returns.
+func (m *mirrorProcess) runHaltCommand(t *testing.T, topic string, partitions int) {
+	t.Helper()
+	out, err := m.haltCommand(t, topic, partitions).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
+// With the default policies, a recreated or deleted target topic halts its partitions. The one command in the halt
+// reason copies every partition again exactly once, even if the operator runs it twice.
+func TestOneCommandCopiesARecreatedTargetAgain(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
-	const tail, holed, purged, recreated, unclear = "lost.tail", "lost.holed", "lost.purged", "lost.anew", "lost.unclear"
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), strings.Join([]string{tail, holed, purged, recreated, unclear}, ","), "--rename", "{topic}.copy")...)
+	const recreated, deleted, partitions = "again.recreated", "again.deleted", 3
+	topics := []string{recreated, deleted}
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), strings.Join(topics, ","), "--rename", "{topic}.copy")...)
 	m.program = programWithShortTimers
-	m.args = append(m.args, "--config", m.file(t, "route: {on: {target_lost: resend}}\n"))
-	for _, topic := range []string{tail, purged, recreated, unclear} {
+	for _, topic := range topics {
+		k.CreateTopic(t, topic, partitions, nil)
+		load(t, k, topic, 0, 300)
+	}
+	m.start(t)
+	for _, topic := range topics {
+		m.caughtUp(t, topic)
+	}
+	k.RecreateTopic(t, recreated+".copy", partitions)
+	k.DeleteTopic(t, deleted+".copy")
+	for _, topic := range topics {
+		first, second := m.haltCommand(t, topic, partitions), m.haltCommand(t, topic, partitions)
+		load(t, k, topic, 300, 300)
+		for _, command := range []*exec.Cmd{first, second} {
+			out, err := command.CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			m.caughtUp(t, topic)
+		}
+		load(t, k, topic, 600, 300)
+		m.caughtUp(t, topic)
+		requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", 900)
+	}
+	require.Empty(t, m.events(t, "duplicates_possible"))
+	m.stop(t)
+}
+
+// If the target has lost the end of its log, the command in the halt reason appends the lost records exactly once. The
+// reset is rejected if the source no longer has the target's last record.
+func TestResetCopiesLostRecordsAgain(t *testing.T) {
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	const tail, holed, purged = "lost.tail", "lost.holed", "lost.purged"
+	topics := []string{tail, holed, purged}
+	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), strings.Join(topics, ","), "--rename", "{topic}.copy")...)
+	m.program = programWithShortTimers
+	for _, topic := range []string{tail, purged} {
 		k.CreateTopic(t, topic, 1, nil)
 		load(t, k, topic, 0, 100)
 	}
 	k.CreateTopic(t, holed, 1, nil)
 	transact(t, k, holed, ranges([2]int{0, 50}), kgo.TryCommit)
 	m.start(t)
-	for _, topic := range []string{tail, holed, purged, recreated, unclear} {
+	for _, topic := range topics {
 		m.caughtUp(t, topic)
 	}
 	m.stop(t)
-	for _, topic := range []string{tail, purged, recreated, unclear} {
+	for _, topic := range []string{tail, purged} {
 		load(t, k, topic, 100, 100)
+		m.editCheckpoint(t, topic, ahead(60, 60))
 	}
 	transact(t, k, holed, ranges([2]int{1000, 1010}), kgo.TryAbort)
 	transact(t, k, holed, ranges([2]int{50, 70}), kgo.TryCommit)
-	m.editCheckpoint(t, tail, ahead(60, 60))
 	m.editCheckpoint(t, holed, ahead(11+21, 20)) // each transaction ends with a transaction marker, which takes one offset
-	m.editCheckpoint(t, purged, ahead(60, 60))
-	m.editCheckpoint(t, unclear, ahead(60, 70)) // simulates the removal of ten already mirrored records from the source
-	k.RecreateTopic(t, recreated+".copy", 1)
 	var before kadm.Offsets
 	before.AddOffset(purged, 0, 120, -1)
 	_, err := kadm.NewClient(k.Client(t)).DeleteRecords(t.Context(), before)
 	require.NoError(t, err)
 
 	m.start(t)
-	m.awaitRange(t, "target_changed", recreated, 0, 99)
-	// Kill the mirror after it has decided to resend the lost records. It may or may not have stored the new checkpoint
-	// yet.
-	m.kill(t)
-	m.start(t)
-	for topic, want := range map[string][2]int64{tail: {100, 159}, holed: {62, 82}, purged: {100, 159}} {
-		m.awaitRange(t, "target_changed", topic, want[0], want[1])
-	}
-	m.awaitRange(t, "source_truncated", purged, 100, 119)
-	for _, topic := range []string{tail, holed, purged, recreated} {
+	m.runHaltCommand(t, tail, 1)
+	m.runHaltCommand(t, holed, 1)
+	out, err := m.haltCommand(t, purged, 1).CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "--to OFFSET")
+	m.reset(t, purged, "earliest")
+	load(t, k, tail, 200, 10)
+	for _, topic := range topics {
 		m.caughtUp(t, topic)
 	}
-	m.awaitEvent(t, "partition_halted", unclear, startTimeout)
-	require.Eventually(t, func() bool {
-		p := m.partitions(t, unclear)
-		return len(p) == 1 && p[0].State == "halted"
-	}, 20*time.Second, 50*time.Millisecond)
-	require.EqualValues(t, 100, recordsOf(t, k, unclear+".copy"))
-	m.reset(t, unclear, "100")
-	m.caughtUp(t, unclear)
-	load(t, k, tail, 200, 10)
-	m.caughtUp(t, tail)
 	m.stop(t)
 	require.Equal(t, ranges([2]int{0, 210}), numbers(t, k, tail+".copy", 210))
 	require.Equal(t, ranges([2]int{0, 70}), numbers(t, k, holed+".copy", 70))
 	require.Equal(t, ranges([2]int{0, 100}, [2]int{120, 200}), numbers(t, k, purged+".copy", 180))
-	require.Equal(t, ranges([2]int{0, 200}), numbers(t, k, recreated+".copy", 200))
-	require.Equal(t, ranges([2]int{0, 200}), numbers(t, k, unclear+".copy", 200))
 }

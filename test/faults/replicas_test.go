@@ -81,8 +81,8 @@ func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
 	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
 }
 
-// uncleanElection elects a leader that lacks acknowledged records, while two mirrors run. The mirror with the halt
-// policy must halt and report it. The mirror with the resend policy must resend the lost records. The cluster must use
+// uncleanElection elects a leader that lacks acknowledged records, while two mirrors run. Both mirrors must halt and
+// report it. One is then reset with the command in its halt reason, and must copy the lost records. The cluster must use
 // ZooKeeper, because a KRaft quorum would not survive the loss of two of the three nodes.
 func uncleanElection(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
@@ -90,17 +90,17 @@ func uncleanElection(t *testing.T, dst *kafkatest.Cluster) {
 	const topic = "unclean"
 	src.CreateTopic(t, topic, 1, nil)
 	mirrors := map[string]*mirrorProcess{}
-	for _, policy := range []string{"halt", "resend"} {
-		dst.CreateTopic(t, topic+"."+policy, 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})
-		m := newMirrorProcess(t, policy, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+policy)...)
+	for _, name := range []string{"halt", "reset"} {
+		dst.CreateTopic(t, topic+"."+name, 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})
+		m := newMirrorProcess(t, name, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+name)...)
 		m.program = programWithShortTimers
-		m.start(t, "--config", m.file(t, "route: {id: "+policy+", on: {target_lost: "+policy+"}}\n"))
-		mirrors[policy] = m
+		m.start(t, "--config", m.file(t, "route: {id: "+name+"}\n"))
+		mirrors[name] = m
 	}
 	load(t, src, topic, 0, 100)
-	for policy, m := range mirrors {
+	for name, m := range mirrors {
 		m.caughtUp(t, topic)
-		dst.AwaitInSync(t, topic+"."+policy)
+		dst.AwaitInSync(t, topic+"."+name)
 	}
 	require.NoError(t, dst.Broker(1).Kill())
 	require.NoError(t, dst.Broker(2).Kill())
@@ -112,9 +112,9 @@ func uncleanElection(t *testing.T, dst *kafkatest.Cluster) {
 	require.NoError(t, dst.Broker(1).Start(t.Context()))
 	load(t, src, topic, 160, 40)
 
-	mirrors["resend"].awaitRange(t, "target_changed", topic, 100, 159)
-	mirrors["resend"].caughtUp(t, topic)
-	require.Equal(t, ranges([2]int{0, 200}), numbers(t, dst, topic+".resend", 200))
+	mirrors["reset"].runHaltCommand(t, topic, 1)
+	mirrors["reset"].caughtUp(t, topic)
+	require.Equal(t, ranges([2]int{0, 200}), numbers(t, dst, topic+".reset", 200))
 	mirrors["halt"].awaitEvent(t, "target_changed", topic, catchUpTimeout)
 	mirrors["halt"].awaitEvent(t, "partition_halted", topic, catchUpTimeout)
 	require.Equal(t, ranges([2]int{0, 100}), numbers(t, dst, topic+".halt", 100))

@@ -40,7 +40,7 @@ func TestAtLeastOnceDeliveryAppliesTheErrorPolicies(t *testing.T) {
 	t.Parallel()
 	onVersions(t, []string{kafkatest.Kafka2}, func(r *rig) {
 		t := r.t
-		r.cfg.AtLeastOnce, r.cfg.On.Oversized, r.cfg.On.TargetLost = true, mirror.DeadLetter, mirror.Resend
+		r.cfg.AtLeastOnce, r.cfg.On.Oversized = true, mirror.DeadLetter
 		r.deadline = 2 * time.Minute
 		r.produce(0, 10)
 		r.start()
@@ -51,6 +51,7 @@ func TestAtLeastOnceDeliveryAppliesTheErrorPolicies(t *testing.T) {
 		r.kafka.CreateTopic(t, r.target, 1, map[string]string{"max.message.bytes": "1000"})
 		r.start()
 		r.awaitEvent(events.TargetChanged)
+		r.copyAgain()
 		r.awaitTarget(values(0, 10))
 
 		oversized := strings.Repeat("x", 2000)

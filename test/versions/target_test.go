@@ -1,39 +1,48 @@
 package versions_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func withAndWithoutTopicIDs() []string { return append(withoutTopicIDs(), kafkatest.Kafka3) }
 
+// copyAgain waits for a halt that names the reset to the target's last record, and applies that reset.
+func (r *rig) copyAgain() {
+	r.t.Helper()
+	r.poll(pollTick, func() (bool, any) {
+		s := r.status()
+		return s.State == string(mirror.Halted) && strings.Contains(s.Reason, route.CopyAgainHint(r.source)), s
+	})
+	to, err := control.ParseOffsetSpec(control.Target)
+	require.NoError(r.t, err)
+	require.NoError(r.t, r.connector.Reset(r.t.Context(), r.partition(), connector.Reset{To: to}))
+}
+
 func TestRecreatedTargetIsNoticedWithoutTraffic(t *testing.T) {
 	t.Parallel()
-	for _, policy := range []mirror.Policy{mirror.Halt, mirror.Resend} {
-		t.Run(string(policy), func(t *testing.T) {
-			t.Parallel()
-			onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
-				r.cfg.On.TargetLost, r.cfg.CreateTopics = policy, false
-				r.produce(0, 20)
-				r.start()
-				r.awaitCopied(20)
-				r.recreate(r.target)
-				r.awaitEvent(events.TargetChanged)
-				if policy == mirror.Resend {
-					r.awaitTarget(values(0, 20))
-					return
-				}
-				r.awaitState(mirror.Halted)
-				require.Empty(r.t, r.read(r.target))
-			})
-		})
-	}
+	onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
+		r.cfg.CreateTopics = false
+		r.produce(0, 20)
+		r.start()
+		r.awaitCopied(20)
+		r.recreate(r.target)
+		r.awaitEvent(events.TargetChanged)
+		r.awaitState(mirror.Halted)
+		require.Empty(r.t, r.read(r.target))
+		r.copyAgain()
+		r.awaitTarget(values(0, 20))
+	})
 }
 
 func TestDeletedTargetDoesNotLookHealthy(t *testing.T) {
@@ -49,29 +58,39 @@ func TestDeletedTargetDoesNotLookHealthy(t *testing.T) {
 	})
 }
 
-// The periodic check of the target topic is disabled, so the mirror can notice the recreated topic only when it has new
-// records to send.
-func TestResendDoesNotDuplicateTheFirstBatchAfterRecreation(t *testing.T) {
+// The periodic check of the target topic is disabled, so a batch reaches the recreated topic before the partition halts.
+// The reset must not resume after that batch, because all earlier records would be missing.
+func TestResetDoesNotResumeAfterABatchInARecreatedTarget(t *testing.T) {
 	t.Parallel()
-	for name, recheckAfter := range map[string]time.Duration{"checked-before-sending": time.Millisecond, "sent-unchecked": time.Hour} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
-				r.cfg.On.TargetLost, r.cfg.LoopInterval = mirror.Resend, time.Hour
-				r.cfg.TargetRecheckAfter = recheckAfter
-				r.produce(0, 100)
-				r.start()
-				r.awaitCopied(100)
-				r.recreate(r.target)
-				r.produce(100, 10)
-				r.awaitTarget(values(0, 110))
-				r.awaitCopied(110)
-				if recheckAfter < time.Hour {
-					require.EqualValues(r.t, 110, r.status().TargetEnd, "a batch was written before the resend")
-				}
-			})
-		})
-	}
+	onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
+		r.cfg.LoopInterval = time.Hour
+		r.produce(0, 100)
+		r.start()
+		r.awaitCopied(100)
+		r.recreate(r.target)
+		r.produce(100, 10)
+		r.awaitState(mirror.Halted)
+		strays := r.read(r.target) // empty if the broker rejects an unknown producer ID (before KIP-360)
+		r.copyAgain()
+		r.awaitTarget(append(strays, values(0, 110)...))
+		require.Equal(r.t, len(strays) > 0, r.count(events.DuplicatesPossible) > 0)
+	})
+}
+
+// With target_lost: continue, an idle partition checks the target before it sends. The first batch would otherwise be
+// stored once in the old producer epoch and once in the new one.
+func TestContinueDoesNotDuplicateTheFirstBatchAfterRecreation(t *testing.T) {
+	t.Parallel()
+	onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
+		r.cfg.On.TargetLost, r.cfg.LoopInterval, r.cfg.TargetRecheckAfter = mirror.Continue, time.Hour, time.Millisecond
+		r.produce(0, 100)
+		r.start()
+		r.awaitCopied(100)
+		r.recreate(r.target)
+		r.produce(100, 10)
+		r.awaitCopied(110)
+		r.awaitTarget(values(100, 10))
+	})
 }
 
 func TestForgottenProducerIDDoesNotStallThePartition(t *testing.T) {

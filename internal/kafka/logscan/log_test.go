@@ -94,7 +94,7 @@ func TestRecordsAreCountedBack(t *testing.T) {
 		"middle of a batch":                 {nil, 57, 30, Back{First: 27, Before: digestOf(26)}},
 		"start of a batch":                  {nil, 100, 70, Back{First: 30, Before: digestOf(29)}},
 		"all":                               {nil, 100, 100, Back{First: 0}},
-		"more than the log contains":        {nil, 100, 103, Back{First: 0, Missing: 3}},
+		"more than the log contains":        {nil, 100, 103, Back{First: 0}},
 		"some are dropped":                  {odd, 60, 10, Back{First: 41, Before: digestOf(39)}},
 		"the last record is dropped":        {odd, 59, 1, Back{First: 57, Before: digestOf(55)}},
 		"no forwarded record precedes them": {odd, 60, 30, Back{First: 0}},
@@ -116,11 +116,6 @@ func TestRecordsAreCountedBack(t *testing.T) {
 	at, _, err = s.First(t.Context(), 100, 200)
 	require.NoError(t, err)
 	require.Equal(t, route.NoOffset, at)
-	for number, want := range map[int]bool{33: true, 34: false, 77: false} {
-		has, err := s.Has(t.Context(), digestOf(number), 0, 50)
-		require.NoError(t, err)
-		require.Equal(t, want, has, number)
-	}
 }
 
 // Records are found by producer ID, epoch and sequence, even between the records of other producers.
@@ -130,17 +125,18 @@ func TestRecordsOfAProducerAreFound(t *testing.T) {
 	ours, other := b.writer(), b.writer()
 	id, epoch, err := ours.ProducerID(t.Context())
 	require.NoError(t, err)
-	last, err := b.open().LastOf(t.Context(), id)
+	isOurs := func(producerID int64) bool { return producerID == id }
+	last, err := b.open().Tail(t.Context(), isOurs, Unlimited)
 	require.NoError(t, err)
-	require.False(t, last.Known)
+	require.False(t, last.Found)
 	b.write(ours, 0, 10)
 	b.write(other, 100, 120)
 	b.write(ours, 10, 20) // at offset 30
 	b.write(other, 120, 220)
 	l := b.open()
-	last, err = l.LastOf(t.Context(), id)
+	last, err = l.Tail(t.Context(), isOurs, Unlimited)
 	require.NoError(t, err)
-	require.Equal(t, Last{Known: true, Epoch: epoch, Sequence: 19, Digest: digestOf(19)}, last)
+	require.Equal(t, []any{epoch, int32(19), route.Offset(39)}, []any{last.ProducerEpoch, last.Sequence, last.Offset})
 
 	for sequence, want := range map[int32]route.Offset{0: 0, 9: 9, 10: 30, 15: 35, 19: 39, 20: route.NoOffset} {
 		at, digest, err := l.Find(t.Context(), Sent{id, epoch, sequence}, l.End)

@@ -93,13 +93,12 @@ func (s *Source) First(ctx context.Context, from, to route.Offset) (at route.Off
 
 // Back is the result of [Source.Back].
 type Back struct {
-	First   route.Offset // offset of the first of the n records; equals the end argument if n is 0
-	Before  uint64       // digest of the forwarded record before First; 0 if there is none
-	Missing int64        // how many of the n records are no longer in the log; if positive, First is the log start offset
+	First  route.Offset // offset of the first of the n records; equals the end argument if n is 0
+	Before uint64       // digest of the forwarded record before First; 0 if there is none
 }
 
 // Back finds the last n mirrored records before the given end offset. It returns the offset of the first of these
-// records.
+// records, or the log start offset if the log has no other record before them.
 func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, error) {
 	if s.End < end {
 		return Back{}, fmt.Errorf("%s ends at offset %d, before the expected offset %d", s.partition, s.End, end) //nolint:err113 // never matched
@@ -107,7 +106,7 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 	have, from := int64(0), end
 	for have <= n {
 		if from <= s.Start {
-			return Back{First: s.Start, Missing: n - have}, nil
+			return Back{First: s.Start}, nil
 		}
 		to := from
 		from = max(s.Start, end-max(route.Offset(n+1), 2*(end-to)))
@@ -132,13 +131,4 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 		return false, err
 	})
 	return b, err
-}
-
-// Has reports whether a forwarded record in [from, to) has the given digest.
-func (s *Source) Has(ctx context.Context, digest uint64, from, to route.Offset) (has bool, err error) {
-	err = s.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
-		err := s.decode(b, func(r *batch.Record) { has = has || r.Digest() == digest && r.Offset >= from && r.Offset < to })
-		return !has, err
-	})
-	return has, err
 }

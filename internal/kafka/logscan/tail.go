@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Unlimited is the byte limit to pass if a search may read the whole log.
@@ -23,6 +24,8 @@ type Tail struct {
 	// ProducerID and ProducerEpoch are those of the record's batch; -1 if it has none.
 	ProducerID    int64
 	ProducerEpoch int16
+	// Sequence is the record's sequence number. It is valid only if the record has a producer ID.
+	Sequence int32
 	// Offset is the record's offset on the target.
 	Offset route.Offset
 	// Timestamp is the record's timestamp in ms, or -1 if it has none or the target broker has replaced it.
@@ -71,6 +74,7 @@ func (t *Tail) add(b batch.Batch, r *batch.Record) {
 		t.timestampsVary = t.timestampsVary || timestamp != t.Timestamp
 	}
 	t.Found, t.ProducerID, t.ProducerEpoch = true, b.ProducerID(), b.ProducerEpoch()
+	t.Sequence = offsets.Plus(b.BaseSequence(), int32(r.Offset-b.BaseOffset()))
 	t.Offset, t.Timestamp, t.digest = r.Offset, timestamp, r.Digest()
 }
 

@@ -8,14 +8,6 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Last describes a producer's last record in a target log.
-type Last struct {
-	Known    bool // false if the log has no record from the producer
-	Epoch    int16
-	Sequence int32
-	Digest   uint64 // 0 if compaction has removed the record
-}
-
 // producedBy reports whether a batch was written with the given producer ID.
 func producedBy(id int64, b batch.Batch) bool {
 	return b.Magic() >= 2 && b.ProducerID() == id && b.BaseSequence() >= 0
@@ -32,23 +24,6 @@ func (l Log) scanBackward(ctx context.Context, end route.Offset, visit func(batc
 		to = from
 	}
 	return nil
-}
-
-// LastOf returns the last record with the given producer ID.
-func (l Log) LastOf(ctx context.Context, id int64) (last Last, err error) {
-	err = l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
-		if !producedBy(id, b) {
-			return true, nil
-		}
-		last = Last{Known: true, Epoch: b.ProducerEpoch(), Sequence: offsets.Plus(b.BaseSequence(), b.LastOffsetDelta())}
-		return true, batch.Each(b, func(r *batch.Record) error {
-			if r.Offset == b.LastOffset() {
-				last.Digest = r.Digest()
-			}
-			return nil
-		})
-	}, func() bool { return last.Known })
-	return last, err
 }
 
 // Sent identifies a record by its producer ID, producer epoch and sequence.
