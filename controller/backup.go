@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,7 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/replace"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -237,9 +235,6 @@ type backups struct {
 
 func newBackups(t *Term) *backups { return &backups{term: t} }
 
-// gitTimeout is the timeout of one git command.
-const gitTimeout = time.Minute
-
 // run writes a backup if the state has changed since the last run. It skips a cluster without topics, so that an
 // emptied cluster does not overwrite a good backup.
 func (b *backups) run(ctx context.Context) error {
@@ -257,19 +252,13 @@ func (b *backups) run(ctx context.Context) error {
 		return err
 	}
 	saved.Time = at
-	cfg := b.term.cfg.Backup
-	if err = prepareDir(ctx, cfg); err != nil {
-		return err
+	dir := b.term.cfg.Backup.Dir
+	if err = os.MkdirAll(dir, 0o750); err != nil {
+		return fmt.Errorf("create the backup directory: %w", err)
 	}
-	files := b.term.backupFiles(saved)
-	for name, body := range files {
-		if err = writeJSON(filepath.Join(cfg.Dir, name), body); err != nil {
+	for name, body := range b.term.backupFiles(saved) {
+		if err = writeJSON(filepath.Join(dir, name), body); err != nil {
 			return fmt.Errorf("write a backup: %w", err)
-		}
-	}
-	if cfg.Git != "" {
-		if err = push(ctx, cfg.Dir, sortedKeys(files)); err != nil {
-			return fmt.Errorf("push a backup: %w", err)
 		}
 	}
 	b.last = content
@@ -310,59 +299,4 @@ func writeJSON(path string, body any) error {
 		return err
 	}
 	return replace.File(path, append(text, '\n'))
-}
-
-// prepareDir creates the backup directory. If a git repository is configured, it clones the repository.
-func prepareDir(ctx context.Context, cfg Backup) error {
-	if cfg.Git != "" {
-		if _, err := os.Stat(filepath.Join(cfg.Dir, ".git")); errors.Is(err, os.ErrNotExist) {
-			_, err = git(ctx, "", "clone", "--", cfg.Git, cfg.Dir)
-			return err
-		}
-	}
-	if err := os.MkdirAll(cfg.Dir, 0o750); err != nil {
-		return fmt.Errorf("create the backup directory: %w", err)
-	}
-	return nil
-}
-
-// push commits the given files and pushes the commit. It commits on top of the latest remote branch, because other
-// processes may have pushed too. All other files in the repository are unchanged.
-func push(ctx context.Context, dir string, files []string) error {
-	branch, err := git(ctx, dir, "symbolic-ref", "--short", "HEAD")
-	if err != nil {
-		return err
-	}
-	if _, err = git(ctx, dir, "fetch", "origin"); err != nil {
-		return err
-	}
-	theirs := "refs/remotes/origin/" + branch
-	if _, err = git(ctx, dir, "rev-parse", "--quiet", "--verify", theirs); err == nil { // the remote branch does not exist before the first push
-		if _, err = git(ctx, dir, "reset", "--mixed", "--quiet", theirs); err != nil {
-			return err
-		}
-	}
-	for _, args := range [][]string{
-		append([]string{"add", "--"}, files...),
-		{"-c", "user.name=causeway", "-c", "user.email=causeway@localhost", "commit", "--allow-empty", "--message", "assignment"},
-		{"push", "origin", "HEAD"},
-	} {
-		if _, err = git(ctx, dir, args...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// git runs a git command in dir, or in the working directory if dir is empty, and returns its output.
-func git(ctx context.Context, dir string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "git", args...) //nolint:gosec // the arguments are constants or come from the configuration
-	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("git %s: %w: %s", args[0], err, redact.Text(string(bytes.TrimSpace(out))))
-	}
-	return string(bytes.TrimSpace(out)), nil
 }

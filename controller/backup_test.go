@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,30 +57,6 @@ func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
 	require.NoError(t, term.Add(t.Context(), "payments", 1))
 	require.NoError(t, b.run(t.Context()))
 	require.FileExists(t, path)
-}
-
-// Regression test: a re-elected controller must be able to push backups after another controller has pushed.
-func TestBackupsContinueAfterTwoLeaderChanges(t *testing.T) {
-	remote := filepath.Join(t.TempDir(), "remote.git")
-	git := func(args ...string) string {
-		out, err := exec.Command("git", append([]string{"--git-dir", remote}, args...)...).CombinedOutput()
-		require.NoError(t, err, string(out))
-		return strings.TrimSpace(string(out))
-	}
-	git("init", "--bare", remote)
-	one := termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "m"})
-	two := termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "m"})
-	other := termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: remote, Name: "other"})
-	require.NoError(t, newBackups(one).run(t.Context()))
-	require.NoError(t, two.Add(t.Context(), "payments", 1))
-	require.NoError(t, newBackups(two).run(t.Context()), "the second controller leads")
-	require.NoError(t, newBackups(other).run(t.Context()), "another route's backup is in the same repository")
-	require.NoError(t, one.Add(t.Context(), "audit", 1))
-	require.NoError(t, newBackups(one).run(t.Context()), "the first controller is the leader again")
-	branch := git("for-each-ref", "--format=%(refname)")
-	require.Equal(t, "4", git("rev-list", "--count", branch))
-	require.Contains(t, git("show", branch+":causeway-backup-m.json"), "audit")
-	require.Contains(t, git("show", branch+":causeway-backup-other.json"), "orders")
 }
 
 // Regression test: a restore must apply pauses, rate limits and blacklist entries before the topic's partitions can
@@ -185,38 +159,4 @@ func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 	}
 	require.Empty(t, term.State().Topics)
 	require.Empty(t, term.State().Excluded)
-}
-
-func TestABackupIsPushedIntoARepository(t *testing.T) {
-	remote, clone := filepath.Join(t.TempDir(), "remote.git"), filepath.Join(t.TempDir(), "clone")
-	run := func(args ...string) string {
-		out, err := exec.Command("git", args...).CombinedOutput()
-		require.NoError(t, err, string(out))
-		return strings.TrimSpace(string(out))
-	}
-	run("init", "--bare", remote)
-	term := termWithTopic(t, Backup{Dir: clone, Git: remote, Name: "m"})
-	b := newBackups(term)
-	require.NoError(t, b.run(t.Context()))
-	require.NoError(t, term.Add(t.Context(), "payments", 1))
-	require.NoError(t, b.run(t.Context()))
-	branch := run("--git-dir", remote, "for-each-ref", "--format=%(refname)")
-	require.Equal(t, "2", run("--git-dir", remote, "rev-list", "--count", branch))
-	require.Contains(t, run("--git-dir", remote, "show", branch+":causeway-backup-m.json"), "payments")
-
-	gone := newBackups(termWithTopic(t, Backup{Dir: filepath.Join(t.TempDir(), "clone"), Git: filepath.Join(t.TempDir(), "nothing")}))
-	require.ErrorContains(t, gone.run(t.Context()), "git clone")
-}
-
-// Regression test: backups must be written to git even if the backup directory is a relative path, or if its parent
-// directory does not exist.
-func TestBackupRepositoryIsClonedIntoARelativeDirectory(t *testing.T) {
-	remote := filepath.Join(t.TempDir(), "remote.git")
-	out, err := exec.Command("git", "init", "--bare", remote).CombinedOutput()
-	require.NoError(t, err, string(out))
-	t.Chdir(t.TempDir())
-	dir := filepath.Join("state", "backups")
-	require.NoError(t, newBackups(termWithTopic(t, Backup{Dir: dir, Git: remote, Name: "m"})).run(t.Context()))
-	require.FileExists(t, filepath.Join(dir, "causeway-backup-m.json"))
-	require.DirExists(t, filepath.Join(dir, ".git"))
 }

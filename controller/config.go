@@ -16,8 +16,6 @@ type Config struct {
 	Lag       Lag
 	Stuck     Stuck
 	Backup    Backup
-	// Replicas returns how many workers mirror each partition of a topic at the same time: 1 or 2. Nil means 1.
-	Replicas func(topic string) int
 	// SingleProcess is true if the route's only worker runs in this process and shares the controller's event log. The
 	// controller then emits no events about workers joining or leaving. It also omits the events that the worker emits
 	// itself.
@@ -94,7 +92,6 @@ type Stuck struct {
 type Backup struct {
 	Dir  string // empty disables backups
 	Name string // part of the file names
-	Git  string // optional repository that is cloned into Dir; backups are pushed to it
 	// Interval is the minimum time between two backups. A backup is written only if the state has changed.
 	Interval time.Duration
 }
@@ -155,9 +152,6 @@ func (c Config) Validate() error {
 	}
 	if c.Lag.MinRecords < 0 {
 		bad("lag.min_records", c.Lag.MinRecords, "must not be negative")
-	}
-	if c.Backup.Git != "" && c.Backup.Dir == "" {
-		bad("backup.dir", "", "is required when backup.git is set; the repository is cloned into this directory")
 	}
 	return errors.Join(errs...)
 }

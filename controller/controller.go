@@ -141,9 +141,6 @@ type Term struct {
 
 func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	now := time.Now()
-	if c.cfg.Replicas != nil {
-		cluster = &standbyCluster{Cluster: cluster, replicas: c.cfg.Replicas}
-	}
 	t := &Term{
 		cfg: c.cfg, deps: c.deps, metrics: c.metrics, cluster: cluster, start: now,
 		writeToken: make(chan struct{}, 1), kick: make(chan struct{}, 1),

@@ -773,13 +773,30 @@ func TestABackupRestoresTheAssignmentInAnEmptyCluster(t *testing.T) {
 	})
 }
 
+// Another Helix tool can list two workers for one partition. The controller counts the partition once, and leaves a
+// single worker in the entry when the partition moves.
+func TestPartitionWithTwoWorkersHasOneOwner(t *testing.T) {
+	r := newRig(t, DefaultConfig(), "w1", "w2", "w3")
+	term := newTerm(r.Controller, r.cluster)
+	both := coordination.Assignment{0: {"w1": coordination.Online, "w2": coordination.Online}}
+	require.NoError(t, r.cluster.Create(t.Context(), coordination.Topic{Name: "orders", Partitions: 1, Assigned: both}))
+	require.Equal(t, "w1", term.State().Topics["orders"].Owner(0))
+
+	r.cluster.live("w1", false)
+	moved, err := term.Rebalance(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, 1, moved)
+	require.Len(t, term.State().Topics["orders"].Assigned[0], 1)
+	require.NotEqual(t, "w1", term.State().Topics["orders"].Owner(0))
+}
+
 func TestConfigReportsAllErrors(t *testing.T) {
 	require.NoError(t, DefaultConfig().Validate())
 	cfg := DefaultConfig()
-	cfg.ValidateInterval, cfg.Rebalance.Threshold, cfg.Rebalance.Delay, cfg.Backup.Git, cfg.Lag.MinRecords = 0, 0.5, -1, "x", -1
+	cfg.ValidateInterval, cfg.Rebalance.Threshold, cfg.Rebalance.Delay, cfg.Lag.MinRecords = 0, 0.5, -1, -1
 	cfg.Stuck.MaxMoves = -1
 	err := cfg.Validate()
-	for _, key := range []string{"validate_interval", "rebalance.threshold", "rebalance.delay", "backup.dir", "lag.min_records", "stuck.max_moves"} {
+	for _, key := range []string{"validate_interval", "rebalance.threshold", "rebalance.delay", "lag.min_records", "stuck.max_moves"} {
 		require.ErrorContains(t, err, key+": ")
 	}
 }

@@ -114,12 +114,6 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 			return nil
 		}
 		spilled := t.spilled(s)
-		var standbys map[string]coordination.Topic // topics whose hot standby workers change
-		if t.cfg.Replicas != nil {
-			s, standbys = promoteStandbys(s, t.cfg.Replicas, func(worker string) bool {
-				return len(spilled[worker]) > 0 || !immediate && t.schedule.delayed(worker, time.Now())
-			})
-		}
 		workers, options := t.workers(s, immediate)
 		parts := t.weightedPartitions(s)
 		if !immediate {
@@ -134,7 +128,7 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 			return assign.Decide(workers, parts, options)
 		})
 		if len(plan.Moves) == 0 {
-			return t.writeStandbys(ctx, standbys)
+			return nil
 		}
 		t.deps.Events.Emit(events.Event{
 			Type: events.RebalanceStarted, Severity: events.Info, Message: "reassigning " + formatPartitionCount(len(plan.Moves)),
@@ -145,10 +139,7 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 		}
 		moved = len(plan.Moves)
 		t.recordMoves(plan.Moves)
-		for _, m := range plan.Moves { // these topics were just written, including their standbys
-			delete(standbys, m.Partition.Topic)
-		}
-		return t.writeStandbys(ctx, standbys)
+		return nil
 	})
 	if err != nil {
 		return 0, fmt.Errorf("rebalance: %w", err)
@@ -165,16 +156,6 @@ func formatPartitionCount(n int) string {
 		return "1 partition"
 	}
 	return strconv.Itoa(n) + " partitions"
-}
-
-// writeStandbys writes the assignments of the topics whose hot standby workers must change. standbyCluster chooses the
-// new standbys during the write.
-func (t *Term) writeStandbys(ctx context.Context, topics map[string]coordination.Topic) error {
-	if len(topics) == 0 {
-		return nil
-	}
-	t.deps.Log.Info("updating hot standbys", "topics", len(topics))
-	return t.cluster.Write(ctx, slices.Collect(maps.Values(topics)))
 }
 
 // maxSummaryGroups limits how many groups of partition moves a summary lists.

@@ -39,25 +39,3 @@ func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 		require.Equal(t, map[string]int{"w2": 8}, r.cluster.owners(), "partitions do not wait for the spilled records of a dead worker")
 	})
 }
-
-// Regression test: a hot standby must not replace a draining owner that still has spilled records on its disk. If both
-// workers have spilled records, the choice of owner must be deterministic.
-func TestOwnerWithRecordsOnDiskIsNotReplacedByItsStandby(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cfg := DefaultConfig()
-		cfg.Replicas = twoOf
-		r := newRig(t, cfg, "w1", "w2", "w3")
-		only := []route.Partition{part("orders", 0)}
-		liveness := &fakeLiveness{spilled: map[string][]route.Partition{"w1": only, "w2": only, "w3": only}}
-		r.Controller.deps.Liveness = liveness
-		term := r.lead(t)
-		require.NoError(t, term.Add(t.Context(), "orders", 1))
-		owner := r.cluster.State().Topics["orders"].Owner(0)
-		require.NoError(t, term.Drain(t.Context(), owner, true))
-		pass(time.Hour)
-		require.Equal(t, owner, r.cluster.State().Topics["orders"].Owner(0))
-		liveness.spill(owner)
-		pass(5 * time.Minute)
-		require.NotEqual(t, owner, r.cluster.State().Topics["orders"].Owner(0))
-	})
-}

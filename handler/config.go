@@ -43,8 +43,6 @@ type Config struct {
 type TopicConfig struct {
 	Filter    *FilterConfig    `yaml:"filter"`
 	Transform *TransformConfig `yaml:"transform"`
-	// Replicas is how many workers of a cluster mirror each partition at once: 1 (also when 0), or 2 for a hot standby.
-	Replicas int `yaml:"replicas" json:"-"` // not part of the fingerprint
 	// Limits are the rate limits of the topic on each worker. A limit that an operator sets at runtime takes
 	// precedence.
 	Limits Limits `yaml:"limits" json:"-"` // not part of the fingerprint
@@ -57,8 +55,6 @@ type Limits struct {
 	// BytesPerSecond is the maximum number of compressed bytes fetched per second; 0 = no limit.
 	BytesPerSecond conf.Bytes `yaml:"bytes_per_second"`
 }
-
-const maxReplicas = 2
 
 // FilterConfig keeps the records that match all of its conditions and drops the others.
 type FilterConfig struct {
@@ -138,9 +134,6 @@ func (c Config) Validate() error {
 	for _, topic := range slices.Sorted(maps.Keys(c.Overrides)) {
 		if reason := invalidNameReason(topic); reason != "" {
 			errs = append(errs, &ConfigError{Key: "overrides", Value: topic, Reason: "must be the exact name of one topic: the name " + reason})
-		}
-		if n := c.Overrides[topic].Replicas; n < 0 || n > maxReplicas {
-			errs = append(errs, &ConfigError{Key: "overrides." + topic + ".replicas", Value: strconv.Itoa(n), Reason: "must be 1, or 2 for a hot standby"})
 		}
 		if rate := c.Overrides[topic].Limits.RecordsPerSecond; rate < 0 || math.IsNaN(rate) || math.IsInf(rate, 1) {
 			errs = append(errs, &ConfigError{

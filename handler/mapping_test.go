@@ -96,8 +96,6 @@ func TestConfigErrors(t *testing.T) {
 		{"empty pattern", filtered(FilterConfig{Key: &KeyMatch{}}), `overrides.orders.filter.key.matches: is empty`},
 		{"header without name", filtered(FilterConfig{Header: &HeaderMatch{Matches: "x"}}), `overrides.orders.filter.header.name: is empty`},
 		{"tombstones", filtered(FilterConfig{Key: &KeyMatch{Matches: "x"}, Tombstones: "hide"}), `overrides.orders.filter.tombstones "hide": must be keep or drop`},
-		{"three replicas", over(TopicConfig{Replicas: 3}), `overrides.orders.replicas "3": must be 1, or 2 for a hot standby`},
-		{"negative replicas", over(TopicConfig{Replicas: -1}), `overrides.orders.replicas "-1"`},
 		{"negative limit", over(TopicConfig{Limits: Limits{RecordsPerSecond: -1}}), `overrides.orders.limits.records_per_second "-1"`},
 		{"empty filter", filtered(FilterConfig{}), `overrides.orders.filter: must set "header" or "key", or set "tombstones" to drop`},
 		{"no headers", over(TopicConfig{Transform: &TransformConfig{}}), `overrides.orders.transform.add_headers: is empty`},

@@ -116,8 +116,6 @@ func TestFingerprint(t *testing.T) {
 	same := base()
 	same.Filter.Tombstones = KeepTombstones
 	require.Equal(t, golden, topicOf(t, same).Fingerprint, "an explicit default must not change the fingerprint")
-	same.Replicas = 2
-	require.Equal(t, golden, topicOf(t, same).Fingerprint, "replicas must not change the fingerprint")
 	same.Limits = Limits{RecordsPerSecond: 5, BytesPerSecond: 1000}
 	require.Equal(t, golden, topicOf(t, same).Fingerprint, "limits must not change the fingerprint")
 

@@ -69,14 +69,12 @@ func (p *running) awaitReady(t *testing.T) {
 func TestRunRejectsUnsupportedSettings(t *testing.T) {
 	t.Parallel()
 	for key, file := range map[string]string{
-		"controller.rebalance.handover":          "controller: {rebalance: {handover: overlap}}",
-		"route.topics.overrides.orders.replicas": "route: {topics: {overrides: {orders: {replicas: 2}}}}",
-		"coordination.backend":                   "coordination: {backend: zookeeper}",
-		"coordination.zookeeper":                 "coordination: {zookeeper: zk}",
-		"coordination.name":                      "coordination: {name: a/b}",
-		"coordination.kafka.cluster":             "coordination: {kafka: {cluster: third}}",
-		"worker.id":                              "worker: {id: 'a#b'}",
-		"offsets.store":                          "offsets: {store: file}",
+		"coordination.backend":       "coordination: {backend: zookeeper}",
+		"coordination.zookeeper":     "coordination: {zookeeper: zk}",
+		"coordination.name":          "coordination: {name: a/b}",
+		"coordination.kafka.cluster": "coordination: {kafka: {cluster: third}}",
+		"worker.id":                  "worker: {id: 'a#b'}",
+		"offsets.store":              "offsets: {store: file}",
 	} {
 		code, _, stderr := command(t.Context(), "run", "--source", "a:1", "--target", "b:1", "--topics", "orders", "--config", writeFile(t, file))
 		require.Equal(t, exitFailure, code, key)

@@ -88,8 +88,6 @@ func TestNoOutputContainsASecret(t *testing.T) {
 		"inline server key as file name":  file(`server: {tls: {cert_file: /none, key_file: "PEMKEY"}}`),
 		"API token as a file name":        file("server: {auth: {token_file: SECRET }}"),
 		"API token instead of a section":  file("server: {auth: SECRET }"),
-		"git URL with a password":         file(`controller: {backup: {dir: /b, git: "https://me:SECRET@git.example.com/b.git"}}`),
-		"git URL with a token":            file(`controller: {backup: {dir: /b, git: "https://SECRET@git.example.com/b.git"}}`),
 		"ZooKeeper password":              file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password: SECRET }}`),
 		"ZooKeeper password as a file":    file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password_file: SECRET }}`),
 		"ZooKeeper password given twice":  file(`coordination: {zookeeper: "127.0.0.1:1", auth: {username: me, password: a, password_file: SECRET }}`),

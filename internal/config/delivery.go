@@ -3,9 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -22,15 +20,6 @@ func (f *File) validateDelivery() error {
 	var errs []error
 	reject := func(key, value, why string) {
 		errs = append(errs, InvalidValue(key, value, "cannot be combined with route.delivery: at-least-once, because "+why))
-	}
-	const twoOwners = "two workers would send the same records, and the target would store both copies"
-	if f.Controller.Rebalance.Handover == HandoverOverlap {
-		reject("controller.rebalance.handover", HandoverOverlap, twoOwners)
-	}
-	for _, topic := range slices.Sorted(maps.Keys(f.Route.Topics.Overrides)) {
-		if n := f.Replicas(topic); n > 1 {
-			reject("route.topics.overrides."+topic+".replicas", strconv.Itoa(n), twoOwners)
-		}
 	}
 	if f.Route.Loops == LoopsDrop {
 		reject("route.loops", LoopsDrop, "the opposite route recognizes mirrored records by their producer ID")

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -13,12 +12,8 @@ func TestAtLeastOnceRejectsSettingsThatNeedAProducerID(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, validateAll(func(f *File) { f.Route.Delivery = route.AtLeastOnce }))
 	for key, change := range map[string]func(*File){
-		"controller.rebalance.handover": func(f *File) { f.Controller.Rebalance.Handover = HandoverOverlap },
-		"route.preserve_offsets":        func(f *File) { f.Route.PreserveOffsets = true },
-		"route.loops":                   func(f *File) { f.Route.Loops = LoopsDrop },
-		"route.topics.overrides.orders.replicas": func(f *File) {
-			f.Route.Topics.Overrides = map[string]handler.TopicConfig{"orders": {Replicas: 2}}
-		},
+		"route.preserve_offsets": func(f *File) { f.Route.PreserveOffsets = true },
+		"route.loops":            func(f *File) { f.Route.Loops = LoopsDrop },
 	} {
 		require.Empty(t, validateAll(change))
 		require.Contains(t, validateAll(func(f *File) { change(f); f.Route.Delivery = route.AtLeastOnce }), key)

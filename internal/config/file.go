@@ -15,7 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/lines"
-	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -202,9 +201,6 @@ type Rebalance struct {
 	SettleTime  conf.Duration `yaml:"settle_time"`  // how long balancing waits for the next worker during a rolling restart; defaults to 0s with the kafka backend
 	MinInterval conf.Duration `yaml:"min_interval"` // minimum time between two moves that balance the load
 	Threshold   float64       `yaml:"threshold"`    // maximum ratio of a worker's load to its fair share; at least 1
-	// With `sequential`, the old owner of a partition stops before the new owner starts. With `overlap`, the new owner
-	// starts first. Set it on the workers too.
-	Handover string `yaml:"handover"`
 }
 
 // Stuck defines how partitions that make no progress are handled.
@@ -216,14 +212,6 @@ type Stuck struct {
 // Backup defines where the controller saves copies of the assignments.
 type Backup struct {
 	Dir string `yaml:"dir"` // the directory that receives a backup after each change; empty disables backups
-	Git string `yaml:"git"` // the Git repository that backups are pushed to; dir is its local clone
-}
-
-// MarshalYAML masks the credentials in the repository's URL.
-func (b Backup) MarshalYAML() (any, error) {
-	type masked Backup // this type has no MarshalYAML method, which prevents endless recursion
-	b.Git = redact.Text(b.Git)
-	return masked(b), nil
 }
 
 // Log sets the log level and format.
@@ -250,7 +238,7 @@ func Default() File {
 		Coordination: Coordination{Name: "causeway", Kafka: KafkaBackend{Cluster: cluster.RoleTarget}, Cluster: "causeway", SessionTimeout: seconds(30)},
 		Offsets:      Offsets{Store: StoreZooKeeper, Dir: "./causeway-state"},
 		Controller: Controller{
-			Rebalance:        Rebalance{SettleTime: seconds(30), MinInterval: seconds(10), Threshold: 1.2, Handover: "sequential"},
+			Rebalance:        Rebalance{SettleTime: seconds(30), MinInterval: seconds(10), Threshold: 1.2},
 			ValidateInterval: seconds(60), LagInterval: seconds(10), Stuck: Stuck{After: seconds(20 * 60), MaxMoves: 3},
 		},
 		Server: defaultServer(),
@@ -277,13 +265,6 @@ func defaultSpill() Spill {
 		OverflowDeactivationThreshold: l.OverflowDeactivationThreshold,
 	}
 }
-
-// HandoverOverlap is a value of controller.rebalance.handover. With this value, a partition's new owner starts before
-// the old owner has stopped.
-const HandoverOverlap = "overlap"
-
-// Replicas returns the number of workers that are assigned each partition of a topic. More than 1 means hot standbys.
-func (f *File) Replicas(topic string) int { return max(1, f.Route.Topics.Overrides[topic].Replicas) }
 
 // Spill returns the configuration of the spill queues. The spill directory is worker.spill.dir, or by default a
 // subdirectory of the checkpoint directory. If there is neither, the field Dir is empty.

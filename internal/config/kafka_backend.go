@@ -3,10 +3,8 @@ package config
 import (
 	"crypto/rand"
 	"errors"
-	"maps"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -111,13 +109,5 @@ func (f *File) validateKafkaBackend() error {
 	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper, unsupported+", which stores checkpoints in the state topic")
 	rejectIf(f.Offsets.Group != "", "offsets.group", f.Offsets.Group, unsupported+"; use coordination.name")
 	rejectIf(f.Offsets.Dir != defaults.Offsets.Dir, "offsets.dir (--state)", f.Offsets.Dir, unsupported+", which stores checkpoints in the state topic")
-	rejectIf(f.Controller.Rebalance.Handover == HandoverOverlap, "controller.rebalance.handover", HandoverOverlap, unsupported+"; use sequential")
-	return errors.Join(append(errs, f.EachRoute(func(f *File) error {
-		for _, topic := range slices.Sorted(maps.Keys(f.Route.Topics.Overrides)) {
-			if n := f.Replicas(topic); n > 1 {
-				return InvalidValue("route.topics.overrides."+topic+".replicas", strconv.Itoa(n), unsupported+"; hot standbys need ZooKeeper")
-			}
-		}
-		return nil
-	}))...)
+	return errors.Join(errs...)
 }

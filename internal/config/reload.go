@@ -3,8 +3,6 @@ package config
 import (
 	"reflect"
 	"strings"
-
-	"github.com/causeway-mirror/causeway/handler"
 )
 
 // RestartKeys returns the changed configuration keys that need a restart to take effect. It does not return the values,
@@ -19,13 +17,7 @@ func (f *File) withoutReloadable() File {
 	rest := *f
 	rest.Log.Level, rest.Route.Limits, rest.Routes = "", Limits{}, nil
 	t := &rest.Route.Topics
-	t.Include, t.Exclude, t.Mapping, t.MappingFile = nil, nil, nil, ""
-	t.Overrides = map[string]handler.TopicConfig{}
-	for topic := range f.Route.Topics.Overrides {
-		if n := f.Replicas(topic); n > 1 {
-			t.Overrides[topic] = handler.TopicConfig{Replicas: n}
-		}
-	}
+	t.Include, t.Exclude, t.Mapping, t.MappingFile, t.Overrides = nil, nil, nil, "", nil
 	return rest
 }
 
@@ -35,9 +27,6 @@ func changedKeys(key string, a, b reflect.Value) []string {
 		bothEmpty := (a.Kind() == reflect.Slice || a.Kind() == reflect.Map) && a.Len()+b.Len() == 0
 		if bothEmpty || reflect.DeepEqual(a.Interface(), b.Interface()) {
 			return nil
-		}
-		if key == "route.topics.overrides" {
-			key += ".*.replicas" // the other fields of an override can be reloaded
 		}
 		return []string{key}
 	}

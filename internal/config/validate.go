@@ -324,16 +324,12 @@ func (f *File) ValidateController() error {
 		notNegative("controller.rebalance.delay", c.Rebalance.Delay),
 		notNegative("controller.rebalance.settle_time", c.Rebalance.SettleTime),
 		notNegative("controller.rebalance.min_interval", c.Rebalance.MinInterval),
-		OneOf("controller.rebalance.handover", c.Rebalance.Handover, "sequential", HandoverOverlap),
 		Positive("controller.validate_interval", c.ValidateInterval),
 		Positive("controller.lag_interval", c.LagInterval),
 		notNegative("controller.stuck.after", c.Stuck.After),
 	}
 	if c.Rebalance.Threshold < 1 {
 		errs = append(errs, InvalidValue("controller.rebalance.threshold", strconv.FormatFloat(c.Rebalance.Threshold, 'g', -1, 64), "must be at least 1"))
-	}
-	if c.Backup.Git != "" && c.Backup.Dir == "" {
-		errs = append(errs, InvalidValue("controller.backup.dir", "", "is required with controller.backup.git; set it to the directory for the local Git clone"))
 	}
 	for _, n := range []struct {
 		key   string

@@ -56,9 +56,7 @@ func TestEveryErrorNamesItsKey(t *testing.T) {
 		"offsets.group":                   func(f *File) { f.Offsets.Group = "a/b" },
 		"offsets.dir":                     func(f *File) { f.Offsets.Store, f.Offsets.Dir = StoreFile, "" },
 		"controller.rebalance.threshold":  func(f *File) { f.Controller.Rebalance.Threshold = 0.5 },
-		"controller.rebalance.handover":   func(f *File) { f.Controller.Rebalance.Handover = "fast" },
 		"controller.standby_workers":      func(f *File) { f.Controller.StandbyWorkers = -1 },
-		"controller.backup.dir":           func(f *File) { f.Controller.Backup.Git = "git@host:repo" },
 		"server.listen":                   func(f *File) { f.Server.Listen = "8080" },
 		"log.level":                       func(f *File) { f.Log.Level = "loud" },
 	} {

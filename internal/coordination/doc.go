@@ -11,7 +11,7 @@
 // Every backend guarantees the following, and package coordinationtest checks it:
 //   - At most one controller leads. Its writes fail with control.ErrNotLeader after its term.
 //   - When a partition moves, the old owner's transition to OFFLINE returns before the new owner's transition to
-//     ONLINE starts, unless the old owner is lost or overlapping handover is configured. Exactly-once delivery does
+//     ONLINE starts, unless the old owner is lost. Exactly-once delivery does
 //     not depend on this.
 //   - A worker receives the topic settings before its first transition to ONLINE.
 //   - A command stays pending until a worker completes it, a newer command replaces it, or its topic is dropped.

@@ -41,11 +41,10 @@ type storedTopic struct {
 	Partitions int32                         `json:"partitions"`
 	Origin     string                        `json:"origin,omitempty"`
 	Assigned   map[string]map[string][]int32 `json:"assigned,omitempty"` // worker → state → partitions
-	First      map[string][]int32            `json:"first,omitempty"`    // by worker
 }
 
 func storeTopic(t Topic) *storedTopic {
-	s := &storedTopic{Version: t.Version, Partitions: t.Partitions, Origin: t.Origin, Assigned: map[string]map[string][]int32{}, First: group(t.First)}
+	s := &storedTopic{Version: t.Version, Partitions: t.Partitions, Origin: t.Origin, Assigned: map[string]map[string][]int32{}}
 	for _, p := range slices.Sorted(maps.Keys(t.Assigned)) {
 		for worker, state := range t.Assigned[p] {
 			if s.Assigned[worker] == nil {
@@ -60,7 +59,7 @@ func storeTopic(t Topic) *storedTopic {
 func (s storedTopic) topic(name string, shared singles) (Topic, error) {
 	t := Topic{
 		Name: name, Partitions: s.Partitions, Origin: s.Origin, Version: s.Version,
-		Assigned: Assignment{}, First: ungroup(s.First),
+		Assigned: Assignment{},
 	}
 	if s.Partitions < 0 || s.Partitions > MaxPartitions {
 		return t, fmt.Errorf("partitions: %d: must be 0 to %d", s.Partitions, MaxPartitions)

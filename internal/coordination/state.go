@@ -35,9 +35,8 @@ type Topic struct {
 	Partitions int32
 	// Assigned has no entry for a partition without a worker. The state Offline means that the partition is paused.
 	Assigned Assignment
-	First    map[int32]string // the owner of each partition that also has a hot standby
-	Origin   string           // OriginDiscovered, OriginManual, or empty if an older release or another tool added it
-	Version  int32            // for compare-and-set
+	Origin   string // OriginDiscovered, OriginManual, or empty if another tool added it
+	Version  int32  // for compare-and-set
 }
 
 // Clone returns a deep copy.
@@ -47,18 +46,12 @@ func (t Topic) Clone() Topic {
 		assigned[p] = maps.Clone(workers)
 	}
 	t.Assigned = assigned
-	if t.First = maps.Clone(t.First); t.First == nil {
-		t.First = map[int32]string{}
-	}
 	return t
 }
 
-// Owner returns the worker that partition p is assigned to, or "". If the partition has a hot standby, the field First
-// names the owner. Without an entry in First, the owner is the worker whose name sorts first.
+// Owner returns the worker that partition p is assigned to, or "". Causeway assigns one worker, but another Helix tool
+// may list several. The owner is then the worker whose name sorts first, and the next move replaces the whole entry.
 func (t Topic) Owner(p int32) string {
-	if _, has := t.Assigned[p][t.First[p]]; has {
-		return t.First[p]
-	}
 	owner := ""
 	for id := range t.Assigned[p] {
 		if owner == "" || id < owner {
@@ -66,17 +59,6 @@ func (t Topic) Owner(p int32) string {
 		}
 	}
 	return owner
-}
-
-// Standby returns the hot standby of partition p, or "".
-func (t Topic) Standby(p int32) string {
-	owner := t.Owner(p)
-	for _, id := range slices.Sorted(maps.Keys(t.Assigned[p])) {
-		if id != owner {
-			return id
-		}
-	}
-	return ""
 }
 
 // Blacklisted reports whether partition p is paused in the assignment: it has a worker, but must not be mirrored.

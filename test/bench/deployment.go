@@ -34,8 +34,6 @@ type deployment struct {
 	zookeeper *kafkatest.ZooKeeper // nil selects the Kafka backend
 	name      string               // Helix cluster name and group name
 	session   time.Duration
-	handover  string // value of controller.rebalance.handover, or empty for the default
-	replicas  int    // workers per partition of the first topic, or 0 for the default
 	client    *http.Client
 	starts    int // counter for directory names
 
@@ -67,13 +65,6 @@ func (c *deployment) topic(number string) string { return c.name + "-" + number 
 
 // file returns the configuration file of a controller or worker. Settings that it omits have their defaults.
 func (c *deployment) file(m *member) string {
-	overrides, rebalance := "", ""
-	if c.replicas > 0 {
-		overrides = fmt.Sprintf(", overrides: {%q: {replicas: %d}}", c.topic("0"), c.replicas)
-	}
-	if c.handover != "" {
-		rebalance = fmt.Sprintf(", rebalance: {handover: %s}", c.handover)
-	}
 	backend := fmt.Sprintf("coordination: {backend: kafka, name: %s, session_timeout: %s}", c.name, c.session)
 	if c.zookeeper != nil {
 		backend = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: %s}\noffsets: {group: %[2]s}", c.zookeeper.Addr(), c.name, c.session)
@@ -81,13 +72,13 @@ func (c *deployment) file(m *member) string {
 	return fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%s]}
   target: {name: dst, bootstrap: [%s]}
-  topics: {include: [%q], rename: "{topic}%s"%[8]s}
+  topics: {include: [%q], rename: "{topic}%s"}
 worker: {id: %[5]s, memory: %[6]s}
-controller: {id: %[5]s%[9]s}
+controller: {id: %[5]s}
 %[7]s
 server: {listen: "127.0.0.1:0"}
 `, strings.Join(c.l.source.Bootstrap(), ", "), strings.Join(c.l.target.Bootstrap(), ", "), c.topic("[0-9]+"), copySuffix,
-		m.id, m.memory, backend, overrides, rebalance)
+		m.id, m.memory, backend)
 }
 
 // start starts or restarts a process. It does not wait for the process to be ready.
@@ -343,6 +334,20 @@ func (c *deployment) online(ctx context.Context) (int, error) {
 	return response.Online, err
 }
 
+// awaitCount waits until count returns the wanted value.
+func awaitCount(ctx context.Context, within time.Duration, wanted int, count func(context.Context) (int, error)) error {
+	last := 0
+	err := until(ctx, within, func() (bool, error) {
+		var err error
+		last, err = count(ctx)
+		return last == wanted, err
+	})
+	if err != nil {
+		return fmt.Errorf("%d of %d partitions: %w", last, wanted, err)
+	}
+	return nil
+}
+
 // mirroring returns the number of partitions that the workers report as mirroring.
 func (c *deployment) mirroring(ctx context.Context) (int, error) {
 	sum := 0
@@ -358,18 +363,4 @@ func (c *deployment) mirroring(ctx context.Context) (int, error) {
 		sum += status.Route.Partitions["mirroring"]
 	}
 	return sum, nil
-}
-
-// awaitCount waits until count returns the wanted value.
-func awaitCount(ctx context.Context, within time.Duration, wanted int, count func(context.Context) (int, error)) error {
-	last := 0
-	err := until(ctx, within, func() (bool, error) {
-		var err error
-		last, err = count(ctx)
-		return last == wanted, err
-	})
-	if err != nil {
-		return fmt.Errorf("%d of %d partitions: %w", last, wanted, err)
-	}
-	return nil
 }

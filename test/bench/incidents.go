@@ -49,9 +49,6 @@ func (l *testEnv) faultTest(ctx context.Context, d faultTest, incident func(cont
 		return err
 	}
 	if err := until(ctx, deploymentTimeout, func() (bool, error) {
-		if d.deployment.replicas > 1 {
-			return d.paired(ctx)
-		}
 		shares, err := d.shares(ctx)
 		return len(shares) == len(testWorkers()) && slices.Max(shares)-slices.Min(shares) <= 1, err
 	}); err != nil {

@@ -54,7 +54,6 @@ func parts() []part {
 		{"spill", (*testEnv).spill},
 		{"purgatory", (*testEnv).purgatory},
 		{"routes", (*testEnv).routes},
-		{"handover", (*testEnv).handover},
 		{"pauses", (*testEnv).pauses},
 		{"assignment", (*testEnv).assignment},
 		{"cluster", (*testEnv).cluster}, // runs last, because its partitions keep the brokers busy even after deletion

@@ -16,7 +16,7 @@ import (
 )
 
 // smokeSeed is the fixed random seed of the short chaos test, so that every code change is checked against the same
-// faults. With this seed, the cluster uses hot standbys and the setting "handover: overlap".
+// faults.
 const smokeSeed = 104
 
 // settings reads CHAOS_SEED and CHAOS_FOR. Without CHAOS_SEED, the default short run uses smokeSeed and all other runs
@@ -51,12 +51,12 @@ func settings(t *testing.T, backend string) (seed uint64, duration time.Duration
 func TestChaos(t *testing.T) {
 	testkit.Integration(t)
 	seed, duration := settings(t, "zookeeper")
-	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v %+v", seed, duration, ownershipModeOf(seed))
+	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v", seed, duration)
 	versions := []string{kafkatest.Kafka4}
 	if duration > time.Minute {
 		versions = []string{kafkatest.Kafka3, kafkatest.Kafka4}
 	}
-	s := newEnvironment(t, ownershipModeOf(seed), versions...)
+	s := newEnvironment(t, versions...)
 	subjects := allSubjects(len(versions), len(s.workers), len(s.disks))
 	runFaults(t, seed, duration, subjects, s.inject)
 	s.heal(t)

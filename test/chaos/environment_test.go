@@ -34,20 +34,9 @@ const (
 	recreatedTopic = "sessions" // deleted and recreated
 )
 
-// ownershipMode holds the settings that let two workers own a partition at the same time.
-type ownershipMode struct {
-	handover string
-	replicas int // number of workers per partition; not used for topics that the test purges or recreates
-}
-
-func ownershipModeOf(seed uint64) ownershipMode {
-	return []ownershipMode{{"sequential", 1}, {"overlap", 1}, {"overlap", 2}}[seed%3]
-}
-
 // environment is the system under test: brokers, ZooKeeper, controllers, workers, and producers that write
 // continuously.
 type environment struct {
-	ownership   ownershipMode
 	clusters    []*kafkatest.Cluster // source and target, or a single cluster that is both
 	zookeeper   *kafkatest.ZooKeeper
 	controllers []*actor
@@ -63,9 +52,9 @@ func (s *environment) actors() []*actor {
 }
 
 // newEnvironment starts all components and returns when records are being mirrored.
-func newEnvironment(t *testing.T, with ownershipMode, versions ...string) *environment {
+func newEnvironment(t *testing.T, versions ...string) *environment {
 	t.Helper()
-	s := &environment{ownership: with, zookeeper: kafkatest.StartZooKeeper(t), feeds: map[string]*feed{}}
+	s := &environment{zookeeper: kafkatest.StartZooKeeper(t), feeds: map[string]*feed{}}
 	for _, version := range versions {
 		s.clusters = append(s.clusters, kafkatest.Start(t, kafkatest.Options{
 			Version: version, Brokers: 3, Proxy: true, Heap: "256m", Config: map[string]string{"min.insync.replicas": "2"},
@@ -114,13 +103,13 @@ func (s *environment) file(id, zookeeper, listen string) string {
 	return fmt.Sprintf(`route:
   source: {name: src, bootstrap: [%s]}
   target: {name: dst, bootstrap: [%s]}
-  topics: {rename: "{topic}.copy", overrides: {%s: {replicas: %d}, %s: {replicas: %d}}}
+  topics: {rename: "{topic}.copy"}
 coordination: {zookeeper: "%s", cluster: %s, session_timeout: %s}
 offsets: {group: %s}
-controller: {id: %s, lag_interval: 1s, validate_interval: 1s, rebalance: {settle_time: 5s, min_interval: 1s, handover: %s}}
+controller: {id: %s, lag_interval: 1s, validate_interval: 1s, rebalance: {settle_time: 5s, min_interval: 1s}}
 server: {listen: %q}
-`, strings.Join(s.source().ProxyBootstrap(), ", "), strings.Join(s.target().ProxyBootstrap(), ", "), plain, s.ownership.replicas, transactional, s.ownership.replicas,
-		zookeeper, group, session, group, id, s.ownership.handover, listen)
+`, strings.Join(s.source().ProxyBootstrap(), ", "), strings.Join(s.target().ProxyBootstrap(), ", "),
+		zookeeper, group, session, group, id, listen)
 }
 
 // caughtUp waits until all records currently in the source have been mirrored and committed.

@@ -323,12 +323,5 @@ func optionBackup(v *legacyflags.Values, s *settings) error {
 		}
 		return nil
 	}
-	b.Git, b.Dir = v.String("remoteBackupRepo"), v.String("localGitRepoClonePath")
-	var errs []error
-	for _, name := range []string{"remoteBackupRepo", "localGitRepoClonePath"} {
-		if v.String(name) == "" {
-			errs = append(errs, legacyflags.Invalid(name, "", "is required with -backUpToGit true"))
-		}
-	}
-	return errors.Join(errs...)
+	return nil
 }

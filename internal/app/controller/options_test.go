@@ -51,7 +51,7 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 			"all errors at once",
 			[]string{"-port", "many", "-enableAutoWhitelist", "true", "-patternToExcludeTopics", "(", "-backUpToGit", "true", "-autoRebalanceDelayInSeconds", "-5"},
 			program.Failure,
-			[]string{"-helixClusterName: is required", "-zookeeper: is required", `-port "many"`, "-patternToExcludeTopics", "-remoteBackupRepo", "-localGitRepoClonePath", "-srcKafkaZkPath"},
+			[]string{"-helixClusterName: is required", "-zookeeper: is required", `-port "many"`, "-patternToExcludeTopics", "-srcKafkaZkPath"},
 		},
 		{"negative delay", minimalArgs("-autoRebalanceDelayInSeconds", "-5"), program.Failure, []string{"rebalance.delay: -5s"}},
 		{"missing file", minimalArgs("-config", filepath.Join(dir, "no.properties")), program.Failure, []string{"-config"}},

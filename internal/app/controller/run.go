@@ -150,10 +150,6 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 		s = &own
 	}
 	p.Handler = s.handler
-	var started *handovers
-	if s.coordination.Overlap {
-		s.coordination.Started = func(topic, partition, worker string) bool { return started.Started(topic, partition, worker) }
-	}
 	deps, err := d.connect(ctx, p, s)
 	if err != nil {
 		return routes.Instance{}, err
@@ -162,10 +158,6 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 	c, err := newController(p, s, deps)
 	if err != nil {
 		return routes.Instance{}, err
-	}
-	if s.coordination.Overlap {
-		started = newHandovers(c.workers, p.Log.Named("handovers"))
-		p.Go(started.run)
 	}
 	if interval := s.controller.Lag.Interval; interval > 0 && deps.Checkpoints != nil && s.source.known() {
 		s.compat.MaxLagAge = max(2*interval, requestTimeout)

@@ -100,7 +100,6 @@ func fileSettings(f *config.File, id string) (settings, error) {
 	s.coordination, s.checkpoints = helix.DefaultControllerConfig(), zkoffsets.DefaultConfig()
 	s.coordination.Name, s.coordination.ZooKeeper = id, f.Coordination.ZooKeeper
 	s.coordination.Cluster, s.coordination.SessionTimeout = helix.Cluster(f.ClusterName()), f.Coordination.SessionTimeout.Duration()
-	s.coordination.Overlap = f.Controller.Rebalance.Handover == config.HandoverOverlap
 	s.checkpoints.Address, s.checkpoints.Group = f.OffsetsZooKeeper(), f.Group()
 	s.compat = rest.Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
 	if f.OnKafka() {
@@ -112,7 +111,6 @@ func fileSettings(f *config.File, id string) (settings, error) {
 // routeSettings returns the settings that do not depend on the coordination backend. h may be nil.
 func routeSettings(f *config.File, h *handler.Handler) settings {
 	c := controller.DefaultConfig()
-	c.Replicas = f.Replicas // always set, so that the controller removes hot standbys that are no longer configured
 	c.Discovery.Interval, c.Discovery.NeedTarget = f.Route.Topics.DiscoverInterval.Duration(), !f.Route.Topics.Create
 	c.Discovery.SameCluster = config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	c.Discovery = withSelection(c.Discovery, f)
@@ -126,7 +124,7 @@ func routeSettings(f *config.File, h *handler.Handler) settings {
 	c.Rebalance.Threshold, c.Rebalance.Standbys = r.Threshold, f.Controller.StandbyWorkers
 	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
 	c.Stuck = controller.Stuck{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
-	c.Backup.Dir, c.Backup.Git, c.Backup.Name = f.Controller.Backup.Dir, f.Controller.Backup.Git, f.ClusterName()
+	c.Backup.Dir, c.Backup.Name = f.Controller.Backup.Dir, f.ClusterName()
 	return settings{
 		file: f, handler: h, mapped: mapped, server: f.Server, log: f.Log, route: f.RouteName(), controller: c,
 		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target}, progressGroup: f.Route.ProgressGroup,

@@ -93,9 +93,6 @@ func (v *view) mirrored(t *controller.Term) api.Snapshot {
 		for n := range topic.Partitions {
 			p := route.Partition{Topic: name, Partition: n}
 			one, reported := v.partitionStatus(s, topic, p, known)
-			if other := topic.Standby(n); other != "" && one.State == api.StateMirroring && one.Reason == "" {
-				one.Reason = "hot standby: " + other
-			}
 			// Use the controller's own lag measurement if the worker reports no lag, which can happen for a paused
 			// partition. During a Kafka outage, the controller's measurement is not used because it may be stale.
 			if (!reported || one.LagRecords < 0 || one.State == api.StatePaused) && out.Unreachable == "" {

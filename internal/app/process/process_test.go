@@ -95,7 +95,6 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 		"limits of a running topic": {override("orders", handler.TopicConfig{Limits: handler.Limits{RecordsPerSecond: 5}}), nil},
 		"filter of another topic":   {override("clicks", filter), nil},
 		"filter of a running topic": {override("orders", filter), []string{"route.topics.overrides.orders"}},
-		"replicas":                  {override("clicks", handler.TopicConfig{Replicas: 2}), []string{"route.topics.overrides.*.replicas"}},
 		"target of a running topic": {func(f *config.File) { f.Route.Topics.Mapping["orders"] = "x" }, []string{"route.topics.mapping"}},
 		"second source of a target": {func(f *config.File) { f.Route.Topics.Mapping["x"] = "orders" }, []string{"route.topics.mapping"}},
 		"rename":                    {func(f *config.File) { f.Route.Topics.Rename = "x.{topic}" }, []string{"route.topics.rename"}},

@@ -21,13 +21,6 @@ type ControllerConfig struct {
 	// StaleAfter is how long the controller waits before it deletes a stale message from a queue. A message is stale if
 	// its recipient can no longer execute it.
 	StaleAfter time.Duration
-	// Overlap lets the new owner of a partition go ONLINE and start working while the old owner is still ONLINE. Enable
-	// it only if the participants tolerate two owners at the same time.
-	Overlap bool
-	// Started reports whether a partition's new owner, which is already ONLINE, has started working on the partition.
-	// The old owner can then go OFFLINE. The controller polls Started, so it must not block. If Started is nil, the
-	// state ONLINE is sufficient.
-	Started func(resource, partition, instance string) bool
 }
 
 // DefaultControllerConfig returns the default settings. The caller must set ZooKeeper, Cluster and Name.

@@ -39,7 +39,6 @@ func newTerm(c *Controller, s *Session, guard Guard) *Term {
 	t.watcher.malformed = c.metrics.malformed.Inc
 	t.watcher.reads = func(n int) { c.metrics.reads.Add(float64(n)) }
 	t.dispatch = dispatcher{t: t, deferred: map[string]map[string]bool{}, stale: map[string]time.Time{}}
-	t.dispatch.handovers = handovers{started: c.cfg.Started, since: map[string]map[string]time.Time{}}
 	t.views = viewWriter{t: t, written: map[string]*Record{}, due: map[string]struct{}{}}
 	return t
 }
@@ -209,9 +208,6 @@ func (t *Term) idleTimeout() time.Duration {
 	if t.snap.paused {
 		return neverDue
 	}
-	if len(t.dispatch.handovers.since) > 0 {
-		return min(handoverPollInterval, t.views.wait())
-	}
 	return t.views.wait()
 }
 
@@ -231,7 +227,6 @@ func (t *Term) act(ctx context.Context) error {
 		return nil // changed resources are processed after the cluster is resumed
 	}
 	t.dispatch.markDeferredDirty()
-	t.dispatch.markHandoversDirty()
 	dirty := slices.Sorted(maps.Keys(t.snap.dirty))
 	t.mu.Lock()
 	clear(t.snap.dirty)

@@ -109,7 +109,7 @@ func TestControllerToleratesArbitraryZnodeContent(t *testing.T) {
 			term.apply([]readResult{r})
 		}
 		for _, resource := range append(term.snap.resources(), "unknown") {
-			for _, m := range term.dispatch.compose(term.snap.decide(resource, false)) {
+			for _, m := range term.dispatch.compose(term.snap.decide(resource)) {
 				require.Empty(t, m.invalidFields())
 				data, err := m.record().Encode()
 				require.NoError(t, err)

@@ -24,10 +24,9 @@ const (
 type dispatcher struct {
 	t *Term
 	// deferred maps an instance to the resources that are waiting for free space in its queue.
-	deferred  map[string]map[string]bool
-	stale     map[string]time.Time // message path → when the message was first found to be stale
-	handovers handovers
-	done      []string // paths of the already processed messages in the controller's own queue
+	deferred map[string]map[string]bool
+	stale    map[string]time.Time // message path → when the message was first found to be stale
+	done     []string             // paths of the already processed messages in the controller's own queue
 }
 
 // send computes the transitions of the given resources and sends as many as fit in the instances' message queues.
@@ -38,11 +37,7 @@ func (d *dispatcher) send(ctx context.Context, resources []string) error {
 	var messages []*Message
 	free := map[string]int{}
 	for _, resource := range resources {
-		transitions := d.t.snap.decide(resource, d.t.c.cfg.Overlap)
-		if d.t.c.cfg.Overlap {
-			transitions = d.handovers.filter(d.t.snap, resource, transitions, time.Now())
-		}
-		for _, m := range d.compose(transitions) {
+		for _, m := range d.compose(d.t.snap.decide(resource)) {
 			if _, ok := free[m.Target]; !ok {
 				free[m.Target] = d.t.c.cfg.MaxOutstanding - len(d.t.snap.queues[m.Target])
 			}
@@ -90,16 +85,6 @@ func (d *dispatcher) postpone(m *Message) {
 		d.deferred[m.Target] = map[string]bool{}
 	}
 	d.deferred[m.Target][m.Resource] = true
-}
-
-// markHandoversDirty makes the controller check the resources with an unfinished handover again. In such a handover, a
-// partition's old owner is waiting for the new owner to start.
-func (d *dispatcher) markHandoversDirty() {
-	d.t.mu.Lock()
-	defer d.t.mu.Unlock()
-	for resource := range d.handovers.since {
-		d.t.snap.markDirty(resource)
-	}
 }
 
 // markDeferredDirty retries the resources whose messages did not fit into an instance's queue. It waits until that

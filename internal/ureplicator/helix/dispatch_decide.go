@@ -56,9 +56,8 @@ func precedence(from, to State) int {
 	return 3
 }
 
-// decide returns the transitions that a resource needs now, in sending order. If overlap is true, a new owner may go
-// ONLINE before the old owner is OFFLINE, as in Helix 0.8.0 and later.
-func (s *snapshot) decide(resource string, overlap bool) []transition {
+// decide returns the transitions that a resource needs now, in sending order.
+func (s *snapshot) decide(resource string) []transition {
 	ideal, holders := s.ideals[resource], s.reported[resource]
 	if ideal != nil && !ideal.usable || ideal == nil && len(holders) == 0 {
 		return nil
@@ -77,7 +76,7 @@ func (s *snapshot) decide(resource string, overlap bool) []transition {
 	busy := s.busy(resource)
 	var all []transition
 	for partition := range partitions {
-		all = append(all, s.decidePartition(resource, partition, busy[partition], overlap)...)
+		all = append(all, s.decidePartition(resource, partition, busy[partition])...)
 	}
 	slices.SortFunc(all, transition.compare)
 	return all
@@ -111,9 +110,9 @@ func (s *snapshot) busy(resource string) map[string]inFlightMessages {
 	return busy
 }
 
-// decidePartition compares the ideal and current states of a partition and returns the transitions to send. Unless
-// overlap is true, it omits transitions that would put the partition ONLINE on more instances than allowed.
-func (s *snapshot) decidePartition(resource, partition string, busy inFlightMessages, overlap bool) []transition {
+// decidePartition compares the ideal and current states of a partition and returns the transitions to send. It
+// omits transitions that would put the partition ONLINE on more instances than allowed.
+func (s *snapshot) decidePartition(resource, partition string, busy inFlightMessages) []transition {
 	ideal := s.ideals[resource]
 	instances := map[string]bool{}
 	for instance, h := range s.reported[resource] {
@@ -142,9 +141,6 @@ func (s *snapshot) decidePartition(resource, partition string, busy inFlightMess
 		}
 		s.setMessageOptions(&t)
 		wanted = append(wanted, t)
-	}
-	if overlap {
-		return wanted
 	}
 	return s.limitReplicas(wanted, partition, busy)
 }

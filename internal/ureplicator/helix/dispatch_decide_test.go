@@ -71,9 +71,9 @@ func (w snapshotBuilder) sent(instance, session string, from, to State, partitio
 	return w
 }
 
-func (w snapshotBuilder) decided(overlap bool) []string {
+func (w snapshotBuilder) decided() []string {
 	var lines []string
-	for _, t := range w.decide("t", overlap) {
+	for _, t := range w.decide("t") {
 		line := fmt.Sprintf("%s %s %s>%s", t.instance, t.partition, t.from, t.to)
 		if t.batch {
 			line += " batch"
@@ -164,16 +164,9 @@ func TestDecide(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, row.want, row.builder.decided(false))
+			require.Equal(t, row.want, row.builder.decided())
 		})
 	}
-}
-
-// If overlap is enabled, a partition's new owner goes ONLINE without waiting for the old owner to go OFFLINE.
-func TestDecideWithOverlap(t *testing.T) {
-	t.Parallel()
-	w := newSnapshotBuilder("a", "b").ideal("0:b=ONLINE").has("a", "0=ONLINE")
-	require.Equal(t, []string{"a 0 ONLINE>OFFLINE", "b 0 OFFLINE>ONLINE"}, w.decided(true))
 }
 
 func TestBatchSupportDependsOnHelixVersion(t *testing.T) {
@@ -410,7 +403,7 @@ func (p *simulation) observe(only *string) {
 
 // decide computes the transitions from the snapshot and queues their messages.
 func (p *simulation) decide() []transition {
-	all := p.builder.decide("t", false)
+	all := p.builder.decide("t")
 	for _, t := range all {
 		p.ids++
 		id := fmt.Sprintf("m%06d", p.ids)

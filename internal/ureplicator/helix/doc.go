@@ -14,8 +14,8 @@
 //   - A participant never takes the name of a live instance. It runs the transitions of a partition one at a time, and
 //     reports a state only after the handler has reached it.
 //   - A controller cannot write after another controller has been elected. It evaluates only the resources that
-//     changed. Unless [ControllerConfig.Overlap] is set, it brings a partition ONLINE on its new owner only after the
-//     old owner is OFFLINE and the message for that transition has been deleted.
+//     changed. It brings a partition ONLINE on its new owner only after the old owner is OFFLINE and the message
+//     for that transition has been deleted.
 //
 // # Concurrency
 //

@@ -359,12 +359,6 @@ func (c *cluster) topicLocked(resource string, ideal *helix.IdealState) coordina
 			continue
 		}
 		topic.Assigned[p] = workers
-		if order := ideal.Record.List[name]; len(order) > 0 && len(workers) > 1 {
-			if topic.First == nil {
-				topic.First = map[int32]string{}
-			}
-			topic.First[p] = order[0]
-		}
 		topic.Partitions = max(topic.Partitions, p+1) // the record may assign more partitions than it declares
 	}
 	return topic
@@ -415,36 +409,7 @@ func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 	for p, workers := range t.Assigned {
 		ideal.Record.Map[partitionName(p)] = workers
 	}
-	setOrder(ideal.Record, t)
 	return ideal
-}
-
-// setOrder records which worker is the owner of each partition that has a hot standby. The owner is stored as the first
-// entry of the partition's Helix preference list. setOrder also sets REPLICAS, so that the owner and the standby may
-// both be ONLINE. It does not change the record of a topic that has no standbys and no preference lists.
-func setOrder(r *helix.Record, t coordination.Topic) {
-	if len(r.List) == 0 && len(t.First) == 0 {
-		return
-	}
-	for name := range r.List {
-		if p, ours := parsePartition(name); ours && t.First[p] == "" {
-			delete(r.List, name)
-		}
-	}
-	most := replicas
-	for p, workers := range t.Assigned {
-		if owner := t.First[p]; owner != "" {
-			order := []string{owner}
-			for _, id := range slices.Sorted(maps.Keys(workers)) {
-				if id != owner {
-					order = append(order, id)
-				}
-			}
-			r.List[partitionName(p)] = order
-			most = max(most, len(order))
-		}
-	}
-	r.Simple["REPLICAS"] = strconv.Itoa(most)
 }
 
 // recordLocked returns the record that a topic was parsed from, or nil if it is no longer cached.

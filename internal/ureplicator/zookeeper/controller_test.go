@@ -471,29 +471,6 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	require.ErrorIs(t, r.backend.cluster.Load().Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
 }
 
-func TestRecordOfATopicWithoutStandbysIsUnchanged(t *testing.T) {
-	t.Parallel()
-	r := helix.NewIdealState("hot", 1, 1).Record
-	before := r.Clone()
-	setOrder(r, hot("a", ""))
-	require.Equal(t, before, r)
-	setOrder(r, hot("b", "a"))
-	require.Equal(t, []string{"b", "a"}, r.List["0"])
-	require.Equal(t, "2", r.Simple["REPLICAS"])
-	setOrder(r, hot("b", ""))
-	require.Empty(t, r.List)
-	require.Equal(t, "1", r.Simple["REPLICAS"])
-}
-
-// hot returns a topic with one partition, its owner and an optional standby.
-func hot(owner, standby string) coordination.Topic {
-	topic := coordination.Topic{Name: "hot", Partitions: 1, Assigned: coordination.Assignment{0: {owner: coordination.Online}}}
-	if standby != "" {
-		topic.Assigned[0][standby], topic.First = coordination.Online, map[int32]string{0: owner}
-	}
-	return topic
-}
-
 func part(topic string, p int32) route.Partition { return route.Partition{Topic: topic, Partition: p} }
 
 func offsetSpec(t *testing.T, text string) control.OffsetSpec {
