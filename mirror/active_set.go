@@ -35,7 +35,7 @@ func (l *Lane) idleLocked() bool {
 		return false
 	case l.pos.bump.Cause != 0, in.rejected.err != nil, l.listedEndUnconfirmedLocked() && !l.heldLocked():
 		return false
-	case o.queue.len() > 0, o.inFlight.len() > 0, o.window.batches > 0, l.rejectedForSizeLocked():
+	case o.queue.len() > 0, o.inFlight.len() > 0, l.rejectedForSizeLocked():
 		return false
 	}
 	return l.takeover.Producing()

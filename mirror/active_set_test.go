@@ -14,7 +14,7 @@ import (
 // used 10 % of a CPU core.
 func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	idle := func() bool {
 		r.commit()
 		return len(r.mirror.ActiveLanes()) == 0
@@ -25,9 +25,9 @@ func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	require.False(t, idle())
-	r.take(true, 0, 0, 1)
+	r.take(0, 0, 1)
 	require.False(t, idle())
-	r.ok(true, 0)
+	r.ok(0)
 	require.False(t, idle(), "the checkpoint was only just committed")
 	require.EqualValues(t, 2, r.saved[len(r.saved)-1].SourceOffset)
 	require.True(t, idle())
@@ -51,7 +51,7 @@ func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 // Nothing notifies a throttled partition when its rate limit allows fetching again, so it must keep being polled.
 func TestThrottledLaneStaysActive(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.mirror.SetLimits(Limits{RecordsPerSecond: 1})
 	r.confirmFirst()
 	r.commit()
@@ -79,7 +79,7 @@ func TestPeakRateDecaysWithElapsedTime(t *testing.T) {
 // record.
 func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	for range 4 {
 		q, due := r.lane.NextQuery()
 		if q.Kind == offsets.NoQuery {
@@ -97,7 +97,7 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 	require.Equal(t, Mirroring, state)
 
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
-	r.take(true, 0, 0, 1)
+	r.take(0, 0, 1)
 	for {
 		r.fail(route.Moved)
 		r.after(time.Second)
@@ -105,7 +105,7 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 		if r.lane.Next() == 0 {
 			break
 		}
-		r.take(true, 0, 0, 1)
+		r.take(0, 0, 1)
 	}
 	state, _ = r.lane.State()
 	require.Equal(t, Degraded, state, "the lane is empty only because it freed its rejected batches")
@@ -115,7 +115,7 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 // five times the mean for a partition with occasional batches.
 func TestReportedRateIsAMean(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	const seconds, every, size = 600, 5, 5000
 	sum := 0.0
 	for tenth := range seconds * 10 {

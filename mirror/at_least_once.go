@@ -12,7 +12,7 @@ import (
 // A lane whose checkpoint has no producer ID delivers at least once (ADR 26). The broker then detects neither a
 // duplicate nor a missing batch, so the lane follows three rules instead:
 //
-//  1. It has one batch in flight, with acks=all. A later batch can then never be stored without the earlier ones.
+//  1. It has one batch in flight. A later batch can then never be stored without the earlier ones.
 //  2. It sends only while it has a takeover.Lease.
 //  3. After a request with an unknown outcome, it waits for Config.LateWriteWindow (see takeover.Machine.NextQuery).
 //     Otherwise the broker could append the old request after newer records.

@@ -17,7 +17,7 @@ func newAtLeastOnceRig(t *testing.T) *rig {
 	t.Helper()
 	at := firstAt(0)
 	at.ProducerID, at.Clean = -1, true
-	r := newRig(t, at, 8, Plan{On: Policies{ForeignWriter: Halt}})
+	r := newRig(t, at, Plan{On: Policies{ForeignWriter: Halt}})
 	r.respond(offsets.QueryResult{})
 	r.feed(3, batchSpec{base: 0, numbers: []int{0}}, batchSpec{base: 1, numbers: []int{1}}, batchSpec{base: 2, numbers: []int{2}})
 	require.Zero(t, r.lane.Next(), "a batch was sent before the store confirmed the owner")
@@ -29,8 +29,7 @@ func newAtLeastOnceRig(t *testing.T) *rig {
 func (r *rig) takeAlone(number int) {
 	r.t.Helper()
 	require.Positive(r.t, r.lane.Next())
-	b, all := r.lane.Take()
-	require.True(r.t, all)
+	b := r.lane.Take()
 	require.Equal(r.t, []int{number}, numbersOf(r.t, b))
 	require.Equal(r.t, []int64{-1, -1, -1}, []int64{b.ProducerID(), int64(b.ProducerEpoch()), int64(b.BaseSequence())})
 	require.NoError(r.t, b.CheckCRC())
@@ -41,7 +40,7 @@ func TestLostResponseRepeatsOneBatchAndReportsIt(t *testing.T) {
 	t.Parallel()
 	r := newAtLeastOnceRig(t)
 	r.takeAlone(0)
-	r.ok(true, 0)
+	r.ok(0)
 	r.takeAlone(1)
 	failedAt := r.clock
 	r.fail(route.Ambiguous)
@@ -50,9 +49,9 @@ func TestLostResponseRepeatsOneBatchAndReportsIt(t *testing.T) {
 	require.Zero(t, r.lane.Next(), "the lease has expired")
 	r.commit()
 	r.takeAlone(1)
-	r.ok(true, 2)
+	r.ok(2)
 	r.takeAlone(2)
-	r.ok(true, 3)
+	r.ok(3)
 	require.EqualValues(t, 4, r.commit().TargetOffset)
 	require.Equal(t, 1, r.countEvents(events.DuplicatesPossible))
 	require.Zero(t, r.countEvents(events.ForeignWriter))
@@ -62,7 +61,7 @@ func TestAtLeastOnceStopsWhileCheckpointsCannotBeCommitted(t *testing.T) {
 	t.Parallel()
 	r := newAtLeastOnceRig(t)
 	r.takeAlone(0)
-	r.ok(true, 0)
+	r.ok(0)
 	r.saveErr = offsets.ErrUnavailable
 	for range 2 {
 		r.after(takeover.LeaseTerm + time.Millisecond)
@@ -73,7 +72,7 @@ func TestAtLeastOnceStopsWhileCheckpointsCannotBeCommitted(t *testing.T) {
 	r.saveErr = nil
 	r.commit()
 	r.takeAlone(1)
-	r.ok(true, 1)
+	r.ok(1)
 	require.Equal(t, Mirroring, r.lane.Status().State)
 }
 
@@ -81,7 +80,7 @@ func TestAtLeastOnceDetectsAShortenedTarget(t *testing.T) {
 	t.Parallel()
 	r := newAtLeastOnceRig(t)
 	r.takeAlone(0)
-	r.ok(true, 0)
+	r.ok(0)
 	r.lane.RecheckTarget()
 	for r.lane.Next() < 0 {
 		r.respond(offsets.QueryResult{End: 0})

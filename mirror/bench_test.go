@@ -10,7 +10,7 @@ import (
 // BenchmarkSendAndAcknowledge measures the cost of taking one batch from a lane and acknowledging it. That path must
 // not allocate.
 func BenchmarkSendAndAcknowledge(b *testing.B) {
-	r := newRig(b, firstAt(0), 1, Plan{IDExpiration: 24 * time.Hour, RecheckAfter: time.Minute})
+	r := newRig(b, firstAt(0), Plan{IDExpiration: 24 * time.Hour, RecheckAfter: time.Minute})
 	r.confirmFirst()
 	l, data := r.lane, batchSpec{numbers: []int{0}}.bytes()
 	b.ReportAllocs()
@@ -19,6 +19,6 @@ func BenchmarkSendAndAcknowledge(b *testing.B) {
 		l.in.held += int64(len(data))
 		l.Next()
 		l.Take()
-		l.HandleResponse(true, next, nil)
+		l.HandleResponse(next, nil)
 	}
 }

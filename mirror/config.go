@@ -17,14 +17,8 @@ type Config struct {
 	LaneBytes int64
 	// LaneBatches is the maximum number of batches that one lane buffers; 0 = only LaneBytes applies.
 	LaneBatches int
-	// AckWindow is the number N of batches per acks=all request: every Nth batch is sent with acks=all, and the others
-	// with acks=1. The value 1 means that every batch uses acks=all.
-	AckWindow int
 	// CommitInterval is the time between two commits of changed checkpoints.
 	CommitInterval time.Duration
-	// Linger is the longest time that the fetchers delay a Fetch request. A standby allows for the same delay in the
-	// active worker.
-	Linger time.Duration
 	// HoldFor is how long a partition's batches stay in memory while its target is unavailable. After that they are
 	// freed, so that other partitions can use the memory.
 	HoldFor time.Duration
@@ -43,7 +37,7 @@ type Config struct {
 // DefaultConfig returns the default settings.
 func DefaultConfig() Config {
 	return Config{
-		Streams: 4, LaneBytes: 32 << 20, AckWindow: 1, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
+		Streams: 4, LaneBytes: 32 << 20, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
 		RetryInterval: 10 * time.Second, DataLossGracePeriod: takeover.StaleViewTimeout, LateWriteWindow: 5 * time.Second,
 	}
 }

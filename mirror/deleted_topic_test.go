@@ -13,7 +13,7 @@ import (
 // being retried.
 func TestDeletedTopicStaysHaltedDuringRetries(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	ends := route.LogOffsets{Start: 0, LastStable: 2, End: 2}
 	require.Equal(t, Mirroring, r.lane.Status().State)
@@ -40,7 +40,7 @@ func TestDeletedTopicStaysHaltedDuringRetries(t *testing.T) {
 // With the stop policy, a deleted topic is not an error. The partition stops, and resumes if the topic reappears.
 func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Deleted: Stop}})
+	r := newRig(t, firstAt(0), Plan{On: Policies{Deleted: Stop}})
 	r.confirmFirst()
 	_, generation, _ := r.lane.Want()
 	for range 2 {
@@ -68,13 +68,13 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 // earlier.
 func TestAcknowledgementDoesNotEndAHaltOfTheSource(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2, 3}})
-	r.take(true, 2, 2, 3)
+	r.take(2, 2, 3)
 	_, generation, _ := r.lane.Want()
 	r.lane.Fail(generation, &route.PartitionError{Class: route.Corrupt, Code: "CORRUPT_BATCH"})
-	r.ok(true, 2)
+	r.ok(2)
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Zero(t, r.countEvents(events.PartitionRecovered))
 }

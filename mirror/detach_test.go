@@ -13,7 +13,7 @@ import (
 // responses in memory.
 func TestWaitingLaneReleasesSharedFetchBuffers(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.respond(fresh)
 	const response = 1 << 20 // only one record of this fetch response belongs to the partition under test
 	for i := range 12 {
@@ -26,10 +26,10 @@ func TestWaitingLaneReleasesSharedFetchBuffers(t *testing.T) {
 		s.Release()
 		r.handle()
 		if i == 0 {
-			r.take(true, 0, 0) // the response is delayed
+			r.take(0, 0) // the response is delayed
 		}
 	}
 	used := r.pool.Budget().Used()
-	r.ok(true, 0)
+	r.ok(0)
 	require.Less(t, used, int64(2*response), "12 small batches keep 12 whole fetch responses in memory")
 }

@@ -38,7 +38,7 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
 			at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 3
-			r := newRig(t, at, 1, Plan{KeepAppendTime: true})
+			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.epoch = 4
 			reconcile := func() {
 				r.respond(withBatchTimestamp(lastSequence(53), row.result.Timestamp))
@@ -60,8 +60,8 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 				return
 			}
 			if !row.diverged {
-				r.take(true, 54, 204)
-				r.ok(true, 104)
+				r.take(54, 204)
+				r.ok(104)
 				require.Equal(t, route.Offset(105), r.commit().SourceOffset)
 				require.Zero(t, r.countEvents(events.SourceDiverged))
 				return
@@ -87,10 +87,10 @@ func TestCountIsTrustedForDenseOffsetsInOneLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 3
-	r := newRig(t, at, 1, Plan{KeepAppendTime: true})
+	r := newRig(t, at, Plan{KeepAppendTime: true})
 	r.respond(offsets.QueryResult{Known: true, Last: 53, First: -1, Timestamp: 1, End: 1000})
 	r.feed(106, batchSpec{base: 100, numbers: []int{100, 101}, epoch: 3}, batchSpec{base: 102, numbers: []int{102, 103}, epoch: 3}, batchSpec{base: 104, numbers: []int{204, 205}, epoch: 4})
-	r.take(true, 54, 204, 205)
-	r.ok(true, 200)
+	r.take(54, 204, 205)
+	r.ok(200)
 	require.Equal(t, route.Offset(106), r.commit().SourceOffset)
 }

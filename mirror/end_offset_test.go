@@ -12,7 +12,7 @@ func TestListedEndOffsetUpdatesLagWithoutEndingAHalt(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.SourceTopicID = route.TopicID{1}
-	r := newRig(t, at, 1, Plan{})
+	r := newRig(t, at, Plan{})
 	r.confirmFirst()
 	require.False(t, r.lane.NeedsEndOffset(), "a lane that fetches needs no listed end offset")
 	_, generation, _ := r.lane.Want()
@@ -31,7 +31,7 @@ func TestListedEndOffsetUpdatesLagWithoutEndingAHalt(t *testing.T) {
 
 func TestLagClearsWhenTheListedEndOffsetIsTruncated(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.lane.SetListedEnd(route.TopicID{}, 10)
 	r.commit()

@@ -21,7 +21,7 @@ func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
-	r := newRig(t, from, 1, Plan{})
+	r := newRig(t, from, Plan{})
 	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "the checkpoint's epoch at the start")
 	r.respond(fresh)
 	r.epoch = 5
@@ -30,11 +30,11 @@ func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	r.epoch = 6
 	r.feed(16)
 	require.Equal(t, route.Position{Offset: 16, LeaderEpoch: 6}, r.at(), "the epoch of the filtered range")
-	r.take(true, 0, 10)
-	r.ok(true, 0)
+	r.take(0, 10)
+	r.ok(0)
 	c := r.commit()
 	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch})
-	r.take(true, 1, 11, 12, 13)
+	r.take(1, 11, 12, 13)
 	r.fail(route.Rejected)
 	require.Equal(t, Halted, r.lane.Status().State)
 	r.lane.Retry()
@@ -45,7 +45,7 @@ func TestLeaderEpochIsUnknownAfterAGap(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
-	r := newRig(t, from, 1, Plan{})
+	r := newRig(t, from, Plan{})
 	r.respond(fresh)
 	gone := partitionError(route.SourceChanged, CodeOutOfRange)
 	gone.LogOffsets = route.LogOffsets{Start: 50, LastStable: 60, End: 60}
@@ -59,7 +59,7 @@ func TestDivergenceAtTheFirstFetchIsReported(t *testing.T) {
 	t.Parallel()
 	from := firstAt(10)
 	from.LeaderEpoch = 3
-	r := newRig(t, from, 1, Plan{})
+	r := newRig(t, from, Plan{})
 	r.lane.Fail(0, partitionError(route.SourceChanged, codeDiverged))
 	require.Equal(t, 1, r.countEvents(events.SourceDiverged))
 	require.Equal(t, Halted, r.lane.Status().State)

@@ -21,7 +21,6 @@ import (
 // runs a large simulation with random seeds.
 type space struct {
 	owners, batches int
-	window          int // every Nth batch is sent with acks=all
 	faults          int // total number of lost connections, kills, elections and stale query results
 	variant         variant
 }
@@ -71,14 +70,14 @@ func newSmallWorld(t testing.TB, in space) *smallWorld {
 
 func (s *smallWorld) start(at offsets.Checkpoint) *owner {
 	cfg := DefaultConfig()
-	cfg.Streams, cfg.AckWindow = 1, s.space.window
+	cfg.Streams = 1
 	return newOwner(s.world, cfg, Plan{Source: at.Partition, Target: route.Partition{Topic: "u"}, IDExpiration: expiration}, at)
 }
 
 // read lets each simulated worker fetch as much as it can. The search does not vary the order of fetches, because their
 // timing is not visible to the target or to other workers.
 func (s *smallWorld) read() {
-	s.clock = s.clock.Add(windowQuiet)
+	s.clock = s.clock.Add(20 * time.Millisecond)
 	for _, o := range s.owners {
 		if o.fetch(s.source); o.fetched != nil {
 			o.receive()
@@ -175,7 +174,7 @@ func (s *smallWorld) state() string {
 		out, m, at := &o.lane.out, &o.lane.takeover, &o.lane.pos.checkpoint
 		head := out.queue.head
 		text := fmt.Sprintln(at.SourceOffset, at.Sequence, at.TargetOffset, at.ProducerID, at.Opened, m.State(), out.queue.len(), out.sent-head,
-			max(out.confirm, head)-head, out.inFlight.len(), out.window.batches, out.incomplete, m.CanResend(), m.NeedsLog(), m.WantsQuery(), s.results[o],
+			max(out.confirm, head)-head, out.inFlight.len(), out.incomplete, m.CanResend(), m.NeedsLog(), m.WantsQuery(), s.results[o],
 			slices.Index(s.target.replicas[:], o.broker), s.stateOf(o.conn))
 		if m.State() != takeover.Replicating {
 			text += fmt.Sprintln(m.StoredFrom(0), m.LastBatchStart())
@@ -209,10 +208,10 @@ func (s *smallWorld) stateOf(c *conn) string {
 		}
 	}
 	for _, q := range c.pending {
-		fmt.Fprintln(&text, "unread", q.id, q.seq, q.all)
+		fmt.Fprintln(&text, "unread", q.id, q.seq)
 	}
 	for _, a := range c.responses {
-		fmt.Fprintln(&text, "response", a.all, a.base, a.f)
+		fmt.Fprintln(&text, "response", a.base, a.f)
 	}
 	return text.String()
 }
@@ -255,13 +254,13 @@ func explore(t testing.TB, in space) (states int, err error) {
 
 func TestEveryInterleavingOfASmallWorld(t *testing.T) {
 	t.Parallel()
-	spaces := []space{{owners: 2, batches: 2, window: 1}}
+	spaces := []space{{owners: 2, batches: 2}}
 	if !testing.Short() {
-		spaces = append(spaces, space{owners: 2, batches: 2, window: 1, faults: 1}, space{owners: 3, batches: 1, window: 1}, space{owners: 1, batches: 3, window: 2, faults: 2})
+		spaces = append(spaces, space{owners: 2, batches: 2, faults: 1}, space{owners: 3, batches: 1}, space{owners: 1, batches: 3, faults: 2})
 	}
 	if testkit.Long() {
-		spaces = append(spaces, space{owners: 2, batches: 3, window: 2, faults: 1}, space{owners: 3, batches: 1, window: 1, faults: 1}, space{owners: 3, batches: 2, window: 1},
-			space{owners: 1, batches: 2, window: 1, faults: 3})
+		spaces = append(spaces, space{owners: 2, batches: 3, faults: 1}, space{owners: 3, batches: 1, faults: 1}, space{owners: 3, batches: 2},
+			space{owners: 1, batches: 2, faults: 3})
 	}
 	for _, in := range spaces {
 		t.Run(fmt.Sprintf("%d owners, %d batches, %d faults", in.owners, in.batches, in.faults), func(t *testing.T) {
@@ -276,10 +275,10 @@ func TestEveryInterleavingOfASmallWorld(t *testing.T) {
 func TestExhaustiveSearchDetectsInjectedBugs(t *testing.T) {
 	t.Parallel()
 	for name, in := range map[string]space{
-		"acks=1 treated as acks=all":                            {owners: 1, batches: 3, window: 2, variant: variant{countAcksOne: true}},
-		"unconfirmed producer ID pipelined, leader A to B to A": {owners: 1, batches: 2, window: 1, faults: 3, variant: variant{openAtOnce: true}},
-		"one stale query result trusted":                        {owners: 1, batches: 2, window: 1, faults: 2, variant: variant{trustStaleResult: true}},
-		"new producer ID at every start":                        {owners: 1, batches: 1, window: 1, faults: 1, variant: variant{freshID: true}},
+		"response before the batch is replicated":               {owners: 1, batches: 3, variant: variant{leaderOnly: true}},
+		"unconfirmed producer ID pipelined, leader A to B to A": {owners: 1, batches: 2, faults: 3, variant: variant{openAtOnce: true}},
+		"one stale query result trusted":                        {owners: 1, batches: 2, faults: 2, variant: variant{trustStaleResult: true}},
+		"new producer ID at every start":                        {owners: 1, batches: 1, faults: 1, variant: variant{freshID: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -64,13 +64,12 @@ func (l *Lane) Want() (at route.Position, generation uint32, maxBytes int32) {
 }
 
 // capacityLocked returns how many bytes may be fetched for the partition now. It returns 0 while requests to the target
-// are failing, because the partitions of one dead broker would otherwise use up the worker's memory. A standby worker
-// is an exception: it keeps fetching while it waits for the active worker to stop.
+// are failing, because the partitions of one dead broker would otherwise use up the worker's memory.
 func (l *Lane) capacityLocked(now time.Time) int64 {
 	switch {
 	case l.heldLocked(), l.closing, l.in.err != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.awaitCommit > 0, !l.in.lookupSince.IsZero(), l.in.rejected.blocks(l.in.position):
 		return 0
-	case l.takeover.State() == takeover.Querying && l.takeover.Failures() > 0 && !l.takeover.HealthyStandby(), l.takeover.State() == takeover.Failing:
+	case l.takeover.State() == takeover.Querying && l.takeover.Failures() > 0, l.takeover.State() == takeover.Failing:
 		return 0
 	}
 	due, most := l.rateAllowsLocked(now)

@@ -11,11 +11,11 @@ import (
 
 func TestFlowReportsWhenTheTargetStalled(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	require.Zero(t, r.lane.Flow().Stalled)
 	r.feed(4, batchSpec{base: 2, numbers: []int{2, 3}})
-	r.take(true, 2, 2, 3)
+	r.take(2, 2, 3)
 	r.fail(route.Ambiguous)
 	began := r.clock
 	require.Equal(t, began, r.lane.Flow().Stalled)
@@ -35,8 +35,8 @@ func TestFlowReportsWhenTheTargetStalled(t *testing.T) {
 	r.respond(lastSequence(1))
 	r.feed(4, batchSpec{base: 2, numbers: []int{2, 3}})
 	require.NotZero(t, r.lane.Flow().Stalled, "a successful query does not end the stall")
-	r.take(true, 2, 2, 3)
-	r.ok(true, 2)
+	r.take(2, 2, 3)
+	r.ok(2)
 	f = r.lane.Flow()
 	require.Zero(t, f.Stalled)
 	require.Equal(t, route.Offset(4), f.Acked.Offset)
@@ -48,7 +48,7 @@ func TestFlowReportsWhenTheTargetStalled(t *testing.T) {
 // A failure before a long idle period must not count as an outage when the next record arrives.
 func TestFlowIgnoresAnOldFailureOfAnIdleLane(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.lane.HandleQueryResult(fresh, partitionError(route.Unreachable, "CODE"))
 	require.NotZero(t, r.lane.Flow().Stalled)
 	r.respond(fresh)
@@ -62,7 +62,7 @@ func TestFlowIgnoresAnOldFailureOfAnIdleLane(t *testing.T) {
 
 func TestSpilledBatchesCountAgainstRateLimits(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.mirror.SetLimits(Limits{BytesPerSecond: 1000})
 	bucket := r.mirror.RateLimiter(r.lane.plan.Source)
 	require.True(t, bucket.Due())

@@ -37,7 +37,7 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 		for _, early := range []bool{true, false} {
 			t.Run(row.name, func(t *testing.T) {
 				t.Parallel()
-				r := newRig(t, opened, 1, Plan{IDExpiration: 24 * time.Hour})
+				r := newRig(t, opened, Plan{IDExpiration: 24 * time.Hour})
 				h := fresh
 				if row.stored >= 0 {
 					h = lastSequence(row.stored)
@@ -77,8 +77,8 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 				if !row.newEpoch { // the remaining source records are compared with the records on the target
 					r.respond(withStored(h, int32(row.start), numbers(int(row.start), row.number-int(row.start))...))
 				}
-				r.take(true, row.seq, row.number)
-				r.ok(true, base)
+				r.take(row.seq, row.number)
+				r.ok(base)
 				require.Equal(t, route.Offset(row.number)+1, r.commit().SourceOffset)
 				require.Equal(t, row.reported, r.countEvents(events.DuplicatesPossible))
 				require.Equal(t, row.lost, testutil.ToFloat64(r.lane.counts.truncated))
@@ -95,7 +95,7 @@ func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.AckedAt, at.TargetOffset = 50, true, time.Unix(1_700_000_000, 0), 100
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(104, batchSpec{base: 100, numbers: []int{100, 101, 102, 103}})
 	gone := partitionError(route.SourceChanged, CodeOutOfRange)
 	gone.LogOffsets = route.LogOffsets{Start: 120, LastStable: 130, End: 130}
@@ -107,8 +107,8 @@ func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	r.respond(unseen) // a read of the log does not find those records below the high watermark
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "unacknowledged records were committed")
 	r.respond(lastSequence(49)) // the new leader responds, and lacks those records
-	r.take(true, 50, 100, 101, 102, 103)
-	r.ok(true, 100)
+	r.take(50, 100, 101, 102, 103)
+	r.ok(100)
 	require.Equal(t, route.Offset(104), r.commit().SourceOffset)
 	r.restartAfterGap(104, 120)
 }
@@ -118,14 +118,14 @@ func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 func TestWritesDuringAGapEpochBumpAreReported(t *testing.T) {
 	t.Parallel()
 	for base, reported := range map[route.Offset]int{2: 0, 5: 1} {
-		r := newRig(t, firstAt(0), 1, Plan{})
+		r := newRig(t, firstAt(0), Plan{})
 		r.confirmFirst()
 		r.lane.Fail(0, truncatedTo(20))
 		r.restartAfterGap(2, 20)
 		for n := range 2 {
 			r.feed(route.Offset(21+n), batchSpec{base: route.Offset(20 + n), numbers: []int{20 + n}})
-			r.take(true, int32(n), 20+n)
-			r.ok(true, base+route.Offset(3*n))
+			r.take(int32(n), 20+n)
+			r.ok(base + route.Offset(3*n))
 		}
 		require.Equal(t, reported, r.countEvents(events.DuplicatesPossible))
 	}
@@ -143,13 +143,13 @@ func TestLateWritesOfTheOldEpochAreReported(t *testing.T) {
 	}{"no late records": {time.Time{}, 5, 0}, "late records": {time.Time{}, 8, 1}, "all was acknowledged": {acked, 8, 0}} {
 		at := firstAt(10)
 		at.ProducerEpoch, at.TargetOffset, at.AckedAt = 1, 5, row.acked
-		r := newRig(t, at, 1, Plan{})
+		r := newRig(t, at, Plan{})
 		h := fresh
 		h.End = 5
 		r.respond(h)
 		r.feed(11, batchSpec{base: 10, numbers: []int{10}})
-		r.take(true, 0, 10)
-		r.ok(true, row.base)
+		r.take(0, 10)
+		r.ok(row.base)
 		require.Equal(t, row.reported, r.countEvents(events.DuplicatesPossible), name)
 	}
 }
@@ -158,7 +158,7 @@ func TestLateWritesOfTheOldEpochAreReported(t *testing.T) {
 // range only once.
 func TestGapIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	for _, row := range []struct {
 		start    route.Offset
 		reported int
@@ -176,11 +176,11 @@ func TestGapIsReportedOnce(t *testing.T) {
 // again, the source has deleted them as well.
 func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.respond(fresh)
 	r.feed(4, four)
 	r.lane.Fail(r.lane.in.generation, truncatedTo(20))
-	r.take(true, 0, 0, 1, 2, 3)
+	r.take(0, 0, 1, 2, 3)
 	r.fail(route.Ambiguous)
 	r.lane.mu.Lock()
 	r.lane.resetLocked() // as after a long target outage
@@ -203,13 +203,13 @@ func TestGapThatStartsEarlierIsReportedAgain(t *testing.T) {
 // spilled some of the deleted records to disk, and the other worker skipped them before they were sent.
 func TestRangeSkippedWaitsForEarlierRecords(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.respond(fresh)
 	r.feed(4, four)
 	r.lane.Fail(r.lane.in.generation, truncatedTo(20))
-	r.take(true, 0, 0, 1, 2, 3)
+	r.take(0, 0, 1, 2, 3)
 	require.Equal(t, 1, r.countEvents(events.SourceTruncated))
 	require.Zero(t, r.countEvents(events.RangeSkipped))
-	r.ok(true, 0)
+	r.ok(0)
 	require.Equal(t, 1, r.countEvents(events.RangeSkipped))
 }

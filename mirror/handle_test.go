@@ -46,12 +46,12 @@ func TestRawOrRewritten(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(row.at), 1, row.plan)
+			r := newRig(t, firstAt(row.at), row.plan)
 			r.respond(fresh)
 			r.feed(14, row.in)
 			seq := int32(0)
 			for _, want := range row.want {
-				b := r.take(true, seq, want...)
+				b := r.take(seq, want...)
 				require.Equal(t, route.Offset(0), b.BaseOffset())
 				require.False(t, b.AppendTime())
 				require.True(t, row.plan.Codecs.accepts(b.Codec()))
@@ -61,7 +61,7 @@ func TestRawOrRewritten(t *testing.T) {
 				if row.plan.KeepAppendTime {
 					require.Equal(t, row.in.bytes().MaxTimestamp(), b.MaxTimestamp())
 				}
-				r.ok(true, route.Offset(seq))
+				r.ok(route.Offset(seq))
 				require.Equal(t, row.raw, r.lane.Status().Raw)
 				seq += int32(len(want))
 			}
@@ -76,7 +76,7 @@ func TestRawOrRewritten(t *testing.T) {
 
 func TestLegacyBatchIsConverted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.respond(fresh)
 	// one message of format 1 (KIP-32): offset 0, null key, value "0 "
 	m := []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 24, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 3, 232, 255, 255, 255, 255, 0, 0, 0, 2, '0', ' '}
@@ -87,8 +87,8 @@ func TestLegacyBatchIsConverted(t *testing.T) {
 	r.lane.Append(0, s, []batch.Batch{b}, route.Position{Offset: 1, LeaderEpoch: -1}, route.LogOffsets{LastStable: 1, End: 1})
 	s.Release()
 	r.handle()
-	require.Equal(t, int8(2), r.take(true, 0, 0).Magic())
-	r.ok(true, 0)
+	require.Equal(t, int8(2), r.take(0, 0).Magic())
+	r.ok(0)
 	require.Equal(t, route.Offset(1), r.commit().SourceOffset)
 }
 
@@ -101,13 +101,13 @@ func TestUnreadableBatchHaltsAfterTheReadableOnes(t *testing.T) {
 		}
 		return batch.Keep, nil
 	}}
-	r := newRig(t, firstAt(0), 1, plan)
+	r := newRig(t, firstAt(0), plan)
 	damaged = true
 	r.respond(fresh)
 	ms := []batchSpec{{base: 0, numbers: []int{0, 1}}, {base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}}}
 	r.feed(4, ms...)
-	r.take(true, 0, 0, 1)
-	r.ok(true, 0)
+	r.take(0, 0, 1)
+	r.ok(0)
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Zero(t, r.pool.Budget().Used())
 	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
@@ -118,10 +118,10 @@ func TestUnreadableBatchHaltsAfterTheReadableOnes(t *testing.T) {
 	require.Equal(t, route.Offset(2), at.Offset)
 	require.Positive(t, capacity)
 	r.feed(4, ms[1:]...)
-	r.take(true, 2, 2)
-	r.take(true, 3, 3)
-	r.ok(true, 2)
-	r.ok(true, 3)
+	r.take(2, 2)
+	r.take(3, 3)
+	r.ok(2)
+	r.ok(3)
 	require.Equal(t, Mirroring, r.lane.Status().State)
 }
 
@@ -129,13 +129,13 @@ func TestLaneResetWhileTheStreamHandlesABatch(t *testing.T) {
 	t.Parallel()
 	var r *rig
 	during := func() {}
-	r = newRig(t, firstAt(0), 1, Plan{Records: func(*batch.Record) (batch.Verdict, error) {
+	r = newRig(t, firstAt(0), Plan{Records: func(*batch.Record) (batch.Verdict, error) {
 		during()
 		return batch.Keep, nil
 	}})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	during = func() { // the lane halts and is reset while its next batch is being prepared
 		during = func() {}
 		r.fail(route.Rejected)

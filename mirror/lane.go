@@ -44,8 +44,6 @@ type Plan struct {
 	Skipped EpochBump
 	// Merge is the maximum size in bytes of a merged batch. 0 disables merging.
 	Merge int
-	// Ownership specifies whether a second worker is expected to copy the partition at the same time.
-	Ownership takeover.Ownership
 	// Replicated is true if the target partition has more than one replica. The wait for replication then limits how
 	// many batches can be produced per second.
 	Replicated bool
@@ -141,7 +139,7 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l.out.ready = at.Sequence
 	if !at.Idempotent() {
 		l.lease = &takeover.Lease{}
-		plan.IDExpiration, plan.Ownership = 0, takeover.Exclusive // both are about the state of a producer ID
+		plan.IDExpiration = 0
 		l.plan = plan
 	}
 	l.takeover = newTakeover(s, &plan, &at)
@@ -196,7 +194,7 @@ func (l *Lane) resetLocked() {
 	l.in.gap = 0
 	l.seekToCheckpointLocked()
 	l.out.ready, l.out.sent, l.out.confirm = l.pos.checkpoint.Sequence, q.head, q.head
-	l.out.incomplete, l.out.rebuilt = false, false
+	l.out.incomplete = false
 	l.wake.Source()
 }
 
@@ -208,16 +206,13 @@ func (l *Lane) close() <-chan struct{} {
 		l.closing, l.drained = true, make(chan struct{})
 		l.pos.dirty = true // the final commit stores the Clean flag
 		l.checkDrainedLocked()
-		l.wake.Sink() // the last batch may still have to be resent with acks=all
 	}
 	return l.drained
 }
 
-// checkDrainedLocked closes the channel l.drained when a stopping partition has finished sending. That requires two
-// things. No batch may be in flight. And every batch sent with acks=1 must be covered by a later acks=all response.
+// checkDrainedLocked closes the channel l.drained when a stopping partition has no batch in flight.
 func (l *Lane) checkDrainedLocked() {
-	o := &l.out
-	if l.closing && o.inFlight.len() == 0 && (l.takeover.State() != takeover.Replicating || o.window.batches == 0 || o.sent == o.queue.head) {
+	if l.closing && l.out.inFlight.len() == 0 {
 		select {
 		case <-l.drained:
 		default:
@@ -259,7 +254,7 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 	if l.plan.SourceMarks != nil {
 		c.SourceMarks = l.plan.SourceMarks()
 	}
-	c.Clean = l.closing && l.plan.Ownership == takeover.Exclusive && l.cleanLocked() // a second owner may have batches in flight
+	c.Clean = l.closing && l.cleanLocked()
 	return c, true
 }
 

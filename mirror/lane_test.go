@@ -17,7 +17,7 @@ import (
 
 func TestOldGenerationsAndKnownBatchesAreDropped(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(4), 1, Plan{})
+	r := newRig(t, firstAt(4), Plan{})
 	at, generation, capacity := r.lane.Want()
 	require.Equal(t, route.Offset(4), at.Offset)
 	require.Positive(t, capacity)
@@ -25,14 +25,14 @@ func TestOldGenerationsAndKnownBatchesAreDropped(t *testing.T) {
 	require.Zero(t, r.pool.Budget().Used())
 	r.respond(fresh)
 	r.feed(6, batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}, batchSpec{base: 3, numbers: []int{3, 4, 5}})
-	r.take(true, 0, 4, 5) // records before the fetch position are dropped, even from the middle of a batch
-	r.ok(true, 0)
+	r.take(0, 4, 5) // records before the fetch position are dropped, even from the middle of a batch
+	r.ok(0)
 	require.Equal(t, route.Offset(6), r.commit().SourceOffset)
 }
 
 func TestFetchCapacityFollowsTheTarget(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	_, _, capacity := r.lane.Want()
 	require.EqualValues(t, minLaneBytes, capacity)
 	big := batchSpec{base: 0, numbers: []int{0}, pad: minLaneBytes - 1000}
@@ -41,15 +41,15 @@ func TestFetchCapacityFollowsTheTarget(t *testing.T) {
 	require.Zero(t, capacity, "a full lane wants more")
 	r.respond(fresh)
 	require.Positive(t, r.lane.Next())
-	_, _ = r.lane.Take()
+	r.lane.Take()
 	woken := r.sources
-	r.ok(true, 0)
+	r.ok(0)
 	require.Greater(t, r.sources, woken, "the fetcher was not woken")
 	_, _, capacity = r.lane.Want()
 	require.Positive(t, capacity)
 
 	r.feed(2, batchSpec{base: 1, numbers: []int{1}})
-	r.take(true, 1, 1)
+	r.take(1, 1)
 	r.fail(route.Ambiguous)
 	_, _, capacity = r.lane.Want()
 	require.Zero(t, capacity, "a lane with a failing target accepts more data")
@@ -61,20 +61,20 @@ func TestFetchCapacityFollowsTheTarget(t *testing.T) {
 func TestEveryFailureStartsATakeover(t *testing.T) {
 	t.Parallel()
 	for _, class := range []route.ErrorClass{route.Moved, route.Ambiguous, route.Order, route.Busy, route.Unreachable} {
-		r := newRig(t, firstAt(0), 1, Plan{})
+		r := newRig(t, firstAt(0), Plan{})
 		r.confirmFirst()
 		r.feed(5, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}})
-		r.take(true, 2, 2)
-		r.take(true, 3, 3)
-		r.take(true, 4, 4)
-		r.ok(true, 2)
+		r.take(2, 2)
+		r.take(3, 3)
+		r.take(4, 4)
+		r.ok(2)
 		r.fail(class)
 		require.Zero(t, r.lane.Next(), "the lane continues while batches are in flight")
-		r.ok(true, 4) // responses after a failure are ignored
+		r.ok(4) // responses after a failure are ignored
 		require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 		r.respond(lastSequence(3)) // the target stored sequence 3, although the request failed
-		r.take(true, 4, 4)
-		r.ok(true, 4)
+		r.take(4, 4)
+		r.ok(4)
 		require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 		require.Equal(t, int32(5), r.commit().Sequence)
 	}
@@ -82,10 +82,10 @@ func TestEveryFailureStartsATakeover(t *testing.T) {
 
 func TestRejectionHaltsUntilRetried(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.fail(route.Rejected)
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Contains(t, r.lane.Status().Reason, "CODE")
@@ -96,8 +96,8 @@ func TestRejectionHaltsUntilRetried(t *testing.T) {
 	r.lane.Retry()
 	r.respond(lastSequence(1))
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 	require.Equal(t, Mirroring, r.lane.Status().State)
 	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered))
@@ -105,7 +105,7 @@ func TestRejectionHaltsUntilRetried(t *testing.T) {
 
 func TestSourceErrorHaltsOnlyFetching(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	_, generation, _ := r.lane.Want()
@@ -113,16 +113,16 @@ func TestSourceErrorHaltsOnlyFetching(t *testing.T) {
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity)
 	require.Equal(t, Halted, r.lane.Status().State)
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.lane.Retry()
 	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 3, End: 3})
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered), "an idle partition did not report its recovery")
-	r.ok(true, 2)
+	r.ok(2)
 }
 
 func TestTruncationResumesAtTheLogStartOffset(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	_, generation, _ := r.lane.Want()
 	f := partitionError(route.SourceChanged, CodeOutOfRange)
@@ -139,94 +139,35 @@ func TestTruncationResumesAtTheLogStartOffset(t *testing.T) {
 	require.Equal(t, route.Offset(50), at.Offset)
 	require.Positive(t, capacity)
 	r.feed(51, batchSpec{base: 50, numbers: []int{50}})
-	r.take(true, 0, 50)
-	r.ok(true, 2)
+	r.take(0, 50)
+	r.ok(2)
 }
 
 func TestEmptyRangesMoveTheCheckpointInOrder(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(10)
 	require.Equal(t, route.Offset(10), r.commit().SourceOffset)
 	r.feed(20, batchSpec{base: 10, numbers: []int{10}})
 	r.feed(30)
 	require.Equal(t, route.Offset(10), r.commit().SourceOffset, "the checkpoint moved past unacknowledged records")
-	r.take(true, 2, 10)
-	r.ok(true, 2)
+	r.take(2, 10)
+	r.ok(2)
 	require.Equal(t, route.Offset(30), r.commit().SourceOffset)
 	require.Equal(t, route.Offset(3), r.commit().TargetOffset)
 }
 
-func TestAcknowledgementWindow(t *testing.T) {
+func TestDrainWaitsForTheBatchInFlightAndIsClean(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 3, Plan{})
-	r.confirmFirst()
-	r.feed(6, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}}, batchSpec{base: 5, numbers: []int{5}})
-	r.take(false, 2, 2)
-	r.take(false, 3, 3)
-	r.take(true, 4, 4)
-	r.take(false, 5, 5)
-	r.ok(false, 2)
-	r.ok(false, 3)
-	require.Equal(t, route.Offset(2), r.commit().SourceOffset, "acks=1 moved the checkpoint")
-	r.ok(true, 4)
-	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
-	r.ok(false, 5)
-	require.Zero(t, r.lane.Next(), "the window was closed too early")
-	r.after(windowQuiet)
-	woken := r.sinks
-	r.lane.closeWindow()
-	require.Greater(t, r.sinks, woken)
-	r.take(true, 5, 5)
-	r.ok(true, 5)
-	require.Equal(t, route.Offset(6), r.commit().SourceOffset)
-	require.Zero(t, r.lane.Next())
-}
-
-func TestWindowEndsBeforeTheLaneIsFull(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, firstAt(0), 100, Plan{})
-	r.confirmFirst()
-	for i := range 3 {
-		r.feed(route.Offset(3+i), batchSpec{base: route.Offset(2 + i), numbers: []int{2 + i}, pad: minLaneBytes / 10})
-	}
-	r.take(false, 2, 2)
-	r.take(false, 3, 3)
-	r.take(true, 4, 4) // acks=all is used once a quarter of the partition's buffer has been sent
-	for i := range 3 {
-		r.ok(i == 2, route.Offset(2+i))
-	}
-	require.Zero(t, r.pool.Budget().Used())
-}
-
-func TestSentAllEndsTheWindow(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, firstAt(0), 2, Plan{})
-	r.confirmFirst()
-	r.feed(5, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}})
-	r.take(false, 2, 2)
-	r.lane.SentAll()
-	r.take(false, 3, 3)
-	r.take(true, 4, 4)
-	r.ok(true, 2)
-	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
-	r.ok(false, 3)
-	r.ok(true, 4)
-}
-
-func TestDrainClosesTheWindowAndIsClean(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, firstAt(0), 10, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	r.take(false, 2, 2)
+	r.take(2, 2)
 	drained := r.lane.close()
 	require.NotPanics(t, func() { r.lane.close() })
-	r.ok(false, 2)
 	requireOpen(t, drained)
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.ok(2)
 	requireClosed(t, drained)
 	require.Zero(t, r.lane.Next(), "the lane sends new batches while closing")
 	require.NoError(t, r.mirror.Drain(t.Context(), t.Context(), r.lane))
@@ -238,10 +179,10 @@ func TestDrainClosesTheWindowAndIsClean(t *testing.T) {
 
 func TestDrainTimeoutLeavesAnUncleanCheckpoint(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	b := r.take(true, 2, 2)
+	b := r.take(2, 2)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.Error(t, r.mirror.Drain(ctx, t.Context(), r.lane))
@@ -249,7 +190,7 @@ func TestDrainTimeoutLeavesAnUncleanCheckpoint(t *testing.T) {
 	r.mirror.Remove(r.lane)
 	require.Positive(t, r.pool.Budget().Used())
 	require.Equal(t, []int{2}, numbersOf(t, b), "memory was freed while a connection may still read it")
-	r.ok(true, 2)
+	r.ok(2)
 	require.Zero(t, r.pool.Budget().Used())
 }
 
@@ -258,7 +199,7 @@ func TestDrainTimeoutLeavesAnUncleanCheckpoint(t *testing.T) {
 func TestDrainedLaneIsCommittedAlsoAfterTheDeadline(t *testing.T) {
 	t.Parallel()
 	for range 20 {
-		r := newRig(t, firstAt(0), 1, Plan{})
+		r := newRig(t, firstAt(0), Plan{})
 		r.confirmFirst()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -288,12 +229,12 @@ func requireClosed(t *testing.T, ch <-chan struct{}) {
 
 func TestCommit(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.respond(fresh)
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
-	r.take(true, 0, 0, 1)
+	r.take(0, 0, 1)
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset, "committed before an acknowledgement")
-	r.ok(true, 0)
+	r.ok(0)
 	r.saveErr = errDisk
 	require.ErrorIs(t, r.mirror.Commit(t.Context()), errDisk)
 	require.Equal(t, route.Offset(0), r.lane.Status().Committed)
@@ -312,7 +253,7 @@ func TestCommit(t *testing.T) {
 
 func TestConflictingCheckpointIsNotReportedAsCommitted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.saveErr = &offsets.ConflictError{Rejected: []offsets.Rejection{{Checkpoint: firstAt(2), Reason: "newer epoch"}}}
 	require.NoError(t, r.mirror.Commit(t.Context()))
@@ -337,11 +278,11 @@ func TestTakeoverResumesAfterTheTargetsLastRecord(t *testing.T) {
 		results []offsets.QueryResult
 		check   func(r *rig)
 	}{
-		{"nothing after the checkpoint", opened, []offsets.QueryResult{lastSequence(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
-		{"one batch after the checkpoint", opened, []offsets.QueryResult{lastSequence(4)}, func(r *rig) { r.take(true, 5, 5, 6) }},
-		{"everything stored: resend the last batch", opened, []offsets.QueryResult{lastSequence(7)}, func(r *rig) { r.take(true, 7, 7) }},
-		{"in the middle of a batch", opened, []offsets.QueryResult{lastSequence(5)}, func(r *rig) { r.take(true, 6, 6) }},
-		{"unconfirmed epoch, one batch stored: the log must show it", firstAt(2), []offsets.QueryResult{lastSequence(2), withStored(logShows(2, 4), 0, 2, 3, 4)}, func(r *rig) { r.take(true, 3, 5, 6) }},
+		{"nothing after the checkpoint", opened, []offsets.QueryResult{lastSequence(1)}, func(r *rig) { r.take(2, 2, 3, 4) }},
+		{"one batch after the checkpoint", opened, []offsets.QueryResult{lastSequence(4)}, func(r *rig) { r.take(5, 5, 6) }},
+		{"everything stored: resend the last batch", opened, []offsets.QueryResult{lastSequence(7)}, func(r *rig) { r.take(7, 7) }},
+		{"in the middle of a batch", opened, []offsets.QueryResult{lastSequence(5)}, func(r *rig) { r.take(6, 6) }},
+		{"unconfirmed epoch, one batch stored: the log must show it", firstAt(2), []offsets.QueryResult{lastSequence(2), withStored(logShows(2, 4), 0, 2, 3, 4)}, func(r *rig) { r.take(3, 5, 6) }},
 		{"unconfirmed epoch, stored but not replicated: wait", firstAt(2), []offsets.QueryResult{lastSequence(2), replicated(-1, 2)}, func(r *rig) {
 			require.Equal(t, -1, r.lane.Next())
 		}},
@@ -349,20 +290,20 @@ func TestTakeoverResumesAfterTheTargetsLastRecord(t *testing.T) {
 			require.Zero(t, r.lane.Next())
 			require.Contains(t, r.lane.Status().Reason, "unconfirmed")
 			r.feed(9, batchSpec{base: 8, numbers: []int{8}})
-			r.take(true, 8, 8)
+			r.take(8, 8)
 		}},
-		{"less than acknowledged: query again", opened, []offsets.QueryResult{lastSequence(0), lastSequence(0), lastSequence(1)}, func(r *rig) { r.take(true, 2, 2, 3, 4) }},
+		{"less than acknowledged: query again", opened, []offsets.QueryResult{lastSequence(0), lastSequence(0), lastSequence(1)}, func(r *rig) { r.take(2, 2, 3, 4) }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, row.at, 1, Plan{IDExpiration: 24 * time.Hour})
+			r := newRig(t, row.at, Plan{IDExpiration: 24 * time.Hour})
 			feed(r)
 			for _, h := range row.results {
 				r.respond(h)
 			}
 			row.check(r)
 			if r.lane.out.inFlight.len() > 0 {
-				r.ok(true, 0)
+				r.ok(0)
 			}
 		})
 	}
@@ -372,18 +313,18 @@ func TestRejectedResendIsRebuiltWithTheTargetsBoundaries(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
-	r := newRig(t, at, 1, Plan{})
+	r := newRig(t, at, Plan{})
 	r.feed(5, batchSpec{base: 0, numbers: []int{0, 1}}, batchSpec{base: 2, numbers: []int{2, 3, 4}})
 	r.respond(lastSequence(4))
-	r.take(true, 2, 2, 3, 4)
+	r.take(2, 2, 3, 4)
 	r.fail(route.Order)
 	r.lane.Next()
 	require.Equal(t, offsets.QueryLog, queryKind(r))
 	h := lastSequence(4)
 	h.Read, h.First = true, 1
 	r.lane.HandleQueryResult(h, nil)
-	r.take(true, 1, 1, 2, 3, 4)
-	r.ok(true, 1)
+	r.take(1, 1, 2, 3, 4)
+	r.ok(1)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 	require.EqualValues(t, 5, r.lane.Status().Records)
 }
@@ -397,7 +338,7 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	t.Parallel()
 	at := firstAt(10)
 	at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
-	r := newRig(t, at, 1, Plan{})
+	r := newRig(t, at, Plan{})
 	begun := r.clock
 	for r.lane.Status().State != Halted {
 		r.respond(lastSequence(4))
@@ -424,14 +365,14 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 
 func TestIdleProducerIDIsQueriedAgain(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{IDExpiration: time.Hour})
+	r := newRig(t, firstAt(0), Plan{IDExpiration: time.Hour})
 	r.confirmFirst()
 	r.after(31 * time.Minute)
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	h := lastSequence(1)
 	r.respond(h)
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 	require.Equal(t, takeover.Replicating, r.lane.takeover.State())
 }
 
@@ -441,20 +382,20 @@ func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(48*time.Hour)
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour})
 	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
 	r.respond(forgotten)
 	forgotten.Read, forgotten.FromLogOnly = true, true
 	r.respond(forgotten)
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 }
 
 func TestLaneWithUnreachableTargetFreesItsMemory(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.feed(1, batchSpec{base: 0, numbers: []int{0}, pad: 2 * minFetch})
 	for range 3 {
 		require.Equal(t, offsets.QueryState, queryKind(r))
@@ -469,7 +410,7 @@ func TestLaneWithUnreachableTargetFreesItsMemory(t *testing.T) {
 
 func TestStatusReportsLag(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	require.EqualValues(t, -1, r.lane.Status().LagRecords)
 	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 90, End: 100})
 	require.EqualValues(t, 90, r.lane.Status().LagRecords)
@@ -492,7 +433,7 @@ func TestStatusReportsLag(t *testing.T) {
 
 func TestRunServesLanesUntilItEnds(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- r.mirror.Run(ctx) }() // the test waits for this goroutine to exit

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -19,7 +18,7 @@ func TestLongLogReadDoesNotCountTowardsTheReadLimit(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence = 2
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(7, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}})
 	r.respond(lastSequence(4))
 	for range 2 * takeover.MaxReadsIfTrimmed {
@@ -44,7 +43,7 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence = 2
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(7, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}})
 	gone := lastSequence(4)
 	gone.Read, gone.First, gone.Start = true, -1, 5
@@ -66,7 +65,7 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.TargetOffset = 1000
-	r := newRig(t, at, 1, Plan{})
+	r := newRig(t, at, Plan{})
 	r.feed(7, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}})
 	before := lastSequence(2)
 	before.Read, before.First = true, -1
@@ -77,20 +76,4 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Equal(t, route.Offset(2), r.lane.Status().Acked)
 	require.Zero(t, r.lane.Next())
-}
-
-// Regression test: a standby worker must not halt when it starts before any batch has been acknowledged. The active
-// worker keeps producing, so the target's last batch changes between the standby's DescribeProducers request and its
-// read of the log.
-func TestStandbyFollowsATargetThatMovesWhileItsLogIsRead(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{Ownership: takeover.HotStandby})
-	r.respond(lastSequence(0))
-	for last := range int32(2 * takeover.MaxReads) {
-		moving := lastSequence(last + 1)
-		moving.Read = true
-		r.respond(moving)
-	}
-	require.True(t, r.lane.takeover.IsStandby())
-	require.Zero(t, r.countEvents(events.PartitionHalted))
 }

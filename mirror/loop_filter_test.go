@@ -48,14 +48,14 @@ const (
 // the source offset, but not the producer sequence number.
 func TestBatchesCopiedByAnotherRouteAreSkipped(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: &fakeLoopFilter{mirrors: map[int64]bool{ours: true, theirs: false}}})
+	r := newRig(t, firstAt(0), Plan{LoopFilter: &fakeLoopFilter{mirrors: map[int64]bool{ours: true, theirs: false}}})
 	r.respond(fresh)
 	r.feed(8, batchSpec{base: 0, numbers: []int{0, 1}, producer: ours}, batchSpec{base: 2, numbers: []int{2, 3}, producer: theirs},
 		batchSpec{base: 4, numbers: []int{4}, producer: ours}, batchSpec{base: 5, numbers: []int{5}}, batchSpec{base: 6, numbers: []int{6, 7}, producer: ours})
-	r.take(true, 0, 2, 3)
-	r.ok(true, 0)
-	r.take(true, 2, 5)
-	r.ok(true, 2)
+	r.take(0, 2, 3)
+	r.ok(0)
+	r.take(2, 5)
+	r.ok(2)
 	at := r.commit()
 	require.Equal(t, []int64{8, 3}, []int64{int64(at.SourceOffset), int64(at.Sequence)})
 	r.feed(9, batchSpec{base: 8, numbers: []int{8}, producer: ours})
@@ -73,7 +73,7 @@ causeway_returned_records_total{route="@a@b@1",topic="t"} 6
 func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}
-	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: s})
+	r := newRig(t, firstAt(0), Plan{LoopFilter: s})
 	r.confirmFirst()
 	_, before, _ := r.lane.Want()
 	response := []batchSpec{{base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}, producer: ours}, {base: 4, numbers: []int{4}, producer: theirs}}
@@ -96,10 +96,10 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	r.feedTo(before, 5, response...) // a late response to a fetch that was sent before the position was reset
 	require.Zero(t, r.lane.Next())
 	r.feed(5, response...)
-	r.take(true, 2, 2)
-	r.take(true, 3, 4)
-	r.ok(true, 2)
-	r.ok(true, 3)
+	r.take(2, 2)
+	r.take(3, 4)
+	r.ok(2)
+	r.ok(3)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
@@ -109,7 +109,7 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 func TestLaneIsFailingWhenTheLoopLookupTimesOut(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}
-	r := newRig(t, firstAt(0), 1, Plan{LoopFilter: s})
+	r := newRig(t, firstAt(0), Plan{LoopFilter: s})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}, producer: theirs})
 	require.False(t, r.lane.Failing(), "the lookup may still finish")

@@ -37,9 +37,9 @@ func (r *rig) feedEncoded(batches ...batch.Batch) {
 // sendAll sends and acknowledges all batches, and returns the record numbers of each batch.
 func (r *rig) sendAll() (sent [][]int) {
 	for r.lane.Next() > 0 {
-		b, _ := r.lane.Take()
+		b := r.lane.Take()
 		sent = append(sent, numbersOf(r.t, b))
-		r.ok(true, route.Offset(b.BaseSequence()))
+		r.ok(route.Offset(b.BaseSequence()))
 		r.handle()
 	}
 	return sent
@@ -67,7 +67,7 @@ func TestSmallBatchesAreMergedAndLargeBatchesAreNot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(0), 1, row.plan)
+			r := newRig(t, firstAt(0), row.plan)
 			r.respond(fresh)
 			r.feed(route.Offset(len(row.in)), row.in...)
 			require.Equal(t, row.want, r.sendAll())
@@ -93,10 +93,10 @@ func TestMergedBatchKeepsTimestampsAndCompression(t *testing.T) {
 		if noZstd {
 			plan.Codecs = plan.Codecs.WithoutZstd()
 		}
-		r := newRig(t, firstAt(0), 1, plan)
+		r := newRig(t, firstAt(0), plan)
 		r.respond(fresh)
 		r.feed(4, in...)
-		b := r.take(true, 0, 0, 1, 2, 3)
+		b := r.take(0, 0, 1, 2, 3)
 		require.Equal(t, want, b.Codec())
 		var timestamps []int64
 		require.NoError(t, batch.Each(b, func(rec *batch.Record) error {
@@ -104,7 +104,7 @@ func TestMergedBatchKeepsTimestampsAndCompression(t *testing.T) {
 			return nil
 		}))
 		require.Equal(t, []int64{1500, 2000, 1000, -1}, timestamps)
-		r.ok(true, 0)
+		r.ok(0)
 	}
 }
 
@@ -118,7 +118,7 @@ func legacyMessage(number, pad int) batch.Batch {
 
 func TestUncompressedLegacyMessagesOfAnySizeAreMerged(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes})
+	r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes})
 	r.respond(fresh)
 	r.feedEncoded(legacyMessage(0, 0), legacyMessage(1, 100<<10), legacyMessage(2, 0))
 	require.Equal(t, [][]int{{0, 1, 2}}, r.sendAll())
@@ -127,11 +127,11 @@ func TestUncompressedLegacyMessagesOfAnySizeAreMerged(t *testing.T) {
 // newSlowRig returns a lane with record 2 in flight, record 3 in the send queue, and records 4 to 6 from later fetches.
 func newSlowRig(t *testing.T) *rig {
 	t.Helper()
-	r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes})
+	r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes})
 	r.confirmFirst()
 	for _, m := range singles(2, 7, 0) {
 		if r.feed(m.base+1, m); m.base == 2 {
-			r.take(true, 2, 2)
+			r.take(2, 2)
 		}
 	}
 	return r
@@ -140,11 +140,11 @@ func newSlowRig(t *testing.T) *rig {
 func TestBatchesOfSeveralFetchesAreMergedWhileTheTargetIsBusy(t *testing.T) {
 	t.Parallel()
 	r := newSlowRig(t)
-	r.take(true, 3, 3)
+	r.take(3, 3)
 	r.handle()
-	r.take(true, 4, 4, 5, 6) // no response was needed, so waiting added no latency
+	r.take(4, 4, 5, 6) // no response was needed, so waiting added no latency
 	for _, base := range []route.Offset{2, 3, 4} {
-		r.ok(true, base)
+		r.ok(base)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestWaitingBatchesAreSentAfterAFailure(t *testing.T) {
 // rejectAndRetry rejects the batch in flight, and fetches the records up to the offset "end" again.
 func (r *rig) rejectAndRetry(code string, end int) {
 	r.t.Helper()
-	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Rejected, code))
+	r.lane.HandleResponse(route.NoOffset, partitionError(route.Rejected, code))
 	r.after(time.Second)
 	r.respond(lastSequence(1))
 	r.feed(route.Offset(end), singles(2, end, 200)...)
@@ -169,10 +169,10 @@ func (r *rig) rejectAndRetry(code string, end int) {
 // The target's size limit can be unknown or outdated, and the target may accept each source batch.
 func TestMergedBatchThatIsTooLargeDoesNotHalt(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes})
+	r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes})
 	r.confirmFirst()
 	r.feed(8, singles(2, 8, 200)...)
-	r.take(true, 2, 2, 3, 4, 5, 6, 7)
+	r.take(2, 2, 3, 4, 5, 6, 7)
 	r.rejectAndRetry(codeTooLarge, 12)
 	require.Equal(t, [][]int{{2}, {3}, {4}, {5}, {6}, {7}, {8, 9}, {10, 11}}, r.sendAll())
 	require.Zero(t, r.countEvents(events.PartitionHalted))
@@ -180,15 +180,15 @@ func TestMergedBatchThatIsTooLargeDoesNotHalt(t *testing.T) {
 
 func TestPartitionHaltsAtTheRejectedSourceBatch(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes})
+	r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes})
 	r.confirmFirst()
 	r.feed(5, singles(2, 5, 200)...)
-	r.take(true, 2, 2, 3, 4)
+	r.take(2, 2, 3, 4)
 	r.rejectAndRetry(codeInvalidRecord, 5)
-	r.take(true, 2, 2)
-	r.ok(true, 2)
-	r.take(true, 3, 3)
-	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Rejected, codeInvalidRecord))
+	r.take(2, 2)
+	r.ok(2)
+	r.take(3, 3)
+	r.lane.HandleResponse(route.NoOffset, partitionError(route.Rejected, codeInvalidRecord))
 	require.Equal(t, Halted, r.lane.Status().State)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 }
@@ -197,7 +197,6 @@ func TestOwnersThatMergeDifferentlyStoreEveryRecordOnce(t *testing.T) {
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"competing owners": {merges: true},
-		"standbys":         {merges: true, standbys: true},
 		"rejected records": {merges: true, rejections: true},
 		"deleted records":  {merges: true, truncates: true},
 	} {
@@ -214,7 +213,7 @@ func TestOwnersThatMergeDifferentlyStoreEveryRecordOnce(t *testing.T) {
 func TestEntriesOfTinyBatchesAreChargedToTheMemoryBudget(t *testing.T) {
 	t.Parallel()
 	const n = 1000
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.respond(fresh)
 	r.feed(n, singles(0, n, 0)...)
 	require.Greater(t, r.pool.Budget().Used(), int64(n*batch.PieceOverhead))

@@ -20,7 +20,7 @@ func TestTakeoverDoesNotStallIfTheTargetsLastBatchExceedsTheBuffer(t *testing.T)
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes})
+			r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes})
 			limit(r)
 			stored := logShows(records-1, 0)
 			stored.First, stored.LastRecord = 0, offsets.RecordMark{Digest: 1}
@@ -40,12 +40,12 @@ func TestSplitOfMergedBatchesKeepsOffsetAndLeaderEpochConsistent(t *testing.T) {
 	t.Parallel()
 	in := singles(0, 4, 100)
 	in[3].epoch = 1
-	r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes, MaxBatchBytes: batch.HeaderSize + 300})
+	r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes, MaxBatchBytes: batch.HeaderSize + 300})
 	r.epoch = 1
 	r.respond(fresh)
 	r.feed(4, in[0], in[1], in[3])
-	r.take(true, 0, 0, 1)
-	r.ok(true, 0)
+	r.take(0, 0, 1)
+	r.ok(0)
 	c := r.commit()
 	require.Equal(t, route.Offset(2), c.SourceOffset)
 	require.Zero(t, c.LeaderEpoch)
@@ -54,14 +54,14 @@ func TestSplitOfMergedBatchesKeepsOffsetAndLeaderEpochConsistent(t *testing.T) {
 // Before Kafka 2.4, a compacted topic rejects a record without a key with CORRUPT_MESSAGE.
 func TestRecordsBeforeAnInvalidRecordReachAnOldTarget(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{Merge: testMergeBytes})
+	r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes})
 	r.respond(fresh)
 	r.feed(3, singles(0, 3, 0)...)
-	r.take(true, 0, 0, 1, 2)
-	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Corrupt, "CORRUPT_MESSAGE"))
+	r.take(0, 0, 1, 2)
+	r.lane.HandleResponse(route.NoOffset, partitionError(route.Corrupt, "CORRUPT_MESSAGE"))
 	require.NotEqual(t, Halted, r.lane.Status().State)
 	r.respond(fresh)
 	r.feed(3, singles(0, 3, 0)...)
-	r.take(true, 0, 0)
-	r.ok(true, 0)
+	r.take(0, 0)
+	r.ok(0)
 }

@@ -14,7 +14,7 @@ import (
 // partition is removed at the same moment.
 func TestMetricsSurviveConcurrentAddAndForget(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	at := firstAt(0)
 	at.Partition.Partition = 1
 	m := r.mirror.metrics

@@ -137,11 +137,8 @@ func (w *world) forwards(number int) bool {
 // start starts a simulated worker from a checkpoint.
 func (w *world) start(at offsets.Checkpoint) {
 	cfg := DefaultConfig()
-	cfg.Streams, cfg.AckWindow = 1, []int{1, 3, 8}[w.rng.IntN(3)]
+	cfg.Streams = 1
 	plan := Plan{Source: at.Partition, Target: route.Partition{Topic: "u"}, Records: w.filter, On: Policies{Refused: Skip}, IDExpiration: expiration, KeepAppendTime: w.target.aged}
-	if w.variant.standbys {
-		plan.Ownership = []takeover.Ownership{takeover.Handover, takeover.HotStandby}[w.rng.IntN(2)]
-	}
 	if w.rng.IntN(3) == 0 {
 		plan.MaxBatchBytes = batch.HeaderSize + 40
 	} else if w.rng.IntN(2) == 0 {
@@ -196,7 +193,7 @@ func respond(q *request, base route.Offset, f *route.PartitionError) {
 	}
 	q.conn.busy = false
 	if q.conn.alive {
-		q.conn.responses = append(q.conn.responses, response{q.all, base, f})
+		q.conn.responses = append(q.conn.responses, response{base, f})
 	}
 }
 
@@ -391,8 +388,8 @@ func rejectPending(o *owner) {
 	if o.conn == nil || o.conn.busy {
 		return
 	}
-	for _, q := range o.conn.pending {
-		o.conn.responses = append(o.conn.responses, response{q.all, route.NoOffset, partitionError(route.Busy, "NOT_ENOUGH_REPLICAS")})
+	for range o.conn.pending {
+		o.conn.responses = append(o.conn.responses, response{route.NoOffset, partitionError(route.Busy, "NOT_ENOUGH_REPLICAS")})
 	}
 	o.conn.pending = nil
 }
@@ -473,10 +470,6 @@ func (w *world) step() {
 	require.Equal(w.t, o.lane.pos.checkpoint.SourceOffset, o.movedTo, "the checkpoint moved without a call of Deps.Moved")
 	if w.variant.bumpsEpoch() {
 		w.restart(o)
-	}
-	if w.variant.standbys && w.rng.IntN(50) == 0 {
-		o.lane.Follow(w.store.now)
-		o.movedTo = o.lane.pos.checkpoint.SourceOffset
 	}
 	w.serve()
 	if w.rng.IntN(2) == 0 {
@@ -638,14 +631,14 @@ func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
 func TestModelDetectsInjectedBugs(t *testing.T) {
 	t.Parallel()
 	for name, v := range map[string]variant{
-		"acks=1 treated as acks=all":                   {countAcksOne: true},
+		"response before the batch is replicated":      {leaderOnly: true},
 		"pipelining before confirmation":               {openAtOnce: true, from: 95},
 		"query result trusted in an unconfirmed epoch": {trustUnopened: true, from: 5700},
 		"one stale query result trusted":               {trustStaleResult: true},
 		"offsets counted instead of records":           {countOffsets: true},
 		"new producer ID at every start":               {freshID: true},
 		"resend after the producer ID expired":         {ignoreExpiry: true, from: 200},
-		"resend while the first copy may still arrive": {ignoreLateWrites: true, from: 710},
+		"resend while the first copy may still arrive": {ignoreLateWrites: true, from: 600},
 		"record skipped without an epoch bump":         {rejections: true, sameEpoch: true},
 		"gap skipped without an epoch bump":            {truncates: true, sameEpoch: true},
 	} {

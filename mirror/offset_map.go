@@ -11,9 +11,9 @@ import (
 // mapTracker maintains the offset map of a lane.
 //
 // The source offsets of a record are known when its entry leaves the send queue, but its target offset may be known
-// only later. That is the case for batches that were sent with acks=1, for records that a takeover finds on the target,
-// and for a duplicate that the broker acknowledges without an offset. Such records are pending until the next known
-// target offset. If they exactly fill the target range up to that offset, their positions are exact.
+// only later. That is the case for records that a takeover finds on the target, and for a duplicate that the broker
+// acknowledges without an offset. Such records are pending until the next known target offset.
+// If they exactly fill the target range up to that offset, their positions are exact.
 type mapTracker struct {
 	placed offsets.MapBuilder
 	// The pending records follow the end of placed in this order: first the unlisted range, then the runs.

@@ -55,36 +55,36 @@ func (r *rig) requireExact(want map[route.Offset]route.Offset) {
 
 func TestMapIsExactInsideACompactedBatch(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(30, batchSpec{base: 10, numbers: []int{12, 13, 17}, deltas: []int{2, 3, 7}})
-	r.take(true, 2, 12, 13, 17)
-	r.ok(true, 5) // another producer wrote three records
+	r.take(2, 12, 13, 17)
+	r.ok(5) // another producer wrote three records
 	r.requireExact(map[route.Offset]route.Offset{1: 1, 2: 5, 11: 5, 12: 5, 13: 6, 14: 7, 17: 7, 18: 8, 30: 8})
 }
 
 func TestMapIsExactAfterAnAcknowledgementWithoutOffset(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(9, batchSpec{base: 3, numbers: []int{3, 4}}, batchSpec{base: 7, numbers: []int{7, 8}})
-	r.take(true, 2, 3, 4)
-	r.ok(true, route.NoOffset)
+	r.take(2, 3, 4)
+	r.ok(route.NoOffset)
 	got := r.commit().Translate(4)
 	require.Equal(t, offsets.Translation{Offset: 2, Precision: offsets.Earlier, Reason: got.Reason}, got)
-	r.take(true, 4, 7, 8)
-	r.ok(true, 4)
+	r.take(4, 7, 8)
+	r.ok(4)
 	r.requireExact(map[route.Offset]route.Offset{2: 2, 4: 3, 5: 4, 8: 5})
 }
 
 func TestMapIsExactForRecordsThatATakeoverFinds(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(100), 1, Plan{})
+	r := newRig(t, firstAt(100), Plan{})
 	r.respond(withStored(logShows(3, 105), 0, 100, 101, 103, 105))
 	r.feed(104, batchSpec{base: 100, numbers: []int{100, 101}}, batchSpec{base: 103, numbers: []int{103}})
 	r.feed(108, batchSpec{base: 105, numbers: []int{105}}, batchSpec{base: 107, numbers: []int{107}})
-	r.take(true, 4, 107)
-	r.ok(true, 4)
+	r.take(4, 107)
+	r.ok(4)
 	r.requireExact(map[route.Offset]route.Offset{100: 0, 101: 1, 102: 2, 104: 3, 106: 4, 108: 5})
 }
 
@@ -94,16 +94,16 @@ func TestMapPointsToTheFirstCopyAfterAnEpochBump(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.ProducerEpoch = 1
-	r := newRig(t, at, 1, Plan{})
+	r := newRig(t, at, Plan{})
 	r.respond(fresh)
 	r.feed(101, batchSpec{base: 100, numbers: []int{100}})
-	r.take(true, 0, 100)
-	r.ok(true, 3)
+	r.take(0, 100)
+	r.ok(3)
 	got := r.commit().Translate(101)
 	require.Equal(t, offsets.Translation{Offset: 0, Precision: offsets.Earlier, Reason: got.Reason}, got)
 	r.feed(103, batchSpec{base: 101, numbers: []int{101, 102}})
-	r.take(true, 1, 101, 102)
-	r.ok(true, 4)
+	r.take(1, 101, 102)
+	r.ok(4)
 	r.requireExact(map[route.Offset]route.Offset{101: 4, 103: 6})
 }
 
@@ -124,15 +124,15 @@ func TestLongTakeoverKeepsItsNewestRecordsExact(t *testing.T) {
 
 func TestLargeMapsShareABudget(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	const others = mapBudget/512 - 1
 	r.lane.stream.largeMaps.Store(others)
 	for i := 1; i < 600; i++ {
 		base := route.Offset(100*i + i*i%61)
 		r.feed(base+1, batchSpec{base: base, numbers: []int{i}})
-		r.take(true, int32(i+1), i)
-		r.ok(true, route.Offset(i+1))
+		r.take(int32(i+1), i)
+		r.ok(route.Offset(i + 1))
 	}
 	require.InDelta(t, 384, r.commit().Map.Size(), 128)
 	r.mirror.Remove(r.lane)

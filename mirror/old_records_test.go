@@ -18,15 +18,15 @@ func TestProducerIDExpiredByOldRecordsIsNotDataLoss(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
 	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(-time.Hour)
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.after(lateWriteWindow)
 	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}}) // records with timestamp 1000, in 1970
 	r.respond(forgotten)
 	forgotten.Read, forgotten.FromLogOnly = true, true
 	r.respond(forgotten)
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 }
 
@@ -37,7 +37,7 @@ func TestCheckpointAdvancesFromTheLogAfterProducerIDExpiry(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.after(lateWriteWindow)
 	r.feed(4, batchSpec{base: 0, numbers: []int{0, 1}}, batchSpec{base: 2, numbers: []int{2, 3}})
 	r.respond(offsets.QueryResult{First: -1, Timestamp: -1, End: 14})
@@ -53,8 +53,8 @@ func TestCheckpointAdvancesFromTheLogAfterProducerIDExpiry(t *testing.T) {
 	require.Zero(t, r.lane.Status().LagRecords)
 
 	r.feed(5, batchSpec{base: 4, numbers: []int{4}})
-	r.take(true, 4, 4)
-	r.ok(true, 14)
+	r.take(4, 4)
+	r.ok(14)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
@@ -65,10 +65,10 @@ func TestOldRecordsAreNotResentDuringTheLateWriteWindow(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Clean = true
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	r.respond(fresh)
-	r.take(true, 0, 0, 1)
+	r.take(0, 0, 1)
 	r.fail(route.Ambiguous)
 	r.respond(fresh)
 	require.Equal(t, -1, r.lane.Next(), "the lane must query again when no late write is possible any more")
@@ -86,7 +86,7 @@ func TestLateWriteWindowAppliesAfterAnUncleanStop(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		at := firstAt(0)
 		at.Clean = clean
-		r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+		r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 		r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 		r.respond(fresh)
 		if !clean {
@@ -94,8 +94,8 @@ func TestLateWriteWindowAppliesAfterAnUncleanStop(t *testing.T) {
 			r.after(lateWriteWindow)
 			r.respond(fresh)
 		}
-		r.take(true, 0, 0, 1)
-		r.ok(true, 0)
+		r.take(0, 0, 1)
+		r.ok(0)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestOldRecordsInTheLogAreNotResent(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.Clean, at.AckedAt = true, true, time.Unix(1_700_000_000, 0)
-	r := newRig(t, at, 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	r.respond(offsets.QueryResult{Known: true, Last: 1, First: -1, Timestamp: 1000, End: 2})
 	r.respond(offsets.QueryResult{Known: true, Last: 1, First: 0, After: 2, LastRecord: markOf(1), Timestamp: 1000, End: 2, Read: true})
@@ -121,22 +121,22 @@ func TestMissingRecordsAfterProducerIDExpiryAreReported(t *testing.T) {
 	for name, more := range map[string]bool{"found by the next batch": true, "found in the log": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(0), 1, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
+			r := newRig(t, firstAt(0), Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 			r.after(lateWriteWindow)
 			r.confirmFirst()
 			r.feed(5, batchSpec{base: 2, numbers: []int{2, 3}}, batchSpec{base: 4, numbers: []int{4}})
-			r.take(true, 2, 2, 3)
-			r.take(true, 4, 4)
+			r.take(2, 2, 3)
+			r.take(4, 4)
 			r.fail(route.Busy)
-			r.ok(true, 2)
+			r.ok(2)
 			if more {
 				r.feed(6, batchSpec{base: 5, numbers: []int{5}})
 			}
 			r.respond(offsets.QueryResult{Known: true, Last: 4, First: -1, Timestamp: 1000, End: 3})
 			r.respond(offsets.QueryResult{Known: true, Last: 4, First: 4, After: 3, LastRecord: markOf(4), Timestamp: 1000, End: 3, Read: true})
 			if more {
-				r.take(true, 5, 5)
-				r.ok(true, 3)
+				r.take(5, 5)
+				r.ok(3)
 			}
 			reported := r.events.Since(0)
 			require.Len(t, reported, 1)

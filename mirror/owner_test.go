@@ -22,7 +22,7 @@ import (
 
 // variant selects a deliberate bug, which the model test must detect, or an additional scenario.
 type variant struct {
-	countAcksOne     bool // bug: an acks=1 response is treated as acks=all
+	leaderOnly       bool // bug: batches are sent with acks=1
 	openAtOnce       bool // bug: batches are pipelined before the first one is acknowledged
 	trustUnopened    bool // bug: the checkpoint says that a batch of the producer epoch was acknowledged, although none was
 	trustStaleResult bool // bug: a single query result that suggests data loss is trusted
@@ -34,7 +34,6 @@ type variant struct {
 	rejections       bool // scenario: the target rejects some records, and they are skipped
 	truncates        bool // scenario: the source deletes old records, even unread ones
 	sameEpoch        bool // bug: there is no epoch bump after skipped or deleted records
-	standbys         bool // scenario: several workers copy the partition as standbys for each other
 	merges           bool // scenario: most workers merge batches, each at different boundaries
 	restores         bool // scenario: the checkpoint is restored from old backups (see restoreModel)
 	from             uint64
@@ -56,7 +55,6 @@ type conn struct {
 }
 
 type response struct {
-	all  bool
 	base route.Offset
 	f    *route.PartitionError
 }
@@ -212,12 +210,8 @@ func (o *owner) take() *conn {
 	if n <= 0 {
 		return nil
 	}
-	b, all := o.lane.Take()
+	b := o.lane.Take()
 	require.Len(o.t, b, n)
-	if !all && o.rng.IntN(8) == 0 {
-		o.lane.SentAll()
-		all = true
-	}
 	var opened *conn
 	if o.conn == nil {
 		opened = &conn{owner: o, to: o.broker, alive: true}
@@ -225,7 +219,7 @@ func (o *owner) take() *conn {
 	}
 	require.Equal(o.t, route.Offset(0), b.BaseOffset())
 	o.inFlight = append(o.inFlight, flight{b, bytes.Clone(b)})
-	o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: all, stored: stored{
+	o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: !o.v.leaderOnly, stored: stored{
 		id: b.ProducerID(), epoch: b.ProducerEpoch(), seq: b.BaseSequence(), numbers: numbersOf(o.t, b), later: b.BaseTimestamp() - 1000,
 	}})
 	return opened
@@ -245,10 +239,7 @@ func (o *owner) handleResponse(a response) {
 	f := o.inFlight[0]
 	o.inFlight = o.inFlight[1:]
 	require.Equal(o.t, f.copied, []byte(f.handed), "a batch in flight was overwritten")
-	if o.v.countAcksOne && a.f == nil {
-		a.all = true
-	}
-	o.lane.HandleResponse(a.all, a.base, a.f)
+	o.lane.HandleResponse(a.base, a.f)
 }
 
 // disconnect loses the connection and fails all batches in flight. The broker still processes the requests that it has

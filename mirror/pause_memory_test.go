@@ -12,13 +12,13 @@ import (
 // use the memory.
 func TestPausedLaneFreesItsMemory(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(5, batchSpec{base: 2, numbers: []int{2}, pad: 1 << 20}, batchSpec{base: 3, numbers: []int{3}, pad: 1 << 20}, batchSpec{base: 4, numbers: []int{4}})
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.lane.Pause(true)
 	require.NotZero(t, r.pool.Budget().Used(), "a batch in flight must stay in memory")
-	r.ok(true, 2)
+	r.ok(2)
 	require.Zero(t, r.pool.Budget().Used(), "a paused lane must free its memory")
 	require.EqualValues(t, 3, r.commit().SourceOffset)
 
@@ -28,10 +28,10 @@ func TestPausedLaneFreesItsMemory(t *testing.T) {
 	require.EqualValues(t, 3, at.Offset, "the lane refetches from its checkpoint")
 	require.Positive(t, capacity)
 	r.feed(5, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 4, numbers: []int{4}})
-	r.take(true, 3, 3)
-	r.ok(true, 3)
-	r.take(true, 4, 4)
-	r.ok(true, 4)
+	r.take(3, 3)
+	r.ok(3)
+	r.take(4, 4)
+	r.ok(4)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
 }
 
@@ -39,7 +39,7 @@ func TestPausedLaneFreesItsMemory(t *testing.T) {
 // fetched after the pause has started.
 func TestPausedLaneFreesUnsentBatchesImmediately(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	_, generation, _ := r.lane.Want()
 	r.feedTo(generation, 3, batchSpec{base: 0, numbers: []int{0}}, batchSpec{base: 1, numbers: []int{1}}, batchSpec{base: 2, numbers: []int{2}})
 	require.NotZero(t, r.pool.Budget().Used())

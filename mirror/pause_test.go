@@ -14,16 +14,16 @@ import (
 
 func TestSuspendedLaneStopsAndResumesWithATakeover(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.lane.Suspend()
 	require.Equal(t, Suspended, r.lane.Status().State)
 	require.Zero(t, r.lane.Next(), "sends while suspended")
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity, "fetches while suspended")
-	r.ok(true, 2)
+	r.ok(2)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset, "a batch that was already in flight is still acknowledged")
 
 	woken := r.sources
@@ -32,30 +32,30 @@ func TestSuspendedLaneStopsAndResumesWithATakeover(t *testing.T) {
 	require.Greater(t, r.sources, woken)
 	require.Equal(t, -1, r.lane.Next(), "the lane resumed without a takeover")
 	r.respond(lastSequence(3)) // another owner stored the next record meanwhile
-	r.take(true, 3, 3)
-	r.ok(true, 3)
+	r.take(3, 3)
+	r.ok(3)
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
 }
 
 func TestResumedLaneWaitsForBatchesInFlight(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.lane.Suspend()
 	r.lane.Resume()
 	require.Zero(t, r.lane.Next(), "the lane sends while an earlier batch is in flight")
-	r.ok(true, 2)
+	r.ok(2)
 	r.respond(lastSequence(2))
-	r.take(true, 3, 3)
-	r.ok(true, 3)
+	r.take(3, 3)
+	r.ok(3)
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
 }
 
 func TestSuspendedLaneSendsNoQueries(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.lane.Suspend()
 	require.Zero(t, r.lane.Next())
 	q, _ := r.lane.NextQuery()
@@ -66,15 +66,13 @@ func TestSuspendedLaneSendsNoQueries(t *testing.T) {
 
 func TestSuspendedLaneDrains(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 32, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(false, 2, 2)
+	r.take(2, 2)
 	r.lane.Suspend()
-	r.ok(false, 2)
 	drained := r.lane.close()
-	r.take(true, 2, 2) // the last batch is resent with acks=all, so that the final checkpoint covers it
-	r.ok(true, 2)
+	r.ok(2)
 	<-drained
 	c := r.commit()
 	require.Equal(t, route.Offset(3), c.SourceOffset)
@@ -83,13 +81,13 @@ func TestSuspendedLaneDrains(t *testing.T) {
 
 func TestNewerEpochRequestsACheckpointReload(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	_, reload := r.lane.TakeReloadRequest()
 	require.False(t, reload)
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
-	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Order, "INVALID_PRODUCER_EPOCH"))
+	r.take(2, 2)
+	r.lane.HandleResponse(route.NoOffset, partitionError(route.Order, "INVALID_PRODUCER_EPOCH"))
 	newer := lastSequence(0)
 	newer.Epoch = 1
 	r.respond(newer)
@@ -105,7 +103,7 @@ func TestNewerEpochRequestsACheckpointReload(t *testing.T) {
 
 func TestCommitConflictRequestsACheckpointReload(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.saveErr = &offsets.ConflictError{Rejected: []offsets.Rejection{{Checkpoint: firstAt(0), Reason: "another epoch"}}}
 	require.NoError(t, r.mirror.Commit(t.Context()))
@@ -115,7 +113,7 @@ func TestCommitConflictRequestsACheckpointReload(t *testing.T) {
 
 func TestUnavailableStoreDoesNotStopTheCommitLoop(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.saveErr = fmt.Errorf("save: %w", offsets.ErrUnavailable)
 	s := r.lane.stream
@@ -150,16 +148,16 @@ func (f saver) Save(ctx context.Context, cs []offsets.Checkpoint) error { return
 
 func TestPausedLaneStopsUntilResumed(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2, 3}})
-	r.take(true, 2, 2, 3)
+	r.take(2, 2, 3)
 	r.feed(6, batchSpec{base: 4, numbers: []int{4, 5}})
 	r.lane.Pause(true)
 	require.Equal(t, Paused, r.lane.Status().State)
 	require.False(t, wants(r.lane), "a paused lane fetches")
 	require.Zero(t, r.lane.Next(), "a paused lane sends")
-	r.ok(true, 2)
+	r.ok(2)
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset, "a batch that was already in flight is still acknowledged")
 
 	r.lane.Suspend()
@@ -174,7 +172,7 @@ func TestPausedLaneStopsUntilResumed(t *testing.T) {
 	require.Greater(t, r.sources, woken)
 	r.respond(lastSequence(3)) // the producer ID may have expired in the meantime
 	r.feed(6, batchSpec{base: 4, numbers: []int{4, 5}})
-	r.take(true, 4, 4, 5)
-	r.ok(true, 4)
+	r.take(4, 4, 5)
+	r.ok(4)
 	require.Equal(t, route.Offset(6), r.commit().SourceOffset)
 }

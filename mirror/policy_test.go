@@ -51,12 +51,12 @@ func truncatedTo(to route.Offset) *route.PartitionError {
 // operator acts.
 func TestTruncatedSourceHaltsByPolicy(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Truncated: Halt}})
+	r := newRig(t, firstAt(0), Plan{On: Policies{Truncated: Halt}})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.lane.Fail(0, truncatedTo(20))
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 	r.requireHalted("the source deleted offsets 3 to 19 before they were copied")
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity)
@@ -80,13 +80,13 @@ func TestTruncatedSourceHaltsByPolicy(t *testing.T) {
 func TestSkippedRangeShowsInTheState(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []Policy{Continue, Recopy} {
-		r := newRig(t, firstAt(0), 1, Plan{On: Policies{Truncated: policy}})
+		r := newRig(t, firstAt(0), Plan{On: Policies{Truncated: policy}})
 		r.confirmFirst()
 		r.lane.Fail(0, truncatedTo(20))
 		r.restartAfterGap(2, 20)
 		r.feed(21, batchSpec{base: 20, numbers: []int{20}})
-		r.take(true, 0, 20)
-		r.ok(true, 2)
+		r.take(0, 20)
+		r.ok(2)
 		s := r.lane.Status()
 		require.Equal(t, Mirroring, s.State)
 		require.Equal(t, "offsets 2 to 19 were skipped: source_truncated", s.Reason)
@@ -109,7 +109,7 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(0), 1, Plan{On: Policies{Diverged: row.policy}})
+			r := newRig(t, firstAt(0), Plan{On: Policies{Diverged: row.policy}})
 			r.confirmFirst()
 			r.lane.Fail(0, row.partitionError)
 			r.requireHalted(row.why)
@@ -130,7 +130,7 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Uncounted, Recopy: CopyAgain} {
 		at := firstAt(100)
 		at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch, at.AckedAt = 50, true, 100, 3, time.Unix(1_700_000_000, 0)
-		r := newRig(t, at, 1, Plan{On: Policies{Diverged: policy}})
+		r := newRig(t, at, Plan{On: Policies{Diverged: policy}})
 		r.epoch = 4
 		reconcile := func(h offsets.QueryResult) {
 			r.respond(h)
@@ -170,7 +170,7 @@ func TestLaneResumesAtTheDivergingOffset(t *testing.T) {
 			t.Parallel()
 			from := firstAt(10)
 			from.LeaderEpoch = row.begun
-			r := newRig(t, from, 1, Plan{On: Policies{Diverged: Continue}})
+			r := newRig(t, from, Plan{On: Policies{Diverged: Continue}})
 			r.respond(fresh)
 			r.epoch = 7
 			r.feed(15, read...)
@@ -187,7 +187,7 @@ func TestLaneResumesAtTheDivergingOffset(t *testing.T) {
 
 func TestLaneRemembersFewLeaderEpochs(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Diverged: Continue}})
+	r := newRig(t, firstAt(0), Plan{On: Policies{Diverged: Continue}})
 	r.respond(fresh)
 	for n := range 2 * maxLeaderEpochs {
 		r.epoch = int32(n + 1)

@@ -28,17 +28,17 @@ func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
 }
 
 func (r *rig) reject(code string) {
-	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Order, code))
+	r.lane.HandleResponse(route.NoOffset, partitionError(route.Order, code))
 }
 
 // The previous owner stored record 2 and was killed. The new epoch must not store it again.
 func TestNewEpochForAForgottenProducerIDStartsAfterTheLastStoredRecord(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, afterTwoRecords(), 1, Plan{})
+	r := newRig(t, afterTwoRecords(), Plan{})
 	source := []batchSpec{{base: 2, numbers: []int{2}}, {base: 3, numbers: []int{3}}}
 	r.respond(logEndsWith(2, 3))
 	r.feed(4, source...)
-	r.take(true, 3, 3)
+	r.take(3, 3)
 	r.reject(takeover.CodeUnknownProducer)
 	require.Zero(t, r.lane.PendingEpochBump().Cause, "the log must be read again first")
 
@@ -54,13 +54,13 @@ func TestNewEpochForAForgottenProducerIDStartsAfterTheLastStoredRecord(t *testin
 func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t *testing.T) {
 	t.Parallel()
 	for _, forgotten := range []bool{true, false} {
-		r := newRig(t, afterTwoRecords(), 1, Plan{})
+		r := newRig(t, afterTwoRecords(), Plan{})
 		h := logEndsWith(1, 2)
 		h.FromLogOnly = forgotten
 		start := r.clock
 		for r.respond(h); r.lane.PendingEpochBump().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; r.respond(h) {
 			r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-			r.take(true, 2, 2)
+			r.take(2, 2)
 			r.reject(takeover.CodeOutOfOrder)
 			r.after(5 * time.Second)
 		}
@@ -71,13 +71,13 @@ func TestOutOfOrderSequenceStartsANewEpochOnlyIfItLastsAndTheBrokerHasNoState(t 
 
 func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, afterTwoRecords(), 1, Plan{})
+	r := newRig(t, afterTwoRecords(), Plan{})
 	emptied := offsets.QueryResult{First: -1, Timestamp: -1, Read: true, FromLogOnly: true, Start: 5, End: 5}
 	for range 3 {
 		r.respond(emptied) // response to DescribeProducers
 		r.respond(emptied) // result of reading the target's log
 		r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-		r.take(true, 2, 2)
+		r.take(2, 2)
 		r.reject(takeover.CodeOutOfOrder)
 	}
 	require.Equal(t, 1, r.countEvents(events.DuplicatesPossible))
@@ -85,7 +85,7 @@ func TestDuplicatesPossibleIsNotRepeatedAtEachRetry(t *testing.T) {
 
 func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, afterTwoRecords(), 1, Plan{On: Policies{TargetLost: Continue}})
+	r := newRig(t, afterTwoRecords(), Plan{On: Policies{TargetLost: Continue}})
 	for start := r.clock; r.lane.PendingEpochBump().Cause == 0 && r.clock.Sub(start) < 2*takeover.StaleViewTimeout; {
 		r.respond(logEndsWith(2, 1))
 	}
@@ -94,11 +94,11 @@ func TestBatchInARecreatedTopicDoesNotHideTheLossAfterARestart(t *testing.T) {
 
 func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{RecheckAfter: time.Second})
+	r := newRig(t, firstAt(0), Plan{RecheckAfter: time.Second})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 
 	r.after(2 * time.Second)
 	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
@@ -107,16 +107,16 @@ func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
 	require.Equal(t, Mirroring, state)
 	r.respond(lastSequence(2))
 	r.after(2 * time.Second) // the connection is busy
-	r.take(true, 3, 3)
-	r.ok(true, 3)
+	r.take(3, 3)
+	r.ok(3)
 }
 
 func TestOneOutOfOrderSequenceBeforeALongPauseStartsNoEpoch(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, afterTwoRecords(), 1, Plan{})
+	r := newRig(t, afterTwoRecords(), Plan{})
 	r.respond(lastSequence(1))
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.reject(takeover.CodeOutOfOrder)
 	r.after(48 * time.Hour)
 	r.respond(logEndsWith(1, 2))

@@ -17,7 +17,7 @@ func TestRateLimitHoldsOnAverage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(0), 1, Plan{})
+			r := newRig(t, firstAt(0), Plan{})
 			r.confirmFirst() // sends and acknowledges 2 records
 			r.mirror.SetLimits(limits)
 			capacity := func() int32 { _, _, capacity := r.lane.Want(); return capacity }
@@ -30,8 +30,8 @@ func TestRateLimitHoldsOnAverage(t *testing.T) {
 				for range 7 {
 					at := 2 + taken
 					r.feed(route.Offset(at+1), batchSpec{base: route.Offset(at), numbers: []int{at}})
-					r.take(true, int32(at), at)
-					r.ok(true, route.Offset(at))
+					r.take(int32(at), at)
+					r.ok(route.Offset(at))
 					taken++
 				}
 			}
@@ -41,8 +41,8 @@ func TestRateLimitHoldsOnAverage(t *testing.T) {
 			for capacity() > 0 {
 				at := 2 + taken
 				r.feed(route.Offset(at+1), batchSpec{base: route.Offset(at), numbers: []int{at}})
-				r.take(true, int32(at), at)
-				r.ok(true, route.Offset(at))
+				r.take(int32(at), at)
+				r.ok(route.Offset(at))
 				taken++
 			}
 			woken := r.sources
@@ -78,14 +78,14 @@ func wants(l *Lane) bool {
 
 func TestLimitOfOnePartitionSlowsNoOther(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	other, foreign := r.addLane(route.Partition{Topic: "t", Partition: 1}), r.addLane(route.Partition{Topic: "u"})
 	take := func() {
 		at := int(r.lane.Status().Acked)
 		r.feed(route.Offset(at+1), batchSpec{base: route.Offset(at), numbers: []int{at}})
-		r.take(true, int32(at), at)
-		r.ok(true, route.Offset(at))
+		r.take(int32(at), at)
+		r.ok(route.Offset(at))
 	}
 
 	r.mirror.SetPartitionLimits(route.Partition{Topic: "t"}, Limits{RecordsPerSecond: 1})
@@ -122,7 +122,7 @@ func TestThrottledLaneReportsTheLimit(t *testing.T) {
 		"the topic's limit of 1 records/s":       func(m *Mirror) { m.SetTopicLimits("t", Limits{RecordsPerSecond: 1}) },
 		"the partition's limit of 0.5 records/s": func(m *Mirror) { m.SetPartitionLimits(route.Partition{Topic: "t"}, Limits{RecordsPerSecond: 0.5}) },
 	} {
-		r := newRig(t, firstAt(0), 1, Plan{})
+		r := newRig(t, firstAt(0), Plan{})
 		limit(r.mirror)
 		r.confirmFirst()
 		require.Empty(t, r.lane.Status().Reason, "there is no lag")

@@ -176,7 +176,7 @@ func (l *Lane) rebuildLocked(first, last uint64, from, to int32) bool {
 	l.stream.budget().Force(e.charged)
 	c := &l.pos.checkpoint
 	e.batch.Patch(batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch, Sequence: from})
-	l.out.incomplete, l.out.rebuilt = true, true
+	l.out.incomplete = true
 	return true
 }
 
@@ -217,8 +217,6 @@ func (l *Lane) verifyCountLocked(last, next uint64) bool {
 		l.haltLocked(decodeError(fmt.Errorf("cannot search the batch at source offset %d for the target's last record: %w", e.first, err)))
 	case result == takeover.Match:
 		return true
-	case m.StopJoining(now):
-		l.rewindLocked(l.out.incomplete)
 	case result == takeover.CompareAgain:
 		l.applyLocked(m.ReadLog(now))
 	case result == takeover.Unverifiable:

@@ -15,7 +15,7 @@ import (
 const badTime = "INVALID_TIMESTAMP"
 
 func (r *rig) rejectRecord(code string) {
-	r.lane.HandleResponse(true, route.NoOffset, partitionError(route.Rejected, code))
+	r.lane.HandleResponse(route.NoOffset, partitionError(route.Rejected, code))
 }
 
 var four = batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}
@@ -24,20 +24,20 @@ var four = batchSpec{base: 0, numbers: []int{0, 1, 2, 3}}
 // record is sent in the same epoch.
 func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip}})
+	r := newRig(t, firstAt(0), Plan{On: Policies{Refused: Skip}})
 	r.respond(fresh)
 	r.feed(4, four)
-	r.take(true, 0, 0, 1, 2, 3)
+	r.take(0, 0, 1, 2, 3)
 	r.rejectRecord(badTime)
 	require.NotEqual(t, Halted, r.lane.Status().State)
 	r.respond(fresh)
 	r.feed(4, four)
-	r.take(true, 0, 0)
-	r.ok(true, 0)
-	r.take(true, 1, 1)
-	r.take(true, 2, 2)
-	r.take(true, 3, 3)
-	r.ok(true, 1)
+	r.take(0, 0)
+	r.ok(0)
+	r.take(1, 1)
+	r.take(2, 2)
+	r.take(3, 3)
+	r.ok(1)
 	r.rejectRecord(badTime)
 	r.fail(route.Order)
 	r.requireBump(0)
@@ -53,7 +53,7 @@ func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 
 	behind := firstAt(3)
 	behind.ProducerEpoch = 1
-	next := newRig(t, behind, 1, Plan{Skipped: a})
+	next := newRig(t, behind, Plan{Skipped: a})
 	next.respond(fresh)
 	next.lane.Extent(route.LogOffsets{Start: 0, LastStable: 3, End: 3})
 	require.Equal(t, "the record at offset 2 was skipped: refused", next.lane.Status().Reason)
@@ -65,26 +65,26 @@ func TestRejectedRecordIsSkippedAfterATakeover(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
 	at.Opened, at.AckedAt = true, time.Unix(1_700_000_000, 0)
-	r := newRig(t, at, 1, Plan{On: Policies{Refused: Skip}, IDExpiration: 24 * time.Hour})
+	r := newRig(t, at, Plan{On: Policies{Refused: Skip}, IDExpiration: 24 * time.Hour})
 	r.respond(lastSequence(1))
 	r.feed(4, four)
-	r.take(true, 2, 2, 3)
+	r.take(2, 2, 3)
 	r.rejectRecord(badTime)
 	r.respond(lastSequence(1))
 	r.feed(4, four)
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.rejectRecord(badTime)
 	r.respond(lastSequence(1))
 	r.feed(4, four)
-	r.take(true, 0, 0, 1) // resend the last batch as this lane has split it
-	r.fail(route.Order)   // the stored batch had different boundaries
+	r.take(0, 0, 1)     // resend the last batch as this lane has split it
+	r.fail(route.Order) // the stored batch had different boundaries
 	h := logShows(1, 1)
 	r.respond(h)
 	r.feed(4, four)
 	r.requireBump(0)
-	r.take(true, 1, 1)
+	r.take(1, 1)
 	require.Equal(t, route.NoOffset, r.commit().SourceOffset)
-	r.ok(true, 1)
+	r.ok(1)
 	require.Equal(t, route.Offset(2), r.requireBump(RecordSkipped).At)
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
 }
@@ -93,18 +93,18 @@ func TestRejectedRecordIsSkippedAfterATakeover(t *testing.T) {
 // therefore not be skipped.
 func TestRecordAcceptedFromAnotherOwnerIsNotSkipped(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Oversized: Skip}})
+	r := newRig(t, firstAt(0), Plan{On: Policies{Oversized: Skip}})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	r.take(true, 2, 2)
-	r.take(true, 3, 3)
+	r.take(2, 2)
+	r.take(3, 3)
 	r.rejectRecord(codeTooLarge)
 	r.rejectRecord(codeTooLarge)
 	r.respond(logShows(2, 2))
 	r.requireBump(0)
 	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	r.take(true, 3, 3)
-	r.ok(true, 3)
+	r.take(3, 3)
+	r.ok(3)
 	require.Equal(t, route.Offset(4), r.commit().SourceOffset)
 	r.requireBump(0)
 }
@@ -114,10 +114,10 @@ func TestRecordAcceptedFromAnotherOwnerIsNotSkipped(t *testing.T) {
 func TestDeadLetterIsKept(t *testing.T) {
 	t.Parallel()
 	for policy, catchViolation := range map[Policy]bool{Skip: false, DeadLetter: true} {
-		r := newRig(t, firstAt(0), 1, Plan{On: Policies{Oversized: policy}})
+		r := newRig(t, firstAt(0), Plan{On: Policies{Oversized: policy}})
 		r.confirmFirst()
 		r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-		r.take(true, 2, 2)
+		r.take(2, 2)
 		r.rejectRecord(codeTooLarge)
 		r.respond(lastSequence(1))
 		a := r.requireBump(RecordSkipped)
@@ -133,10 +133,10 @@ func TestDeadLetterIsKept(t *testing.T) {
 // the worker has skipped that record.
 func TestRejectedRecordDeletedByTheSourceDoesNotBlockFetching(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip}})
+	r := newRig(t, firstAt(0), Plan{On: Policies{Refused: Skip}})
 	r.confirmFirst()
 	r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-	r.take(true, 2, 2)
+	r.take(2, 2)
 	r.rejectRecord(badTime)
 	require.True(t, r.lane.in.rejected.single)
 	_, generation, _ := r.lane.Want()
@@ -151,10 +151,10 @@ func TestRejectedRecordDeletedByTheSourceDoesNotBlockFetching(t *testing.T) {
 
 func TestMissingACLAlwaysHalts(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{On: Policies{Refused: Skip, Oversized: Skip}})
+	r := newRig(t, firstAt(0), Plan{On: Policies{Refused: Skip, Oversized: Skip}})
 	r.respond(fresh)
 	r.feed(4, four)
-	r.take(true, 0, 0, 1, 2, 3)
+	r.take(0, 0, 1, 2, 3)
 	r.rejectRecord("TOPIC_AUTHORIZATION_FAILED")
 	r.requireHalted("TOPIC_AUTHORIZATION_FAILED")
 }
@@ -163,10 +163,10 @@ func TestMissingACLAlwaysHalts(t *testing.T) {
 func TestOversizedBatchIsNotResentByTheRetryTimer(t *testing.T) {
 	t.Parallel()
 	for limit, again := range map[int]bool{batch.HeaderSize + 5: false, 0: true, 1 << 20: true} {
-		r := newRig(t, firstAt(0), 1, Plan{MaxBatchBytes: limit})
+		r := newRig(t, firstAt(0), Plan{MaxBatchBytes: limit})
 		r.respond(fresh)
 		r.feed(1, batchSpec{base: 0, numbers: []int{0}})
-		r.take(true, 0, 0)
+		r.take(0, 0)
 		r.rejectRecord(codeTooLarge)
 		r.requireHalted(codeTooLarge)
 		r.lane.retryOnTimer()

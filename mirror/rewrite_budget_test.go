@@ -16,7 +16,7 @@ func TestRewrittenOutputStaysWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	const batches, records = 4, 100
 	noise := make([]byte, 100_000)
-	r := newRig(t, firstAt(0), 1, Plan{Records: func(rec *batch.Record) (batch.Verdict, error) {
+	r := newRig(t, firstAt(0), Plan{Records: func(rec *batch.Record) (batch.Verdict, error) {
 		rec.Headers = append(rec.Headers, batch.Header{Key: "added", Value: noise})
 		return batch.Changed, nil
 	}})
@@ -33,10 +33,10 @@ func TestRewrittenOutputStaysWithinTheBudget(t *testing.T) {
 	for len(got) < len(want) {
 		require.Less(t, r.pool.Budget().Used(), r.pool.Budget().Max()/2)
 		require.Positive(t, r.lane.Next(), "the lane is stalled after %d records", len(got))
-		b, all := r.lane.Take()
+		b := r.lane.Take()
 		require.EqualValues(t, len(got), b.BaseSequence())
 		got = append(got, numbersOf(t, b)...)
-		r.ok(all, route.Offset(b.BaseSequence()))
+		r.ok(route.Offset(b.BaseSequence()))
 		require.EqualValues(t, len(got), r.commit().SourceOffset)
 		r.lane.resumeRewrite()
 		r.handle()
@@ -46,7 +46,7 @@ func TestRewrittenOutputStaysWithinTheBudget(t *testing.T) {
 
 func TestLanesWaitForOutputButNeverForInput(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	o := r.lane.stream.preparer.output
 	full := 2 * o.buffers.Max()
 	o.buffers.Force(full)

@@ -40,15 +40,13 @@ func firstAt(offset route.Offset) offsets.Checkpoint {
 	return offsets.Checkpoint{Partition: route.Partition{Topic: "t"}, SourceOffset: offset, ProducerID: 7}
 }
 
-func newRig(t testing.TB, at offsets.Checkpoint, window int, plan Plan) *rig {
+func newRig(t testing.TB, at offsets.Checkpoint, plan Plan) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: time.Unix(1_700_000_000, 0), reg: prometheus.NewPedanticRegistry(), pool: slab.NewPool(slab.NewBudget(1<<24), 1<<20).Poison()}
 	log := hclog.NewNullLogger()
 	way := route.Route{Source: "a", Target: "b", ID: "1"}
 	r.events = events.NewLog(way, "w", 100, log, r.reg)
-	cfg := DefaultConfig()
-	cfg.AckWindow = window
-	r.mirror = New(cfg, Deps{
+	r.mirror = New(DefaultConfig(), Deps{
 		Saver: r, Events: r.events, Pool: r.pool, Log: log, Registerer: r.reg, Route: way.String(), Worker: "w1",
 		Now: func() time.Time { return r.clock }, Jitter: func(most time.Duration) time.Duration { return most / 2 },
 	})
@@ -164,22 +162,21 @@ func withBatchTimestamp(h offsets.QueryResult, timestamp int64) offsets.QueryRes
 	return h
 }
 
-// take takes one batch and asserts its acks setting, base sequence and records.
-func (r *rig) take(all bool, seq int32, numbers ...int) batch.Batch {
+// take takes one batch and asserts its base sequence and records.
+func (r *rig) take(seq int32, numbers ...int) batch.Batch {
 	r.t.Helper()
 	require.Positive(r.t, r.lane.Next(), "nothing to take")
-	b, withAll := r.lane.Take()
+	b := r.lane.Take()
 	require.Equal(r.t, numbers, numbersOf(r.t, b))
-	require.Equal(r.t, all, withAll, "acks=all")
 	require.Equal(r.t, seq, b.BaseSequence())
 	require.Equal(r.t, int64(7), b.ProducerID())
 	return b
 }
 
-func (r *rig) ok(all bool, base route.Offset) { r.lane.HandleResponse(all, base, nil) }
+func (r *rig) ok(base route.Offset) { r.lane.HandleResponse(base, nil) }
 
 func (r *rig) fail(class route.ErrorClass) {
-	r.lane.HandleResponse(true, route.NoOffset, partitionError(class, "CODE"))
+	r.lane.HandleResponse(route.NoOffset, partitionError(class, "CODE"))
 }
 
 func (r *rig) commit() offsets.Checkpoint {
@@ -226,9 +223,9 @@ func (r *rig) confirmFirst() {
 	r.t.Helper()
 	r.respond(fresh)
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
-	r.take(true, 0, 0, 1)
+	r.take(0, 0, 1)
 	require.Zero(r.t, r.lane.Next(), "another batch was sent before the confirming batch was acknowledged")
-	r.ok(true, 0)
+	r.ok(0)
 }
 
 var errDisk = errors.New("disk on fire")

@@ -19,15 +19,11 @@ type sendQueue struct {
 	sent     uint64       // index of the next entry to send; never before the queue's head
 	confirm  uint64       // index of the batch that is sent alone with acks=all in state takeover.Confirming
 	inFlight ring[uint64] // indexes of the entries that await a response, oldest first
-	window   ackWindow
 
-	incomplete, rebuilt bool // see takeover.View
+	incomplete bool // see takeover.View
 
 	excess int // size of the batch that was rejected as too large, if it exceeds the known limit; otherwise 0
 }
-
-// ackWindow counts the batches and bytes sent with acks=1 since the last batch with acks=all.
-type ackWindow struct{ batches, bytes int }
 
 // headSequence returns the sequence of the first queued record, or of the next one if the queue is empty.
 func (o *sendQueue) headSequence() int32 {
@@ -69,56 +65,29 @@ func (l *Lane) Next() int {
 	return 0
 }
 
-// Take returns the next batch, and whether it must be sent with acks=all. The producer calls HandleResponse once for each batch,
-// in the same order, even if the connection is lost. The batch stays valid until then.
-func (l *Lane) Take() (b batch.Batch, all bool) {
+// Take returns the next batch, or nil if there is none. The producer calls HandleResponse once for each batch, in the
+// same order, even if the connection is lost. The batch stays valid until then.
+func (l *Lane) Take() batch.Batch {
 	l.lock()
 	defer l.mu.Unlock()
 	i, ok := l.nextLocked()
 	if !ok {
-		return nil, false
+		return nil
 	}
-	o, replicating := &l.out, l.takeover.State() == takeover.Replicating
-	closesWindow := replicating && i+1 == o.sent
-	l.takeover.BatchSent()
+	o := &l.out
 	o.inFlight.push(i)
 	o.sent = i + 1
 	e := o.queue.at(i)
 	e.sent = l.stream.now()
-	o.window.batches++
-	o.window.bytes += len(e.batch)
-	full := o.window.batches >= l.stream.cfg.AckWindow || int64(o.window.bytes) >= l.windowBytesLocked(e.sent)
-	if all = closesWindow || !replicating || full || !l.idempotent() || l.takeover.MayExpire(e.sent, e.batch.MaxTimestamp()); all {
-		o.window = ackWindow{}
-	}
 	l.resumeMergeLocked()
-	return e.batch, all
+	return e.batch
 }
-
-// SentAll records that the latest batch was sent with acks=all although acks=1 would have been enough. This happens
-// because a Produce request has one acks setting for all its partitions.
-func (l *Lane) SentAll() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.out.window = ackWindow{}
-}
-
-// windowBytesLocked returns how many bytes may be sent with acks=1 before a batch must use acks=all. Memory is freed
-// only by an acks=all response, so a partition with a small buffer must use acks=all more often. Otherwise its buffer
-// would fill up, and the partition would stall until its idle timer (windowQuiet) expires.
-func (l *Lane) windowBytesLocked(now time.Time) int64 {
-	return min(maxWindowBytes, l.meter.limit(now, l.stream.cfg.LaneBytes)/4)
-}
-
-const maxWindowBytes = 1 << 20
 
 // nextLocked returns the index of the entry to send.
 func (l *Lane) nextLocked() (uint64, bool) {
 	o, state := &l.out, l.takeover.State()
 	q := &o.queue
 	switch {
-	case l.closing && state == takeover.Replicating:
-		return l.windowEndLocked() // get an acks=all response, so that the final checkpoint covers every batch that was sent
 	case l.closing, l.heldLocked():
 	case state == takeover.Confirming:
 		for o.confirm < q.tail && q.at(o.confirm).records == 0 {
@@ -134,38 +103,9 @@ func (l *Lane) nextLocked() (uint64, bool) {
 		} else if i < q.tail {
 			return i, l.maySendLocked(i)
 		}
-		return l.windowEndLocked()
 	}
 	return 0, false
 }
-
-// windowEndLocked returns the queue index of a batch that must be resent with acks=all, so that the checkpoint can
-// advance. This is necessary when the last batch was sent with acks=1 and there is nothing more to send.
-func (l *Lane) windowEndLocked() (uint64, bool) {
-	o := &l.out
-	if o.window.batches == 0 || o.sent == o.queue.head || o.inFlight.len() > 0 {
-		return 0, false
-	}
-	i := o.sent - 1
-	if !l.closing && l.stream.now().Sub(o.queue.at(i).sent) < windowQuiet {
-		return 0, false
-	}
-	for o.queue.at(i).records == 0 {
-		if i == o.queue.head {
-			return 0, false
-		}
-		i--
-	}
-	if !l.maySendLocked(i) {
-		return 0, false
-	}
-	o.sent = i + 1 // the later queue entries have no records, so they are not sent
-	return i, true
-}
-
-// windowQuiet applies when a partition's last batch was sent with acks=1. After the partition has been idle for this
-// long, the batch is resent with acks=all.
-const windowQuiet = 20 * time.Millisecond
 
 // maySendLocked reports whether entry i may be sent without first querying the target for its last sequence. Call it
 // only while no batch is in flight.
@@ -177,22 +117,21 @@ func (l *Lane) maySendLocked(i uint64) bool {
 	l.rewindLocked(l.out.incomplete)
 	// The caller (Next) does not add the lane to the stream's set of active lanes, so add it here.
 	l.activateLocked()
-	l.checkDrainedLocked()
 	return false
 }
 
 // rewindLocked restarts sending at the oldest unacknowledged batch. If refetch is set, the queued batches are discarded
 // and fetched again from the source.
 func (l *Lane) rewindLocked(refetch bool) {
-	l.out.sent, l.out.window = l.out.queue.head, ackWindow{}
+	l.out.sent = l.out.queue.head
 	if refetch {
 		l.resetLocked()
 	}
 }
 
-// HandleResponse processes the response to the oldest batch in flight. The argument all is true if the batch was sent
-// with acks=all, and base is the target offset of its first record. If the batch failed, err is set.
-func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionError) {
+// HandleResponse processes the response to the oldest batch in flight. The argument base is the target offset of its
+// first record. If the batch failed, err is set.
+func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
@@ -212,8 +151,7 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionE
 		err = l.explainRejectionLocked(i, l.splitLocked(i, err))
 		l.noteRejectedLocked(i, err)
 		l.failedLocked(err)
-	case !all: // an acks=1 response does not show that the batch is replicated
-	case i >= o.queue.head && base >= 0 && base < l.pos.checkpoint.TargetOffset: // the topic was recreated
+	case base >= 0 && base < l.pos.checkpoint.TargetOffset: // the topic was recreated
 		l.failedLocked(l.targetChangedLocked(base))
 	default:
 		foreign := l.checkForeignWriterLocked(i, base)
@@ -234,7 +172,7 @@ func (l *Lane) HandleResponse(all bool, base route.Offset, err *route.PartitionE
 	}
 	l.freeIfPausedLocked()
 	l.resumeMergeLocked()
-	if m.State() == takeover.Confirming || o.window.batches > 0 && o.inFlight.len() == 0 {
+	if m.State() == takeover.Confirming {
 		l.wake.Sink()
 	}
 }
@@ -325,9 +263,6 @@ func (l *Lane) explainSizeLocked(code string) (cause, fix string) {
 func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	o, c := &l.out, &l.pos.checkpoint
 	q := &o.queue
-	if i < q.head {
-		return // the batch was resent with acks=all, but had already been acknowledged
-	}
 	e := q.at(i)
 	if l.idempotent() {
 		l.checkEpochStartLocked(e, base)
@@ -359,7 +294,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 		l.popLocked()
 	}
 	if confirmed {
-		o.sent, o.incomplete, o.rebuilt = q.head, false, false
+		o.sent, o.incomplete = q.head, false
 		l.wake.Sink()
 	}
 	l.pos.shifted, l.pos.changed, l.pos.warned = false, false, false

@@ -36,7 +36,7 @@ func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
 			at.Sequence, at.Opened, at.TargetOffset = 100, true, 100
-			r := newRig(t, at, 1, row.plan)
+			r := newRig(t, at, row.plan)
 			left := []batchSpec{
 				{base: 100, numbers: []int{100, 103}, deltas: []int{0, 3}}, {base: 104, numbers: []int{104, 105}}, {base: 106, numbers: []int{106, 107}},
 			}
@@ -55,8 +55,8 @@ func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 				require.Zero(t, r.lane.Next(), "a retry cannot count the records either")
 				return
 			}
-			r.take(true, 104, 106, 107)
-			r.ok(true, 200)
+			r.take(104, 106, 107)
+			r.ok(200)
 		})
 	}
 }
@@ -78,7 +78,7 @@ func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
 			at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
-			r := newRig(t, at, 1, Plan{KeepAppendTime: true})
+			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.feed(102)
 			require.Equal(t, route.Offset(100), r.lane.Status().Acked)
 			r.respond(row.result)
@@ -90,10 +90,10 @@ func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 				require.Zero(t, r.lane.Next(), "the lane sends although the records cannot be counted")
 				return
 			}
-			r.take(true, 50, 102, 103)
-			r.ok(true, 200)
-			r.take(true, 52, 104, 105)
-			r.ok(true, 202)
+			r.take(50, 102, 103)
+			r.ok(200)
+			r.take(52, 104, 105)
+			r.ok(202)
 		})
 	}
 }
@@ -105,14 +105,14 @@ func TestDifferentBatchBoundaryAfterAMarkerKeepsTheEpoch(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
-	r := newRig(t, at, 1, Plan{KeepAppendTime: true})
+	r := newRig(t, at, Plan{KeepAppendTime: true})
 	r.respond(withBatchTimestamp(lastSequence(52), 1000))
 	r.feed(106, batchSpec{base: 100, numbers: []int{100, 101}}, batchSpec{base: 103, numbers: []int{103, 104, 105}}) // offset 102 is the transaction marker
 	q, _ := r.lane.NextQuery()
 	require.Equal(t, offsets.QueryLog, q.Kind, "the lane counted without reading the target's log")
 	r.lane.HandleQueryResult(logShows(52, 103), nil)
-	r.take(true, 53, 104, 105)
-	r.ok(true, 200)
+	r.take(53, 104, 105)
+	r.ok(200)
 	require.Equal(t, route.Offset(106), r.commit().SourceOffset)
 }
 
@@ -131,7 +131,7 @@ func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
 			at.Sequence, at.Opened, at.TargetOffset = 100, true, 100
-			r := newRig(t, at, 1, Plan{KeepAppendTime: true})
+			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.respond(lastSequence(103))
 			r.feed(108, row.left...)
 			r.respond(logShows(103, 103))
@@ -141,11 +141,11 @@ func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 			r.feed(108, row.left...)
 			var got []int
 			for seq := int32(104); r.lane.Next() > 0; {
-				b, all := r.lane.Take()
+				b := r.lane.Take()
 				require.Equal(t, seq, b.BaseSequence())
 				numbers := numbersOf(t, b)
 				got, seq = append(got, numbers...), seq+int32(len(numbers))
-				r.ok(all, route.Offset(100+seq))
+				r.ok(route.Offset(100 + seq))
 			}
 			require.Equal(t, []int{104, 105, 106, 107}, got)
 			require.Equal(t, route.Offset(108), r.commit().SourceOffset)
@@ -159,7 +159,7 @@ func TestLaneWaitsForTheLastRecordToBeReplicated(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
 	at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
-	r := newRig(t, at, 1, Plan{KeepAppendTime: true})
+	r := newRig(t, at, Plan{KeepAppendTime: true})
 	r.respond(withBatchTimestamp(lastSequence(51), 1))
 	r.feed(105, batchSpec{base: 100, numbers: []int{100}}, batchSpec{base: 103, numbers: []int{103, 104}})
 	short := logShows(51, 0)
@@ -169,6 +169,6 @@ func TestLaneWaitsForTheLastRecordToBeReplicated(t *testing.T) {
 		require.LessOrEqual(t, r.lane.Next(), 0, "the lane sends although the log does not show the target's last batch")
 	}
 	r.respond(logShows(51, 103))
-	r.take(true, 52, 104)
-	r.ok(true, 200)
+	r.take(52, 104)
+	r.ok(200)
 }

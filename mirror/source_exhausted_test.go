@@ -45,7 +45,7 @@ func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
 			at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 0
-			r := newRig(t, at, 1, Plan{KeepAppendTime: true})
+			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.lane.Extent(route.LogOffsets{Start: 0, LastStable: row.end, End: row.end})
 			feed := func() {
 				if row.end > 100 {
@@ -83,13 +83,12 @@ func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 				return
 			}
 			require.Positive(t, r.lane.Next())
-			b, all := r.lane.Take()
-			require.True(t, all)
+			b := r.lane.Take()
 			if row.sends != nil {
 				require.Equal(t, row.sends, numbersOf(t, b))
 				require.Equal(t, int32(56), b.BaseSequence())
 			}
-			r.ok(all, 200)
+			r.ok(200)
 			require.Equal(t, row.end, r.commit().SourceOffset)
 		})
 	}

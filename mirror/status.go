@@ -156,9 +156,6 @@ func (l *Lane) stateLocked() (State, string) {
 	if why == "" && l.takeover.AwaitsLateWrites(l.stream.now(), &l.pos.checkpoint) {
 		why = reasonLateWrites
 	}
-	if l.takeover.CaughtUp(l.stream.now()) {
-		return Mirroring, reasonStandby
-	}
 	switch l.takeover.State() {
 	case takeover.Replicating:
 		return Mirroring, l.pos.note
@@ -179,17 +176,12 @@ func (l *Lane) stateLocked() (State, string) {
 		if l.takeover.Routine() {
 			return Mirroring, l.pos.note
 		}
-		if why == "" && l.takeover.HealthyStandby() {
-			why = "standby: another worker is producing, and this worker is catching up"
-		}
 	}
 	if l.meter.records > 0 || l.takeover.Failures() > 2 {
 		return Degraded, why
 	}
 	return Starting, why
 }
-
-const reasonStandby = "standby: another worker is producing, and this worker takes over when the other worker stops"
 
 // loopLookupTimeout is how long a producer ID lookup for replication loop detection may take before the partition is
 // reported as degraded.

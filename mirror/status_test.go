@@ -12,7 +12,7 @@ import (
 func TestOpenTransactionsCountAsLagWithReadUncommitted(t *testing.T) {
 	t.Parallel()
 	for uncommitted, lag := range map[bool]int64{false: 0, true: 7} {
-		r := newRig(t, firstAt(0), 1, Plan{})
+		r := newRig(t, firstAt(0), Plan{})
 		r.lane.stream.cfg.ReadUncommitted = uncommitted
 		r.confirmFirst()
 		r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 2, End: 9})

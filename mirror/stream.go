@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
-	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -257,7 +256,7 @@ func (s *Stream) loop(ctx context.Context) {
 }
 
 // tickInterval is the time between two runs of a stream's periodic work. That work includes retrying halted partitions,
-// and resending an idle partition's last batch with acks=all.
+// and waking the fetchers of throttled partitions.
 const tickInterval = 50 * time.Millisecond
 
 // startTicking makes the periodic work run within tickInterval. Call it after changing a condition of needsTicks.
@@ -271,7 +270,7 @@ func (s *Stream) startTicking() {
 // needsTicks reports whether the stream has periodic work besides commits and retries. Without such work the stream
 // sleeps, because the ticks of many idle routes would add up to a noticeable part of a core.
 func (s *Stream) needsTicks() bool {
-	return s.cfg.AckWindow > 1 || s.postponed.Load() || s.urgent.Load() || s.limits.any.Load()
+	return s.postponed.Load() || s.urgent.Load() || s.limits.any.Load()
 }
 
 // sleep waits for the next tick, or for the time due if the stream needs no ticks. If a caller has requested a commit,
@@ -305,9 +304,6 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 			return nil //nolint:nilerr // the end of ctx is a normal stop
 		}
 		now := s.now()
-		if s.cfg.AckWindow > 1 {
-			each(s.listActive(), (*Lane).closeWindow)
-		}
 		if s.postponed.Swap(false) {
 			each(s.listActive(), (*Lane).resumeRewrite)
 		}
@@ -354,16 +350,6 @@ func (s *Stream) list() []*Lane {
 	return all
 }
 
-// closeWindow wakes the producer if the partition's last batch was sent with acks=1. If there is nothing more to send,
-// the producer then resends that batch with acks=all.
-func (l *Lane) closeWindow() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.takeover.State() == takeover.Replicating && l.out.window.batches > 0 {
-		l.wake.Sink()
-	}
-}
-
 // commitLane returns when the lane's checkpoint is stored. Lanes that stop at the same time share commits: while one
 // commit is in progress the other callers wait, and the next commit stores the checkpoints of all waiting lanes.
 func (s *Stream) commitLane(ctx context.Context, l *Lane) error {
@@ -407,14 +393,12 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 		// older, so nothing is lost.
 		err = nil
 	}
-	unexpected := false
 	for i, l := range lanes {
 		c := checkpoints[i]
 		overtaken := conflict != nil && slices.ContainsFunc(conflict.Rejected, func(r offsets.Rejection) bool { return r.Checkpoint.Partition == c.Partition })
-		unexpected = unexpected || overtaken && l.plan.Ownership == takeover.Exclusive
 		l.handleCommitResult(c, overtaken, err)
 	}
-	if unexpected {
+	if conflict != nil {
 		s.deps.Log.Warn("checkpoints not committed because another owner has stored newer ones", "error", conflict)
 	}
 	return err

@@ -14,17 +14,16 @@ import (
 
 func newTakeover(s *Stream, plan *Plan, at *offsets.Checkpoint) takeover.Machine {
 	return takeover.New(takeover.Config{
-		Target: plan.Target, Ownership: plan.Ownership, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration,
+		Target: plan.Target, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration,
 		RecheckAfter: plan.RecheckAfter, HoldFor: s.cfg.HoldFor, RetryInterval: s.cfg.RetryInterval,
 		DataLossGracePeriod: s.cfg.DataLossGracePeriod, LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter,
-		Linger: s.cfg.Linger,
 	}, s.now(), at)
 }
 
 func (l *Lane) viewLocked() takeover.View {
 	return takeover.View{
 		Checkpoint: l.pos.checkpoint, Head: l.out.headSequence(), Next: l.out.ready, Incomplete: l.out.incomplete,
-		Rebuilt: l.out.rebuilt, Large: l.in.held > minFetch, SourceEndKnown: l.endLocked() >= 0,
+		Large: l.in.held > minFetch,
 	}
 }
 
@@ -84,11 +83,6 @@ func (l *Lane) applyLocked(d takeover.Decision) {
 	case takeover.Confirm:
 		o.confirm, o.sent = o.queue.head, o.queue.head
 		l.wake.Sink()
-	case takeover.Follow:
-		if last, _ := l.findTargetEndLocked(); last != noEntry {
-			l.dropStoredLocked(last)
-		}
-		l.pos.lastError = ""
 	case takeover.NewEpoch:
 		l.requestEpochLocked()
 	case takeover.TargetLost:
@@ -196,39 +190,4 @@ func (l *Lane) targetSuspectLocked() bool {
 		return l.takeover.Failures() > 2
 	}
 	return err.Code == codeTargetChanged
-}
-
-// Follow advances a standby's checkpoint to the checkpoint that the active worker has stored. If the standby later has
-// to fetch its records again, it starts at that newer checkpoint. That is safe because the records before a stored
-// checkpoint were acknowledged with acks=all. The call is ignored if the lane is not a standby.
-func (l *Lane) Follow(stored offsets.Checkpoint) {
-	l.lock()
-	defer l.mu.Unlock()
-	o, c := &l.out, &l.pos.checkpoint
-	q := &o.queue
-	if !l.takeover.IsStandby() || l.takeover.State() != takeover.Querying || o.inFlight.len() > 0 || !continues(c, &stored) {
-		return
-	}
-	stored.Clean = false
-	*c = stored
-	l.pos.offsets.adopt(c)
-	l.pos.committed, l.pos.shifted, l.pos.uncommittedSince = stored.SourceOffset, true, time.Time{}
-	for q.len() > 0 && q.at(q.head).next <= c.SourceOffset {
-		l.popLocked()
-	}
-	if l.in.handled < c.SourceOffset || q.len() > 0 && q.at(q.head).first < c.SourceOffset {
-		l.resetLocked() // the stored checkpoint is beyond the fetched records, or in the middle of a fetched batch
-	}
-	o.incomplete = offsets.Ahead(c.Sequence, o.headSequence()) > 0
-	l.updateLagLocked(l.stream.now())
-	l.stream.deps.Moved(l.plan.Source)
-	l.wakeFetcherLocked(l.stream.now())
-}
-
-// continues reports whether the second checkpoint is ahead of the first. Both must also have the same producer ID,
-// epoch, topic IDs and configuration fingerprint.
-func continues(c, later *offsets.Checkpoint) bool {
-	return offsets.Ahead(c.Sequence, later.Sequence) > 0 && later.SourceOffset > c.SourceOffset &&
-		!later.Foreign && later.Opened && later.ProducerID == c.ProducerID && later.ProducerEpoch == c.ProducerEpoch &&
-		later.SourceTopicID == c.SourceTopicID && later.TargetTopicID == c.TargetTopicID && later.Fingerprint == c.Fingerprint
 }

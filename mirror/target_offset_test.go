@@ -27,14 +27,14 @@ func TestForeignWriterByPolicy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, firstAt(0), 1, row.plan)
+			r := newRig(t, firstAt(0), row.plan)
 			r.confirmFirst()
 			r.feed(4, batchSpec{base: 2, numbers: []int{2}}, batchSpec{base: 3, numbers: []int{3}})
-			r.take(true, 2, 2)
-			r.take(true, 3, 3)
-			r.ok(true, 2)
+			r.take(2, 2)
+			r.take(3, 3)
+			r.ok(2)
 			require.Zero(t, r.countEvents(events.ForeignWriter))
-			r.ok(true, 7)
+			r.ok(7)
 			require.Equal(t, row.reported, r.countEvents(events.ForeignWriter))
 			require.Equal(t, route.Offset(4), r.commit().SourceOffset)
 			require.Equal(t, row.halted, r.lane.Status().State == Halted)
@@ -46,8 +46,8 @@ func TestForeignWriterByPolicy(t *testing.T) {
 				r.respond(lastSequence(3))
 			}
 			r.feed(5, batchSpec{base: 4, numbers: []int{4}})
-			r.take(true, 4, 4)
-			r.ok(true, 8)
+			r.take(4, 4)
+			r.ok(8)
 			require.Equal(t, row.reported, r.countEvents(events.ForeignWriter))
 			require.NotEqual(t, Halted, r.lane.Status().State)
 		})
@@ -61,7 +61,7 @@ func TestLostTargetByPolicy(t *testing.T) {
 	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Lost} {
 		at := firstAt(10)
 		at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
-		r := newRig(t, at, 1, Plan{On: Policies{TargetLost: policy}})
+		r := newRig(t, at, Plan{On: Policies{TargetLost: policy}})
 		for r.lane.Status().State != Halted {
 			r.respond(lastSequence(4))
 		}
@@ -71,7 +71,7 @@ func TestLostTargetByPolicy(t *testing.T) {
 			require.Contains(t, r.lane.Status().Reason, route.CopyAgainHint(r.lane.plan.Source.Topic))
 		}
 
-		other := newRig(t, at, 1, Plan{On: Policies{TargetLost: policy}})
+		other := newRig(t, at, Plan{On: Policies{TargetLost: policy}})
 		for other.lane.Status().State != Halted {
 			other.respond(offsets.QueryResult{Known: true, Epoch: 3, Last: 4, First: -1, Timestamp: -1})
 		}

@@ -14,13 +14,13 @@ import (
 // acknowledged record, and not include the idle time.
 func TestIdleTimeDoesNotCountAsUncommitted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.commit()
 	r.after(10 * time.Minute)
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 	require.Zero(t, r.lane.Status().Uncommitted)
 	r.after(3 * time.Second)
 	require.Equal(t, 3*time.Second, r.lane.Status().Uncommitted)
@@ -37,15 +37,15 @@ func TestIdleTimeDoesNotCountAsUncommitted(t *testing.T) {
 // Records that are acknowledged during a commit wait for the next commit.
 func TestAcknowledgementDuringACommitStaysUncommitted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	c, changed := r.lane.takeCheckpoint()
 	require.True(t, changed)
 	r.after(time.Second)
 	require.Equal(t, time.Second, r.lane.Status().Uncommitted, "a commit in progress does not count as stored")
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
-	r.take(true, 2, 2)
-	r.ok(true, 2)
+	r.take(2, 2)
+	r.ok(2)
 	r.lane.handleCommitResult(c, false, nil)
 	r.after(time.Second)
 	require.Equal(t, time.Second, r.lane.Status().Uncommitted)
@@ -56,7 +56,7 @@ func TestAcknowledgementDuringACommitStaysUncommitted(t *testing.T) {
 // If the checkpoint store rejects a commit, the commit age metric keeps growing.
 func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), 1, Plan{})
+	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.commit()
 	require.Zero(t, r.lane.Status().Uncommitted)
@@ -66,16 +66,16 @@ func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 	for n := 2; n < 4; n++ {
 		r.after(time.Minute)
 		r.feed(route.Offset(n+1), batchSpec{base: route.Offset(n), numbers: []int{n}})
-		r.take(true, int32(n), n)
-		r.ok(true, route.Offset(n))
+		r.take(int32(n), n)
+		r.ok(route.Offset(n))
 		require.NoError(t, r.mirror.Commit(t.Context()))
 		_, reload := r.lane.TakeReloadRequest()
 		require.True(t, reload)
 	}
 	r.after(time.Minute)
 	r.feed(5, batchSpec{base: 4, numbers: []int{4}})
-	r.take(true, 4, 4)
-	r.ok(true, 4)
+	r.take(4, 4)
+	r.ok(4)
 	require.Equal(t, 2*time.Minute, r.lane.Status().Uncommitted)
 	require.Equal(t, before, r.lane.Status().Committed)
 }

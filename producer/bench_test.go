@@ -19,9 +19,9 @@ type ready struct {
 	b batch.Batch
 }
 
-func (l *ready) Next() int                                              { return len(l.b) }
-func (l *ready) Take() (batch.Batch, bool)                              { return l.b, true }
-func (*ready) HandleResponse(bool, route.Offset, *route.PartitionError) {}
+func (l *ready) Next() int                                        { return len(l.b) }
+func (l *ready) Take() batch.Batch                                { return l.b }
+func (*ready) HandleResponse(route.Offset, *route.PartitionError) {}
 
 // BenchmarkRequest measures the producer's own overhead. It builds requests with one batch from each of 100 lanes and
 // delivers the responses.

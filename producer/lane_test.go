@@ -34,9 +34,6 @@ type fakeLane struct {
 	errs        []*route.PartitionError
 	results     int
 	maxInFlight int // highest number of batches in flight
-	all         int // number of responses to requests with acks=all
-	sentAll     int
-	acksOne     bool // the lane needs only acks=1
 	violation   string
 
 	onResponse func() // called in HandleResponse
@@ -58,11 +55,11 @@ func (l *fakeLane) Next() int {
 	return l.size
 }
 
-func (l *fakeLane) Take() (batch.Batch, bool) {
+func (l *fakeLane) Take() batch.Batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.needsQuery || l.sent == l.ready {
-		return nil, false
+		return nil
 	}
 	l.inFlight = append(l.inFlight, l.sent)
 	l.maxInFlight = max(l.maxInFlight, len(l.inFlight))
@@ -70,16 +67,10 @@ func (l *fakeLane) Take() (batch.Batch, bool) {
 	binary.BigEndian.PutUint64(b, uint64(l.sent))
 	l.sent++
 	l.slot.Wake() // simulates a new batch arriving while the request is being built
-	return b, !l.acksOne
+	return b
 }
 
-func (l *fakeLane) SentAll() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.sentAll++
-}
-
-func (l *fakeLane) HandleResponse(all bool, base route.Offset, f *route.PartitionError) {
+func (l *fakeLane) HandleResponse(base route.Offset, f *route.PartitionError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.inFlight) == 0 {
@@ -90,9 +81,6 @@ func (l *fakeLane) HandleResponse(all bool, base route.Offset, f *route.Partitio
 	l.inFlight = l.inFlight[1:]
 	if l.onResponse != nil {
 		l.onResponse()
-	}
-	if all {
-		l.all++
 	}
 	switch {
 	case f != nil:

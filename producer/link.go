@@ -136,8 +136,8 @@ func (l *link) failQueued(err error) {
 		case n < 0:
 			s.toControl()
 		case n > 0:
-			if b, all := s.lane.Take(); b != nil {
-				s.lane.HandleResponse(all, route.NoOffset, f)
+			if b := s.lane.Take(); b != nil {
+				s.lane.HandleResponse(route.NoOffset, f)
 			}
 		}
 	}
@@ -249,9 +249,9 @@ func (l *link) build(conn *wire.Conn) *request {
 			again = s
 			break
 		}
-		if b, all := s.lane.Take(); b != nil {
+		if b := s.lane.Take(); b != nil {
 			s.build = number
-			r.add(s, b, all)
+			r.add(s, b)
 		} else {
 			s.Wake() // the lane's state has changed, and it may need a producer state query
 		}

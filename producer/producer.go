@@ -252,7 +252,7 @@ func (p *Producer) request(l *link) *request {
 func (p *Producer) recycle(r *request) {
 	clear(r.items)
 	clear(r.wire.Batches)
-	r.items, r.wire.Batches, r.size, r.all = r.items[:0], r.wire.Batches[:0], 0, false
+	r.items, r.wire.Batches, r.size = r.items[:0], r.wire.Batches[:0], 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.spare) < 1024 {

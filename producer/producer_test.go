@@ -111,7 +111,7 @@ func TestResponseEntryGoesToOneLane(t *testing.T) {
 				s := p.Slot(route.Partition{Topic: "t"})
 				s.lane = l
 				lanes = append(lanes, l)
-				r.add(s, make([]byte, 100), true)
+				r.add(s, make([]byte, 100))
 			}
 			resp := &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Topic: "t"}}}
 			for _, base := range row.entries {
@@ -133,44 +133,21 @@ type recordingLane struct {
 	err  *route.PartitionError
 }
 
-func (l *recordingLane) HandleResponse(_ bool, base route.Offset, f *route.PartitionError) {
+func (l *recordingLane) HandleResponse(base route.Offset, f *route.PartitionError) {
 	l.base, l.err = base, f
 }
 
-func TestRequestUsesStrongestAcks(t *testing.T) {
+// A lane moves its checkpoint at every response, which is safe only with acks=all.
+func TestEveryRequestUsesAcksAll(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, nil)
-	hold := make(chan struct{})
-	r.k.with(func() {
-		r.k.before = func(int32, *kmsg.ProduceRequest) func(route.Partition) error {
-			<-hold
-			return func(route.Partition) error { return nil }
-		}
-	})
-	all, one := r.lane(0, 0), r.lane(1, 0)
-	one.acksOne = true
-	all.add(50)
-	one.add(50)
-	close(hold)
-	r.finish(all, one)
-	requests := map[int][]received{}
+	l := r.lane(0, 0)
+	l.add(50)
+	r.finish(l)
+	require.NotEmpty(t, r.k.received())
 	for _, g := range r.k.received() {
-		requests[g.request] = append(requests[g.request], g)
+		require.Equal(t, int16(-1), g.acks)
 	}
-	withAll := 0
-	for _, gs := range requests {
-		for _, g := range gs {
-			if g.part.Partition == 0 {
-				require.Equal(t, int16(-1), g.acks)
-			}
-			if g.part.Partition == 1 && g.acks == -1 {
-				withAll++
-			}
-		}
-	}
-	require.Equal(t, withAll, one.sentAll)
-	require.Equal(t, withAll, one.all)
-	require.Equal(t, 50, all.all)
 }
 
 func TestInFlightIsBounded(t *testing.T) {
@@ -394,7 +371,7 @@ func TestSlowConnectionIsNotClosedUnderLock(t *testing.T) {
 		s := r.p.Slot(route.Partition{Topic: "t", Partition: i})
 		s.lane = &recordingLane{}
 		q := r.p.request(l)
-		q.add(s, make([]byte, 100), true)
+		q.add(s, make([]byte, 100))
 		l.seal(q, nil)
 		require.NoError(t, conn.Produce(&q.wire, q.done))
 	}

@@ -16,7 +16,6 @@ import (
 type item struct {
 	slot  *Slot
 	batch batch.Batch
-	all   bool // the lane requires acks=all
 }
 
 // request holds a Produce request from when it is built until its response arrives. Request objects are reused.
@@ -24,20 +23,18 @@ type request struct {
 	link     *link
 	items    []item
 	size     int
-	overhead int // upper bound for the request's size in bytes, excluding the batches
-	all      bool
+	overhead int  // upper bound for the request's size in bytes, excluding the batches
 	alone    bool // no other request was in flight when this request was sent
 	sent     time.Time
 	wire     wire.Produce
 	done     func(*kmsg.ProduceResponse, error) // the method value r.complete, created once to avoid an allocation per request
 }
 
-func (r *request) add(s *Slot, b batch.Batch, all bool) {
-	r.items = append(r.items, item{s, b, all})
+func (r *request) add(s *Slot, b batch.Batch) {
+	r.items = append(r.items, item{s, b})
 	r.size += len(b)
 	r.overhead += wire.BatchOverhead(s.target.Topic)
 	s.inFlight.Add(1)
-	r.all = r.all || all
 }
 
 func (r *request) has(target route.Partition) bool {
@@ -49,21 +46,15 @@ func (r *request) has(target route.Partition) bool {
 	return false
 }
 
-// seal prepares the request for sending. It groups the batches by topic, and uses acks=all if any lane requires it.
+// seal prepares the request for sending. It groups the batches by topic.
 func (r *request) seal(cfg Config) {
 	if topic := r.items[0].slot.target.Topic; slices.ContainsFunc(r.items, func(i item) bool { return i.slot.target.Topic != topic }) {
 		slices.SortStableFunc(r.items, func(a, b item) int { return strings.Compare(a.slot.target.Topic, b.slot.target.Topic) })
 	}
-	r.wire.Acks, r.wire.Timeout = 1, cfg.RequestTimeout
+	r.wire.Timeout = cfg.RequestTimeout
 	r.wire.Batches = r.wire.Batches[:0]
-	if r.all {
-		r.wire.Acks = -1
-	}
 	for i := range r.items {
 		it := &r.items[i]
-		if r.all && !it.all {
-			it.slot.lane.SentAll()
-		}
 		t := it.slot.target
 		r.wire.Batches = append(r.wire.Batches, wire.ProduceBatch{Topic: t.Topic, Partition: t.Partition, Records: it.batch})
 	}
@@ -98,7 +89,7 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 		if partitionErr != nil {
 			r.link.p.metrics.errors.WithLabelValues(partitionErr.Code).Inc()
 		}
-		it.slot.lane.HandleResponse(r.all, base, partitionErr)
+		it.slot.lane.HandleResponse(base, partitionErr)
 		if it.slot.inFlight.Add(-1) == 0 && it.slot.waitsForResponses.Swap(false) {
 			it.slot.Wake()
 		}

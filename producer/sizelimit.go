@@ -198,7 +198,7 @@ func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 		return
 	}
 	s.waitsForResponses.Store(false)
-	b, all := s.lane.Take()
+	b := s.lane.Take()
 	if b == nil {
 		s.Wake()
 		return
@@ -214,5 +214,5 @@ func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 		f.Class = route.Moved
 	}
 	l.p.metrics.errors.WithLabelValues(f.Code).Inc()
-	s.lane.HandleResponse(all, route.NoOffset, f)
+	s.lane.HandleResponse(route.NoOffset, f)
 }

@@ -14,15 +14,12 @@ type Lane interface {
 	// Next returns the size in bytes of the batch that Take would return. It returns 0 if no batch is ready, and a
 	// negative value if the target's producer state must be queried first.
 	Next() int
-	// Take returns the next batch, or nil if no batch is ready any more. The result "all" is true if the batch requires
-	// acks=all. HandleResponse is called exactly once for the batch, and the batch must stay valid until then.
-	Take() (b batch.Batch, all bool)
-	// SentAll tells the partition that its last batch was sent with acks=all, although that batch did not require
-	// acks=all.
-	SentAll()
+	// Take returns the next batch, or nil if no batch is ready any more. HandleResponse is called exactly once for the
+	// batch, and the batch must stay valid until then.
+	Take() batch.Batch
 	// HandleResponse delivers the result of the oldest batch in flight: its base offset (-1 if unknown) or its error.
-	// The argument "all" is true if the batch was sent with acks=all.
-	HandleResponse(all bool, base route.Offset, f *route.PartitionError)
+	// Every batch is sent with acks=all, so a result without an error means that the batch is replicated.
+	HandleResponse(base route.Offset, f *route.PartitionError)
 	// NextQuery returns the producer state query to send now. If no query is due yet, it returns the time when the next
 	// query is due.
 	NextQuery() (q offsets.Query, due time.Time)

@@ -22,28 +22,25 @@ const (
 
 // Config does not change while a Machine is in use.
 type Config struct {
-	Target    route.Partition // for error messages
-	Ownership Ownership
+	Target route.Partition // for error messages
 	// CreateTime is true if the target keeps the timestamps of the records, and false for LogAppendTime.
 	CreateTime bool
 	// IDExpiration is the target's producer.id.expiration.ms; 0 = unknown.
 	IDExpiration time.Duration
 	// RecheckAfter is the idle time after which the target is queried before the next batch; 0 = never.
 	RecheckAfter time.Duration
-	// HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow and Linger are described in mirror.Config.
-	HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow, Linger time.Duration
+	// HoldFor, RetryInterval, DataLossGracePeriod and LateWriteWindow are described in mirror.Config.
+	HoldFor, RetryInterval, DataLossGracePeriod, LateWriteWindow time.Duration
 	// Jitter returns a random duration below its argument. It is the only source of randomness.
 	Jitter func(time.Duration) time.Duration
 }
 
 // View is a copy of the lane's state that a decision depends on.
 type View struct {
-	Checkpoint     offsets.Checkpoint
-	Head, Next     int32 // the sequence numbers in the queue: Head is inclusive, Next is exclusive
-	Incomplete     bool  // records after the checkpoint were dropped from the queue; only the source has them
-	Rebuilt        bool  // a queued batch was rebuilt with another owner's boundaries; implies Incomplete
-	Large          bool  // the queue is large enough that freeing it would help other partitions
-	SourceEndKnown bool  // the source has responded at least once
+	Checkpoint offsets.Checkpoint
+	Head, Next int32 // the sequence numbers in the queue: Head is inclusive, Next is exclusive
+	Incomplete bool  // records after the checkpoint were dropped from the queue; only the source has them
+	Large      bool  // the queue is large enough that freeing it would help other partitions
 
 	discarded bool
 }
@@ -63,7 +60,6 @@ const (
 	Query                    // query the target again; first refetch if records after the checkpoint were freed
 	Reconcile                // search the queue for the target's last record and call Machine.Reconcile
 	Confirm                  // send one batch alone with acks=all to verify the target's last sequence
-	Follow                   // another worker is producing: free the queued batches that the target already has
 	NewEpoch                 // the broker will never accept the sequence: restart the partition in a new producer epoch
 	Halt                     // report Err and free the lane's memory
 	TargetLost               // report Reason as data loss, apply the route.on.target_lost policy, and halt
@@ -110,7 +106,6 @@ type Machine struct {
 
 	errs     errorState
 	failedAt time.Time // when the first batch of the current series of failures failed
-	standby  standby
 }
 
 // errorState records the failures since the last acknowledged batch. Each acknowledgement resets it.
@@ -132,8 +127,6 @@ func New(cfg Config, now time.Time, c *offsets.Checkpoint) Machine {
 		m.lateUntil = now.Add(cfg.LateWriteWindow)
 		if !c.Idempotent() { // the previous owner may send until its lease ends
 			m.lateUntil = m.lateUntil.Add(LeaseTerm)
-		} else if cfg.Ownership != Exclusive && c.Opened {
-			m.standby.role = following
 		}
 	}
 	return m

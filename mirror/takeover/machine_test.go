@@ -31,7 +31,7 @@ func newRig(t *testing.T, change func(*Config, *offsets.Checkpoint)) *rig {
 	if change != nil {
 		change(&cfg, &c)
 	}
-	view := View{Checkpoint: c, Head: c.Sequence, Next: c.Sequence, SourceEndKnown: true}
+	view := View{Checkpoint: c, Head: c.Sequence, Next: c.Sequence}
 	return &rig{Machine: New(cfg, now, &c), t: t, now: now, view: view}
 }
 
@@ -221,30 +221,27 @@ func TestReconcileSteps(t *testing.T) {
 func TestFailedBatches(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
-		ownership        Ownership
-		class            route.ErrorClass
-		state            State
-		backoff          time.Duration
-		refetch, standby bool
+		class   route.ErrorClass
+		state   State
+		backoff time.Duration
+		refetch bool
 	}{
-		"new leader":            {class: route.Moved, refetch: true},
-		"lost connection":       {class: route.Ambiguous, refetch: true},
-		"not enough replicas":   {class: route.Busy, backoff: 200 * time.Millisecond, refetch: true},
-		"out of order":          {class: route.Order, refetch: true},
-		"overtaken as intended": {ownership: HotStandby, class: route.Order, backoff: StandbyInterval, standby: true},
-		"rejected":              {class: route.Rejected, state: Halted},
-		"corrupt":               {class: route.Corrupt, state: Halted},
+		"new leader":          {class: route.Moved, refetch: true},
+		"lost connection":     {class: route.Ambiguous, refetch: true},
+		"not enough replicas": {class: route.Busy, backoff: 200 * time.Millisecond, refetch: true},
+		"out of order":        {class: route.Order, refetch: true},
+		"rejected":            {class: route.Rejected, state: Halted},
+		"corrupt":             {class: route.Corrupt, state: Halted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t, func(cfg *Config, c *offsets.Checkpoint) { cfg.Ownership, c.Clean = row.ownership, true })
+			r := newRig(t, func(_ *Config, c *offsets.Checkpoint) { c.Clean = true })
 			r.replicate(0)
 			r.view.Incomplete = true
 			d := r.fail(row.class, "CODE")
 			require.Equal(t, row.state, r.State())
 			require.Equal(t, row.state == Halted, d.Action == Halt)
 			require.Equal(t, row.refetch, d.Refetch)
-			require.Equal(t, row.standby, r.IsStandby())
 			_, due := r.NextQuery(r.now, &r.view.Checkpoint)
 			require.Equal(t, row.backoff, max(due.Sub(r.now), 0))
 		})
@@ -284,41 +281,4 @@ func TestOldBrokerThatForgotTheProducerIDGetsANewEpoch(t *testing.T) {
 		r.fail(route.Order, code)
 		require.Equal(t, want, r.respond(expired(8, 10), nil).Action, code)
 	}
-}
-
-func TestStandby(t *testing.T) {
-	t.Parallel()
-	for name, row := range map[string]struct {
-		ownership Ownership
-		queued    int32 // the sequence after the last queued record
-		targets   []int32
-		want      Action
-	}{
-		"target moves":           {ownership: HotStandby, queued: 50, targets: []int32{20, 30, 40}, want: Follow},
-		"target stops":           {ownership: HotStandby, queued: 50, targets: []int32{20, 20}, want: Reconcile},
-		"handover, lagging":      {ownership: Handover, queued: 15, targets: []int32{20, 30}, want: Follow},
-		"handover, caught up":    {ownership: Handover, queued: 20, targets: []int32{20}, want: Reconcile},
-		"no other owner planned": {ownership: Exclusive, queued: 15, targets: []int32{20}, want: Reconcile},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newRig(t, func(cfg *Config, _ *offsets.Checkpoint) { cfg.Ownership = row.ownership })
-			r.view.Next = row.queued
-			var d Decision
-			for _, next := range row.targets {
-				d = r.respond(state(next), nil)
-			}
-			require.Equal(t, row.want, d.Action)
-		})
-	}
-}
-
-func TestLaneJoinsThePreviousOwnerOnlyOnce(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, func(cfg *Config, _ *offsets.Checkpoint) { cfg.Ownership = Handover })
-	require.Equal(t, Confirm, r.respond(state(10), nil).Action)
-	r.BatchSent()
-	r.fail(route.Order, CodeOutOfOrder)
-	r.view.Next = 20
-	require.Equal(t, Follow, r.respond(state(20), nil).Action)
 }

@@ -25,7 +25,7 @@ func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
 	m.contact, m.timestamp, m.errs = now, timestamp, errorState{}
 	if m.state == Confirming {
 		m.enter(now, Replicating)
-		m.noResend, m.standby = false, standby{joined: m.standby.joined}
+		m.noResend = false
 	}
 }
 
@@ -39,7 +39,7 @@ func (m *Machine) BatchFailed(now time.Time, err *route.PartitionError, resent b
 		// A broker recognizes a duplicate only if its first and last sequence match one of the producer's last five
 		// batches (KIP-98). Reading the target's log shows those sequences, unless another worker has produced in the
 		// meantime.
-		m.noResend, m.readLog = true, !m.logDenied && m.cfg.Ownership == Exclusive
+		m.noResend, m.readLog = true, !m.logDenied
 	}
 	m.noteRejection(now, err)
 	m.enter(now, Failing)
@@ -54,8 +54,7 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	if m.errs.failures == 0 {
 		m.failedAt = now
 	}
-	overtaken := m.cfg.Ownership != Exclusive && err.Class == route.Order
-	d := Decision{Refetch: v.Incomplete && (!overtaken || v.Rebuilt) || m.Stuck(now)}
+	d := Decision{Refetch: v.Incomplete || m.Stuck(now)}
 	m.errs.failures++
 	m.enter(now, Querying)
 	switch err.Class {
@@ -67,9 +66,6 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 		m.backOff(now, 3, 20*time.Millisecond)
 	case route.Order:
 		m.backOff(now, 3, 20*time.Millisecond)
-		if overtaken {
-			m.becomeStandby(now)
-		}
 	case route.Busy:
 		m.backOff(now, 0, 200*time.Millisecond)
 	case route.Moved, route.Ambiguous, route.SourceChanged, route.Unreachable:

@@ -170,9 +170,6 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	}
 	m.errs.lossSince = time.Time{}
 	if next != m.expected {
-		if m.errs.logReads > 0 && m.cfg.Ownership != Exclusive && !m.IsStandby() {
-			m.becomeStandby(now) // another worker is producing, so the target's last batch keeps changing while the log is read
-		}
 		m.expected, m.noResend, m.errs.logReads = next, false, 0
 	}
 	m.last = lastBatch{
@@ -185,9 +182,6 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	}
 	if v.Incomplete && m.StoredFrom(v.Head) < 0 {
 		v.discard() // the target has lost records that were already freed from the queue, so fetch them again
-	}
-	if m.IsStandby() && m.keepsFollowing(now, v) {
-		return m.follow(now)
 	}
 	if next == c.Sequence {
 		return m.BeginConfirm(now)

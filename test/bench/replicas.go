@@ -17,14 +17,12 @@ func (l *testEnv) replicas(ctx context.Context) (rep *report, err error) {
 	defer func() { err = errors.Join(err, target.close()) }()
 	j := l.job("replicas", 1, "lz4", records)
 	j.to, j.replicas = target.Bootstrap(), 3
-	rep = newReport(fmt.Sprintf("One partition, lz4, 16 KB batches, %s records of %d bytes, three replicas on three target brokers on the same machine, acks=all. `causeway-32` has `ack_window: 32`.",
+	rep = newReport(fmt.Sprintf("One partition, lz4, 16 KB batches, %s records of %d bytes, three replicas on three target brokers on the same machine, acks=all.",
 		thousands(float64(records)), valueSize))
 	s, err := l.runCase(ctx, benchCase{
 		name: "3 replicas", job: j, batch: 16 << 10, pairs: l.opts.pairs, target: target,
-		candidates: []candidate{
-			l.floor("floor"), l.causeway("causeway", ""), l.causeway("causeway-32", "worker:\n  ack_window: 32\n"), l.mirrorMaker(),
-		},
-		compare: [][2]string{{"causeway", "floor"}, {"causeway-32", "floor"}, {"causeway", "mm2"}, {"causeway-32", "mm2"}, {"causeway-32", "causeway"}},
+		candidates: []candidate{l.floor("floor"), l.causeway("causeway", ""), l.mirrorMaker()},
+		compare:    [][2]string{{"causeway", "floor"}, {"causeway", "mm2"}},
 	})
 	rep.add(s)
 	return rep, err

@@ -42,11 +42,11 @@ func wrapSoon(t *testing.T, m *mirrorProcess, topic string, parts int) {
 func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	const topic = "windows"
+	const topic = "unreplicated"
 	src.CreateTopic(t, topic, 2, nil)
 	dst.CreateTopic(t, topic, 2, map[string]string{"min.insync.replicas": "2"})
 	conf := filepath.Join(t.TempDir(), "causeway.yaml")
-	require.NoError(t, os.WriteFile(conf, []byte("worker: {ack_window: 32, commit_interval: 300ms}\n"), 0o600))
+	require.NoError(t, os.WriteFile(conf, []byte("worker: {commit_interval: 300ms}\n"), 0o600))
 	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--config", conf)...)
 	m.start(t)
 	require.Eventually(t, func() bool {

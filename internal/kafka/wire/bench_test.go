@@ -36,7 +36,7 @@ func BenchmarkProduce(b *testing.B) {
 					}
 				}
 			}()
-			req := &Produce{Acks: -1, Timeout: time.Second}
+			req := &Produce{Timeout: time.Second}
 			for i := range 8 {
 				req.Batches = append(req.Batches, ProduceBatch{Topic: "topic", Partition: int32(i), Records: make([]byte, size)})
 			}

@@ -54,7 +54,7 @@ func TestProduceAndFetchThroughRealFrames(t *testing.T) {
 			conn := dialBroker(t, c, part.Leader)
 
 			want := someBatch(3, 100)
-			resp, err := produce(t, conn, &Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Partition: part.Partition, Records: want}}})
+			resp, err := produce(t, conn, &Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Partition: part.Partition, Records: want}}})
 			require.NoError(t, err)
 			require.NoError(t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 
@@ -96,7 +96,7 @@ func TestQueries(t *testing.T) {
 	require.Zero(t, epoch)
 	p0 := route.Partition{Topic: "a", Partition: 0}
 	conn := dialBroker(t, c, leaders[p0])
-	resp, err := produce(t, conn, &Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: idempotent(someBatch(5, 10), id, epoch, 0)}}})
+	resp, err := produce(t, conn, &Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: idempotent(someBatch(5, 10), id, epoch, 0)}}})
 	require.NoError(t, err)
 	require.NoError(t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 

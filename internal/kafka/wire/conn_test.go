@@ -18,7 +18,7 @@ import (
 )
 
 func oneBatch(records []byte) *Produce {
-	return &Produce{Acks: -1, Batches: []ProduceBatch{{Topic: "t", Records: records}}}
+	return &Produce{Batches: []ProduceBatch{{Topic: "t", Records: records}}}
 }
 
 // outcomes records the results passed to done callbacks, in order.
@@ -361,10 +361,9 @@ func TestProduceRejectsInvalidRequests(t *testing.T) {
 		name string
 		req  *Produce
 	}{
-		{"acks 0", &Produce{Batches: []ProduceBatch{{Topic: "t"}}}},
-		{"no batches", &Produce{Acks: -1}},
-		{"no topic", &Produce{Acks: -1, Batches: []ProduceBatch{{}}}},
-		{"long topic", &Produce{Acks: -1, Batches: []ProduceBatch{{Topic: string(make([]byte, 40_000))}}}},
+		{"no batches", &Produce{}},
+		{"no topic", &Produce{Batches: []ProduceBatch{{}}}},
+		{"long topic", &Produce{Batches: []ProduceBatch{{Topic: string(make([]byte, 40_000))}}}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

@@ -67,7 +67,7 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	for stop := time.Now().Add(enough); time.Now().Before(stop); {
 		batch := idempotent(someBatch(3, 1000), id, epoch, sequence)
 		n := int(sequence)
-		require.NoError(t, conn.Produce(&Produce{Acks: -1, Timeout: 10 * time.Second, Batches: []ProduceBatch{{Topic: topic, Partition: 1, Records: batch}}},
+		require.NoError(t, conn.Produce(&Produce{Timeout: 10 * time.Second, Batches: []ProduceBatch{{Topic: topic, Partition: 1, Records: batch}}},
 			func(r *kmsg.ProduceResponse, err error) {
 				if err == nil {
 					err = kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)

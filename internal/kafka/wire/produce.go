@@ -11,9 +11,11 @@ import (
 
 const minProduce, maxProduce = 3, 12 // version 13 is not needed: its only change is to replace topic names with IDs
 
-// Produce is a Produce request. Batches for the same topic must be adjacent.
+// acksAll is the acks value of every Produce request: the broker responds when all in-sync replicas have the batches.
+const acksAll = 0xffff // -1 as an int16
+
+// Produce is a Produce request with acks=all. Batches for the same topic must be adjacent.
 type Produce struct {
-	Acks    int16         // 1 or -1; 0 is not supported because it has no response
 	Timeout time.Duration // how long the broker waits for replication
 	Batches []ProduceBatch
 }
@@ -55,15 +57,9 @@ func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) er
 	return c.writeLocked(w)
 }
 
-var (
-	errAcks  = errors.New("invalid Produce request: acks must be 1 or -1")
-	errEmpty = errors.New("invalid Produce request: no batches")
-)
+var errEmpty = errors.New("invalid Produce request: no batches")
 
 func (p *Produce) check() error {
-	if p.Acks != 1 && p.Acks != -1 {
-		return errAcks
-	}
 	if len(p.Batches) == 0 {
 		return errEmpty
 	}

@@ -135,7 +135,7 @@ func TestSessionIsRenewedUnderLoad(t *testing.T) {
 		for n, _ := conn.InFlight(); n > 20; n, _ = conn.InFlight() {
 			runtime.Gosched()
 		}
-		require.NoError(t, conn.Produce(&Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: batch}}}, completed.of(sent)))
+		require.NoError(t, conn.Produce(&Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: batch}}}, completed.of(sent)))
 	}
 	wg.Wait()
 	require.Eventually(t, func() bool { return completed.count() == sent }, 5*time.Second, time.Millisecond)
@@ -209,7 +209,7 @@ func TestTLS(t *testing.T) {
 	conn := dialBroker(t, c, 0)
 	want := someBatch(10, 30_000)
 	for range 3 {
-		resp, err := produce(t, conn, &Produce{Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: want}, {Topic: "a", Partition: 1, Records: want}}})
+		resp, err := produce(t, conn, &Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: want}, {Topic: "a", Partition: 1, Records: want}}})
 		require.NoError(t, err)
 		require.Len(t, resp.Topics[0].Partitions, 2)
 	}

@@ -48,7 +48,7 @@ func (w *writer) produce(p *Produce, version int16, corr int32) (int64, error) {
 	} else {
 		b = append(b, 0xff, 0xff)
 	}
-	b = binary.BigEndian.AppendUint16(b, uint16(p.Acks))
+	b = binary.BigEndian.AppendUint16(b, acksAll)
 	b = binary.BigEndian.AppendUint32(b, uint32(clampMillis(p.Timeout)))
 	b, w.cuts = appendTopics(b, w.cuts[:0], p.Batches, flexible)
 	w.head = b

@@ -15,13 +15,13 @@ import (
 func TestProduceFrameEqualsKmsg(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 249) // needs a two-byte compact length
-	many := &Produce{Acks: 1, Timeout: 12345 * time.Millisecond}
+	many := &Produce{Timeout: 12345 * time.Millisecond}
 	for i := range 300 {
 		many.Batches = append(many.Batches, ProduceBatch{Topic: fmt.Sprintf("t%d", i/150), Partition: int32(i), Records: make([]byte, i)})
 	}
 	for name, p := range map[string]*Produce{
-		"one": {Acks: -1, Timeout: time.Second, Batches: []ProduceBatch{{Topic: "t", Partition: 7, Records: []byte("abc")}}},
-		"several topics": {Acks: -1, Timeout: math.MaxInt64, Batches: []ProduceBatch{
+		"one": {Timeout: time.Second, Batches: []ProduceBatch{{Topic: "t", Partition: 7, Records: []byte("abc")}}},
+		"several topics": {Timeout: math.MaxInt64, Batches: []ProduceBatch{
 			{Topic: "a", Partition: 1, Records: []byte("1")},
 			{Topic: "a", Partition: 0, Records: make([]byte, 100_000)},
 			{Topic: long, Partition: 2, Records: make([]byte, 127)},
@@ -59,7 +59,7 @@ func TestProduceFrameEqualsKmsg(t *testing.T) {
 
 func kmsgProduce(p *Produce, version int16) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = version, p.Acks, clampMillis(p.Timeout)
+	req.Version, req.Acks, req.TimeoutMillis = version, -1, clampMillis(p.Timeout)
 	for i, b := range p.Batches {
 		if i == 0 || b.Topic != p.Batches[i-1].Topic {
 			req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: b.Topic})
