@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -123,7 +122,7 @@ func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]
 		}
 	}
 	if err := c.save(ctx, changed); err != nil {
-		return halt.StoreError("store checkpoints", err)
+		return offsets.WrapError("store checkpoints", err)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill"
@@ -34,7 +33,7 @@ func (c *Connector) openSpills(ctx context.Context, t *topicStart, at map[route.
 	}
 	r, err := c.deps.Store.Route(ctx)
 	if err != nil {
-		return halt.StoreError("load route", err)
+		return offsets.WrapError("load route", err)
 	}
 	t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {
 		err := c.openPartitionSpill(p, r.SourceCluster, at[p.source])

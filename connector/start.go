@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/connector/loopcheck"
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
@@ -169,7 +168,7 @@ func (a *startAttempt) mapTopics(source *wire.Metadata) {
 		t.Mapping, t.Source = mapping, source.Topics[name]
 		switch {
 		case err != nil:
-			a.exclude(name, halt.Wrap(err))
+			a.exclude(name, route.Halt(err))
 		case t.Source.Err != nil || len(t.Source.Partitions) == 0:
 			a.c.markSourceMissing(t.parts, t.Source.Err, time.Now())
 			delete(a.topics, name)
@@ -212,7 +211,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	oneCluster := wire.SameCluster(source, target)
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
-			a.exclude(name, halt.Errorf("topic %s would be copied onto itself, because the source and the target are the same cluster; check the bootstrap servers or rename the topic", name))
+			a.exclude(name, route.Haltf("topic %s would be copied onto itself, because the source and the target are the same cluster; check the bootstrap servers or rename the topic", name))
 		} else if err := target.Topics[t.Mapping.Target].Err; cluster.Classify(err) == cluster.Authorization {
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}
@@ -253,7 +252,7 @@ func (a *startAttempt) admit(ctx context.Context, ends loops.Identity) error {
 		return err
 	}
 	for name, reason := range rejected {
-		a.exclude(name, halt.Wrap(reason))
+		a.exclude(name, route.Halt(reason))
 	}
 	return nil
 }
@@ -279,7 +278,7 @@ func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends
 	exempt := a.c.loopCheck.Exempt(ctx, waiting)
 	for name, err := range a.c.loops.Rejected() {
 		if a.topics[name] != nil {
-			a.exclude(name, halt.Wrap(err))
+			a.exclude(name, route.Halt(err))
 			delete(waiting, name)
 		}
 	}
@@ -340,7 +339,7 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	}
 	for _, at := range result.Checkpoints {
 		if at.ProducerID < 0 && c.cfg.DropLoops {
-			return halt.Errorf("the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
+			return route.Haltf("the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
 		}
 	}
 	if err := c.loopCheck.Announce(ctx, t.Mapping.Source, result.ProducerIDs, result.NewProducerID); err != nil {

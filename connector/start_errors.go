@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -20,7 +20,7 @@ import (
 // line. Each is reported only once, even if the start is retried.
 func (c *Connector) markFailed(parts []*partition, err error) {
 	shutdown, next := errors.Is(err, context.Canceled), starting
-	if !shutdown && (halt.Is(err) || cluster.Classify(err) == cluster.Authorization) {
+	if !shutdown && (route.IsHalt(err) || cluster.Classify(err) == cluster.Authorization) {
 		next = halted
 	}
 	var newlyHalted []*partition
@@ -74,7 +74,7 @@ func (c *Connector) markSourceMissing(parts []*partition, cause error, now time.
 	case !deleted:
 		c.markFailed(parts, err)
 	case c.cfg.On.Deleted != mirror.Stop:
-		c.markFailed(parts, halt.Wrap(err))
+		c.markFailed(parts, route.Halt(err))
 	default:
 		for _, p := range parts {
 			c.mu.Lock()

@@ -79,6 +79,15 @@ var ErrMissing = fmt.Errorf("%w: a previously stored checkpoint is missing", Err
 // not have been applied. The caller should retry later.
 var ErrUnavailable = errors.New("checkpoint store is unavailable")
 
+// WrapError wraps an error of the store. Only an unavailable store is retriable; other errors halt the partition.
+func WrapError(operation string, err error) error {
+	err = fmt.Errorf("%s: %w", operation, err)
+	if errors.Is(err, ErrUnavailable) {
+		return err
+	}
+	return route.Halt(err)
+}
+
 // Rejection is a checkpoint that Save or BeginAll did not store, and the reason.
 type Rejection struct {
 	Checkpoint Checkpoint

@@ -20,7 +20,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -151,11 +150,11 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 
 // Announce publishes a topic's producer IDs, so that routes that read the target topic can recognize mirrored batches.
 // Call it before anything is sent with these producer IDs. newIDs means that one of the IDs was just allocated. The
-// error is a *halt.Error if the topic must not start.
+// error is a *route.HaltError if the topic must not start.
 func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newIDs bool) error {
 	err := c.deps.Watch.Announce(ctx, topic, ids...)
 	if _, rejected := errors.AsType[*loops.LoopError](err); rejected || errors.Is(err, loops.ErrUnannounced) {
-		return halt.Wrap(err)
+		return route.Halt(err)
 	}
 	if newIDs {
 		signal(c.newIDs)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -97,15 +96,15 @@ func (d *decision) emitOnce(key string, all ...events.Event) {
 // flushEvents stores the emitted events. It must be called before storing a checkpoint that skips or repeats records.
 func (d *decision) flushEvents(ctx context.Context) error {
 	if err := d.deps.Events.Flush(ctx); err != nil {
-		return halt.StoreError("store events", err)
+		return offsets.WrapError("store events", err)
 	}
 	return nil
 }
 
-// haltWithEvent returns a *halt.Error for a cause, and emits an error event once for each key.
+// haltWithEvent returns a *route.HaltError for a cause, and emits an error event once for each key.
 func (d *decision) haltWithEvent(key string, kind events.Type, message string, cause error) error {
 	d.emitOnce(key, d.event(kind, events.Error, message+"; the partition is halted", cause.Error()))
-	return halt.Wrap(cause)
+	return route.Halt(cause)
 }
 
 // epochKey returns the stored producer ID and epoch as a string, for use in the keys that deduplicate events. The same

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -29,12 +28,12 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 	}
 	stored, err := d.deps.Store.Load(ctx, []route.Partition{d.source})
 	if err != nil {
-		return halt.StoreError("load checkpoint", err)
+		return offsets.WrapError("load checkpoint", err)
 	}
 	if !stored[d.source].Equal(d.at) { // another worker has just started that epoch
 		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, offsets.ErrConflict)
 	}
-	return halt.Errorf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
+	return route.Haltf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
 		"is probably from an old backup: restore the newest checkpoints, or run `causeway partitions reset --to target`",
 		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1)
 }

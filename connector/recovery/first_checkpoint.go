@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -104,7 +103,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 	}
 	r, err := a.deps.Store.Route(ctx)
 	if err != nil {
-		return nil, halt.StoreError("load route", err)
+		return nil, offsets.WrapError("load route", err)
 	}
 	starts, err := a.startOffsets(ctx, r, sources)
 	if err != nil {
@@ -133,7 +132,7 @@ func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, leaders map
 	if !r.Discovered { // the initial topic list is not stored, so look for a checkpoint of this topic instead
 		stored, err := a.deps.Store.Load(ctx, a.allSourcePartitions())
 		if err != nil && !errors.Is(err, offsets.ErrMissing) {
-			return nil, halt.StoreError("load checkpoints", err)
+			return nil, offsets.WrapError("load checkpoints", err)
 		}
 		grown = err != nil || len(stored) > 0
 	}
@@ -188,11 +187,11 @@ func (a *attempt) allocateProducerID(ctx context.Context) (int64, error) {
 	return a.initProducerID(ctx)
 }
 
-// initProducerID requests a producer ID. It returns a *halt.Error if the target does not allow idempotent producers.
+// initProducerID requests a producer ID. It returns a *route.HaltError if the target does not allow idempotent producers.
 func (r *Resolver) initProducerID(ctx context.Context) (int64, error) {
 	id, _, err := r.deps.Target.InitProducerID(ctx)
 	if errors.Is(err, wire.ErrUnsupported) || denied(err) || cluster.Classify(err) == cluster.Invalid {
-		return id, halt.Errorf("target: exactly-once delivery needs an idempotent producer: %w; %s", err, route.AtLeastOnceHint)
+		return id, route.Haltf("target: exactly-once delivery needs an idempotent producer: %w; %s", err, route.AtLeastOnceHint)
 	}
 	return id, wrap("target: allocate a producer ID", err)
 }
@@ -203,7 +202,7 @@ func (r *Resolver) ProducerID(ctx context.Context) (offsets.Route, error) {
 	for {
 		stored, err := r.deps.Store.Route(ctx)
 		if err != nil {
-			return stored, halt.StoreError("load route", err)
+			return stored, offsets.WrapError("load route", err)
 		}
 		if stored.ProducerID >= 0 || r.cfg.AtLeastOnce {
 			return stored, nil

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -61,6 +60,6 @@ func TestResponseWithoutAClusterIDKeepsTheStoredID(t *testing.T) {
 	require.Equal(t, int64(2), r.Version, "the route is written only when an ID is new")
 	for _, ids := range [][2]string{{"A", "C"}, {"C", "B"}} {
 		_, err = f.CheckClusters(t.Context(), ids[0], ids[1])
-		require.True(t, halt.Is(err), err)
+		require.True(t, route.IsHalt(err), err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -87,14 +86,14 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 // resumeMissing halts a partition whose checkpoint is lost, unless the route may resume after the target's last record.
 func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	if !d.cfg.StartAtTarget {
-		return halt.Errorf("%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
+		return route.Haltf("%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
 			"backend with `causeway state migrate`, or start with `--start target` to resume after "+
 			"the target's last record, or run `causeway partitions reset --topic %s --partition %d --to target|earliest|latest|OFFSET`",
 			evidence, d.source.Topic, d.source.Partition)
 	}
 	_, err := d.seekAfterTarget(ctx)
 	if unmatched, ok := errors.AsType[*NoMatchError](err); ok {
-		return halt.Errorf("%w, and `--start target` failed: %w", evidence, unmatched)
+		return route.Haltf("%w, and `--start target` failed: %w", evidence, unmatched)
 	}
 	if err != nil {
 		return err

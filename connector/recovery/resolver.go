@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -83,7 +82,7 @@ type Partition struct {
 type Result struct {
 	// Checkpoints has the checkpoints of the partitions that can start.
 	Checkpoints map[route.Partition]offsets.Checkpoint
-	// Failures has the partitions that cannot start, with their errors. A *halt.Error means that an operator must act.
+	// Failures has the partitions that cannot start, with their errors. A *route.HaltError means that an operator must act.
 	Failures []Failure
 	// ProducerIDs are the producer IDs of the checkpoints, before and after Resolve.
 	ProducerIDs []int64
@@ -165,7 +164,7 @@ func (r *Resolver) Resolve(ctx context.Context, pair *topics.Pair, parts []*Part
 
 func (a *attempt) resolve(ctx context.Context) error {
 	a.excludeFailed(func(p *Partition) error {
-		if _, err := topics.Leader(a.pair.Source, p.Source); halt.Is(err) { // the source has no such partition
+		if _, err := topics.Leader(a.pair.Source, p.Source); route.IsHalt(err) { // the source has no such partition
 			return fmt.Errorf("source: %w", err)
 		}
 		return nil
@@ -239,7 +238,7 @@ func (a *attempt) load(ctx context.Context) (err error) {
 	if err != nil {
 		var storeFailure *offsets.StorageError
 		if errors.Is(err, offsets.ErrUnavailable) || errors.As(err, &storeFailure) || ctx.Err() != nil {
-			return halt.StoreError("load checkpoints", err)
+			return offsets.WrapError("load checkpoints", err)
 		}
 		a.stored = map[route.Partition]offsets.Checkpoint{}
 		a.excludeFailed(func(p *Partition) error {
@@ -247,7 +246,7 @@ func (a *attempt) load(ctx context.Context) (err error) {
 			case errors.Is(err, offsets.ErrMissing):
 				a.markMissing(p.Source, err)
 			case err != nil:
-				return halt.StoreError("load checkpoint", err)
+				return offsets.WrapError("load checkpoint", err)
 			default:
 				maps.Copy(a.stored, one)
 			}
@@ -293,22 +292,22 @@ func (a *attempt) confirmTopicIDs(ctx context.Context) error {
 	return nil
 }
 
-// CheckClusters returns a *halt.Error if the checkpoints belong to other clusters. That happens when a bootstrap
+// CheckClusters returns a *route.HaltError if the checkpoints belong to other clusters. That happens when a bootstrap
 // address is changed to another cluster, where the stored offsets are meaningless. CheckClusters also stores any
 // cluster ID that is not stored yet, and returns the route. An empty cluster ID means unknown.
 func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (offsets.Route, error) {
 	stored, err := r.deps.Store.Route(ctx)
 	if err != nil {
-		return stored, halt.StoreError("load route", err)
+		return stored, offsets.WrapError("load route", err)
 	}
 	next := stored
 	next.SourceCluster, next.TargetCluster = cmp.Or(source, stored.SourceCluster), cmp.Or(target, stored.TargetCluster)
 	const mismatch = "%s: the checkpoints belong to cluster %s, but the brokers belong to cluster %s; check the bootstrap servers"
 	switch {
 	case stored.SourceCluster != "" && stored.SourceCluster != next.SourceCluster:
-		return stored, halt.Errorf(mismatch, "source", stored.SourceCluster, source)
+		return stored, route.Haltf(mismatch, "source", stored.SourceCluster, source)
 	case stored.TargetCluster != "" && stored.TargetCluster != next.TargetCluster:
-		return stored, halt.Errorf(mismatch, "target", stored.TargetCluster, target)
+		return stored, route.Haltf(mismatch, "target", stored.TargetCluster, target)
 	case stored.SourceCluster == next.SourceCluster && stored.TargetCluster == next.TargetCluster:
 		return stored, nil
 	}

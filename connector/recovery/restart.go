@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -86,7 +85,7 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 // already written the record; key identifies the record across attempts.
 func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump, topic, key, reason string) error {
 	if topic == d.target.Topic {
-		return halt.Errorf("dead_letter.topic: %s is the target topic; choose another name", topic)
+		return route.Haltf("dead_letter.topic: %s is the target topic; choose another name", topic)
 	}
 	h := d.history()
 	if h.deadLetter == key {

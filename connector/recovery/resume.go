@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -64,7 +63,7 @@ func (d *decision) resume(ctx context.Context) error {
 // epoch, because the stored sequence number does not correspond to that offset.
 func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
-		return halt.Errorf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
+		return route.Haltf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
 			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID, route.CopyAgainHint(d.source.Topic))
 	}
 	if err := d.moveToTargetEnd(ctx); err != nil {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -21,7 +20,7 @@ func TestRecreatedSourceHaltsByPolicyWithOneEvent(t *testing.T) {
 	at := f.store(func(at *offsets.Checkpoint) { at.SourceTopicID = route.TopicID{1} })
 	for range 3 {
 		_, err := f.resume(at, mirror.EpochBump{})
-		require.True(t, halt.Is(err), err)
+		require.True(t, route.IsHalt(err), err)
 		require.Equal(t, at, f.load())
 	}
 	emitted := f.emitted()
@@ -42,7 +41,7 @@ func TestStaleSourceTopicIDIsRetried(t *testing.T) {
 	f.pair.Source.ID = old
 	_, err = f.resume(at, mirror.EpochBump{})
 	require.Error(t, err)
-	require.False(t, halt.Is(err))
+	require.False(t, route.IsHalt(err))
 	require.Equal(t, at, f.load())
 	require.Len(t, f.emitted(), 1)
 }
@@ -66,7 +65,7 @@ func TestRecreatedTargetContinuesByPolicy(t *testing.T) {
 	f.pair.Target.ID = old // a broker with stale metadata
 	_, err = f.resume(at, mirror.EpochBump{})
 	require.Error(t, err)
-	require.False(t, halt.Is(err))
+	require.False(t, route.IsHalt(err))
 	require.Len(t, f.emitted(), 1)
 	require.Equal(t, events.TargetChanged, f.emitted()[0].Type)
 }
@@ -78,7 +77,7 @@ func TestOtherTargetTopicIDNamesBothCauses(t *testing.T) {
 	f := newFixture(t)
 	f.at.TargetTopicID = route.TopicID{1}
 	_, err := f.resume(f.at, mirror.EpochBump{})
-	require.True(t, halt.Is(err), err)
+	require.True(t, route.IsHalt(err), err)
 	require.ErrorContains(t, err, f.pair.Target.ID.String())
 	require.ErrorContains(t, err, "it was recreated, or the mapping was changed")
 }
@@ -253,7 +252,7 @@ func TestTopicIDThatIsOlderThanTheCheckpointIsRetried(t *testing.T) {
 			require.Empty(t, f.emitted())
 			require.Equal(t, at, f.load())
 			require.Error(t, err)
-			require.False(t, halt.Is(err))
+			require.False(t, route.IsHalt(err))
 		})
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -87,7 +86,7 @@ func (c Checker) leader(topic wire.TopicMetadata, p Position) (int32, error) {
 		return 0, fmt.Errorf("target topic %s %w", p.Target.Topic, ErrRecreated)
 	}
 	broker, err := topics.Leader(topic, p.Target)
-	if halt.Is(err) && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound) {
+	if route.IsHalt(err) && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound) {
 		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, cmp.Or(topic.Err, err), ErrLost)
 	}
 	if err = cmp.Or(topic.Err, err); err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -14,7 +13,7 @@ import (
 )
 
 // WriteDeadLetter writes a batch to a dead-letter topic, in the partition that corresponds to source. It creates the
-// topic and raises its size limit if necessary. The error is a *halt.Error if the target rejects the batch.
+// topic and raises its size limit if necessary. The error is a *route.HaltError if the target rejects the batch.
 func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
 	err := m.writeDeadLetter(ctx, pair, topic, source, b)
 	if errors.Is(err, wire.ErrTooLarge) { // raise the limit, because the dead-letter topic must accept oversized records
@@ -23,7 +22,7 @@ func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string,
 		}
 	}
 	if errors.Is(err, wire.ErrRejected) || errors.Is(err, wire.ErrTooLarge) || cluster.Classify(err) == cluster.Authorization {
-		return halt.Wrap(err)
+		return route.Halt(err)
 	}
 	return err
 }

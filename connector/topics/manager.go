@@ -14,12 +14,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -76,7 +76,7 @@ func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Met
 		switch have := int32(len(target.Topics[name].Partitions)); {
 		case have >= want:
 		case have == 0 && !m.cfg.Create:
-			failed[p.Mapping.Source] = halt.Errorf("target topic %s: does not exist, and create-topics is false", name)
+			failed[p.Mapping.Source] = route.Haltf("target topic %s: does not exist, and create-topics is false", name)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
 		case m.cfg.Create: // if adding partitions fails, the topic can still start if its partition mapping allows that
@@ -153,7 +153,7 @@ func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, gr
 func creationError(cause error) error {
 	err := fmt.Errorf("create target topic: %w", cause)
 	if rejected(cause) {
-		return halt.Wrap(err)
+		return route.Halt(err)
 	}
 	return err
 }
@@ -216,9 +216,9 @@ func (m *Manager) align(p *Pair) (err error) {
 	case err == nil:
 		return nil
 	case p.growErr != nil:
-		return halt.Errorf("%w; adding partitions failed: %w", err, p.growErr)
+		return route.Haltf("%w; adding partitions failed: %w", err, p.growErr)
 	}
-	return halt.Wrap(err)
+	return route.Halt(err)
 }
 
 // noZstd reports whether the target's brokers lack Produce v7, the first version that may carry zstd (KIP-110).

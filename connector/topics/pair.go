@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/halt"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -45,7 +44,7 @@ type Groups map[string][]string
 // ErrUnknown means that a metadata response has neither partitions nor an error for a topic.
 var ErrUnknown = errors.New("does not exist, or the principal may not describe it")
 
-// Leader returns the leader of a partition. The error is a *halt.Error if the topic has no such partition.
+// Leader returns the leader of a partition. The error is a *route.HaltError if the topic has no such partition.
 func Leader(topic wire.TopicMetadata, p route.Partition) (int32, error) {
 	for i := range topic.Partitions {
 		if q := &topic.Partitions[i]; q.Partition == p.Partition {
@@ -55,5 +54,5 @@ func Leader(topic wire.TopicMetadata, p route.Partition) (int32, error) {
 			return q.Leader, nil
 		}
 	}
-	return 0, halt.Errorf("partition %s does not exist: the topic has %d partitions", p, len(topic.Partitions))
+	return 0, route.Haltf("partition %s does not exist: the topic has %d partitions", p, len(topic.Partitions))
 }

@@ -1,6 +1,10 @@
 package route
 
-import "strings"
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
 
 // ErrorClass determines how a partition handles an error: whether it waits, retries or halts.
 type ErrorClass int8
@@ -67,4 +71,23 @@ type LogOffsets struct {
 type Position struct {
 	Offset      Offset
 	LeaderEpoch int32
+}
+
+// HaltError marks an error that a retry does not fix. A partition that fails to start with such an error is halted: it
+// is still retried, but an operator has to change something.
+type HaltError struct{ error }
+
+// Unwrap returns the cause.
+func (e *HaltError) Unwrap() error { return e.error }
+
+// Halt marks err as a *HaltError.
+func Halt(err error) error { return &HaltError{err} }
+
+// Haltf is fmt.Errorf for a *HaltError.
+func Haltf(format string, args ...any) error { return Halt(fmt.Errorf(format, args...)) }
+
+// IsHalt reports whether err wraps a *HaltError.
+func IsHalt(err error) bool {
+	_, ok := errors.AsType[*HaltError](err)
+	return ok
 }
