@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/connector/loopcheck"
 	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/connector/recovery"
-	"github.com/causeway-mirror/causeway/connector/targetloss"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/handler"
@@ -82,7 +81,7 @@ type Connector struct {
 	conflicts    *topics.ConflictMonitor
 	loops        *loops.Watch
 	loopCheck    *loopcheck.Checker
-	targetLoss   targetloss.Checker
+	targetLoss   recovery.LossChecker
 	transactions *transactionMonitor
 
 	sourceProbe, targetProbe probe
@@ -186,7 +185,7 @@ func (c *Connector) buildComponents() {
 		Watch: c.loops, Store: deps.Store, ProducerID: c.recovery.ProducerID,
 		Assigned: c.sourceTopics, StopRejected: c.stopLooping, Wake: c.requestStart,
 	})
-	c.targetLoss = targetloss.Checker{
+	c.targetLoss = recovery.LossChecker{
 		Source: c.source, Target: c.target, Store: deps.Store, Handler: deps.Handler, Topics: c.topics,
 		Replaced: c.recovery.Replaced, ReadCommitted: cfg.readCommitted(), DropLoops: cfg.DropLoops,
 	}

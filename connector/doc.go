@@ -10,10 +10,9 @@
 //
 // The decisions are made in the subpackages:
 //
-//   - recovery: where a partition resumes
+//   - recovery: where a partition resumes, and whether the target still has the records that it acknowledged
 //   - topics: creating, growing and watching target topics
 //   - loopcheck: whether a topic must wait for loop detection
-//   - targetloss: whether the target still has the records that it acknowledged
 //   - translate: which target offset corresponds to a source offset
 //
 // Run owns all goroutines. The package must not import coordination, statemodel, controller or api.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/connector/targetloss"
+	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -112,7 +112,7 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 // missing topic or a short log can also be caused by a broker with stale metadata. In those two cases the worker checks
 // again which records the target has, to find out whether records were really lost.
 func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, byTarget map[string][]*partition) {
-	var positions []targetloss.Position
+	var positions []recovery.AckedPosition
 	checked := map[route.Partition]*partition{}
 	c.mu.Lock()
 	for name := range target.Topics {
@@ -126,20 +126,20 @@ func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, 
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
-		if p := checked[position.Source]; errors.Is(err, targetloss.ErrRecreated) {
+		if p := checked[position.Source]; errors.Is(err, recovery.ErrTargetRecreated) {
 			c.mu.Lock()
 			c.drainLocked(ctx, p)
 			c.mu.Unlock()
-		} else if errors.Is(err, targetloss.ErrLost) {
+		} else if errors.Is(err, recovery.ErrTargetLost) {
 			p.lane.RecheckTarget()
 		}
 	}
 }
 
 // position returns the acknowledged source and target offsets of a running partition.
-func (p *partition) position() targetloss.Position {
+func (p *partition) position() recovery.AckedPosition {
 	s := p.lane.Status()
-	return targetloss.Position{
+	return recovery.AckedPosition{
 		Source: p.source, Target: p.target, TargetID: p.planned.ID, SourceEnd: s.Acked, TargetEnd: s.TargetEnd, Copied: s.Records > 0,
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/connector/targetloss"
+	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -79,7 +79,7 @@ func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) 
 
 // acknowledgedPositions returns the acknowledged source and target offsets of the partitions. It omits partitions whose
 // target partition is empty.
-func (c *Connector) acknowledgedPositions(sources map[route.Partition]int32) (positions []targetloss.Position) {
+func (c *Connector) acknowledgedPositions(sources map[route.Partition]int32) (positions []recovery.AckedPosition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for source := range sources {
@@ -87,7 +87,7 @@ func (c *Connector) acknowledgedPositions(sources map[route.Partition]int32) (po
 			positions = append(positions, p.position())
 		}
 	}
-	return slices.DeleteFunc(positions, func(p targetloss.Position) bool { return p.TargetEnd <= 0 })
+	return slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 })
 }
 
 // backlog counts the records of a topic that the target has not acknowledged yet, up to a fixed end offset in each

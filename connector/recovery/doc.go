@@ -17,5 +17,7 @@
 // (epoch.go). An event that explains skipped or repeated records is stored before the checkpoint. After a crash between
 // these two writes, the next owner repeats the decision, so a gap is never unreported.
 //
+// LossChecker finds the running partitions whose target has lost records (target_loss.go).
+//
 // The only goroutines are those of log searches (search.go). Resolver.Wait waits for them.
 package recovery

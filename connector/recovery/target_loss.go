@@ -1,6 +1,4 @@
-// Package targetloss checks that a target still has the records that it acknowledged. An idle partition sends no
-// request that could show a deleted, recreated or truncated target topic.
-package targetloss
+package recovery
 
 import (
 	"cmp"
@@ -21,22 +19,23 @@ import (
 )
 
 var (
-	// ErrLost means that the target appears to have lost records. The cause can also be a broker with stale metadata.
-	ErrLost = errors.New("the target no longer has all records that it acknowledged")
-	// ErrRecreated means that the target topic has a new topic ID. It wraps ErrLost.
-	ErrRecreated = fmt.Errorf("was recreated: %w", ErrLost)
+	// ErrTargetLost means that the target appears to have lost records. The cause can also be a broker with stale metadata.
+	ErrTargetLost = errors.New("the target no longer has all records that it acknowledged")
+	// ErrTargetRecreated means that the target topic has a new topic ID. It wraps ErrTargetLost.
+	ErrTargetRecreated = fmt.Errorf("was recreated: %w", ErrTargetLost)
 )
 
-// Position holds the acknowledged source and target offsets of one partition.
-type Position struct {
+// AckedPosition holds the acknowledged source and target offsets of one partition.
+type AckedPosition struct {
 	Source, Target       route.Partition
 	TargetID             route.TopicID
 	SourceEnd, TargetEnd route.Offset // the offsets after the last acknowledged record
 	Copied               bool         // the current lane has copied records
 }
 
-// Checker verifies acknowledged offsets against the source and target clusters. It keeps no state.
-type Checker struct {
+// LossChecker checks that the target still has the records that it acknowledged. An idle partition sends no request that
+// could show a deleted, recreated or truncated target topic. A LossChecker keeps no state.
+type LossChecker struct {
 	Source, Target *wire.Client
 	Store          offsets.Store
 	Handler        *handler.Handler
@@ -48,16 +47,16 @@ type Checker struct {
 }
 
 // Compare checks that the target still has the acknowledged records of each position. If records are missing, it yields
-// the position with an error that wraps ErrLost. If a position cannot be checked, it yields the position with a
+// the position with an error that wraps ErrTargetLost. If a position cannot be checked, it yields the position with a
 // different error. Problems that are visible in the metadata are yielded first, before Compare waits for the partition
 // leaders.
 //
 // The positions must be read before the call, so that a batch that is acknowledged in the meantime is not reported as
 // lost.
-func (c Checker) Compare(ctx context.Context, target *wire.Metadata, positions []Position) iter.Seq2[Position, error] {
-	return func(yield func(Position, error) bool) {
+func (c LossChecker) Compare(ctx context.Context, target *wire.Metadata, positions []AckedPosition) iter.Seq2[AckedPosition, error] {
+	return func(yield func(AckedPosition, error) bool) {
 		leaders := map[route.Partition]int32{}
-		var listed []Position
+		var listed []AckedPosition
 		for _, p := range positions {
 			if broker, err := c.leader(target.Topics[p.Target.Topic], p); err == nil {
 				leaders[p.Target], listed = broker, append(listed, p)
@@ -71,7 +70,7 @@ func (c Checker) Compare(ctx context.Context, target *wire.Metadata, positions [
 			if end := ends[p.Target]; end.Err != nil {
 				err = fmt.Errorf("target: list the log end offset of %s: %w", p.Target, end.Err)
 			} else if end.Offset < p.TargetEnd {
-				err = fmt.Errorf("target partition %s ends at offset %d instead of %d: %w", p.Target, end.Offset, p.TargetEnd, ErrLost)
+				err = fmt.Errorf("target partition %s ends at offset %d instead of %d: %w", p.Target, end.Offset, p.TargetEnd, ErrTargetLost)
 			}
 			if err != nil && !yield(p, err) {
 				return
@@ -81,13 +80,13 @@ func (c Checker) Compare(ctx context.Context, target *wire.Metadata, positions [
 }
 
 // leader returns the leader of a position's target partition, if the partition still exists in the same topic.
-func (c Checker) leader(topic wire.TopicMetadata, p Position) (int32, error) {
+func (c LossChecker) leader(topic wire.TopicMetadata, p AckedPosition) (int32, error) {
 	if p.TargetID.Differs(topic.ID) && !c.Replaced(topic.ID) {
-		return 0, fmt.Errorf("target topic %s %w", p.Target.Topic, ErrRecreated)
+		return 0, fmt.Errorf("target topic %s %w", p.Target.Topic, ErrTargetRecreated)
 	}
 	broker, err := topics.Leader(topic, p.Target)
 	if route.IsHalt(err) && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound) {
-		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, cmp.Or(topic.Err, err), ErrLost)
+		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, cmp.Or(topic.Err, err), ErrTargetLost)
 	}
 	if err = cmp.Or(topic.Err, err); err != nil {
 		return 0, fmt.Errorf("target topic %s: %w", p.Target.Topic, err)
@@ -98,7 +97,7 @@ func (c Checker) leader(topic wire.TopicMetadata, p Position) (int32, error) {
 // Confirm verifies that the target still has all acknowledged records of the given partitions. Records that retention
 // has deleted do not count as lost. Confirm returns nil only if the verification succeeds. All positions must belong to
 // one source topic, and the caller passes the leaders of that topic's partitions.
-func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeaders map[route.Partition]int32) error {
+func (c LossChecker) Confirm(ctx context.Context, positions []AckedPosition, sourceLeaders map[route.Partition]int32) error {
 	if len(positions) == 0 {
 		return nil
 	}
@@ -114,7 +113,7 @@ func (c Checker) Confirm(ctx context.Context, positions []Position, sourceLeader
 		leaders[p.Target], _ = topics.Leader(target.Topics[p.Target.Topic], p.Target) // Compare has already checked that the leader exists
 	}
 	starts, _ := c.Target.ListOffsets(ctx, leaders, wire.AtStart, false) // each partition has its own error
-	var emptied []Position
+	var emptied []AckedPosition
 	for _, p := range positions {
 		switch start := starts[p.Target]; {
 		case start.Err != nil:
@@ -131,7 +130,7 @@ const retentionClockSkew = time.Minute
 
 // confirmExpired handles target partitions that no longer have any acknowledged record. It verifies that retention has
 // deleted the records.
-func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceLeaders map[route.Partition]int32) error {
+func (c LossChecker) confirmExpired(ctx context.Context, emptied []AckedPosition, sourceLeaders map[route.Partition]int32) error {
 	if len(emptied) == 0 || c.DropLoops { // with DropLoops, a record on the source may never have been copied
 		return nil
 	}
@@ -160,8 +159,8 @@ func (c Checker) confirmExpired(ctx context.Context, emptied []Position, sourceL
 // withRecordsSince searches the already copied part of each source partition for a record at or after the given
 // timestamp. It returns the partitions that have such a record, and the offset of the first such record in each
 // partition.
-func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders map[route.Partition]int32, at int64) (
-	[]Position, map[route.Partition]wire.ListedOffset, error,
+func (c LossChecker) withRecordsSince(ctx context.Context, parts []AckedPosition, leaders map[route.Partition]int32, at int64) (
+	[]AckedPosition, map[route.Partition]wire.ListedOffset, error,
 ) {
 	firsts, err := c.Source.ListOffsets(ctx, leaders, at, false)
 	for _, p := range parts {
@@ -170,7 +169,7 @@ func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders
 	if err != nil {
 		return nil, nil, fmt.Errorf("source: list offsets: %w", err)
 	}
-	return slices.DeleteFunc(parts, func(p Position) bool {
+	return slices.DeleteFunc(parts, func(p AckedPosition) bool {
 		first := firsts[p.Source].Offset
 		return first < 0 || first >= p.SourceEnd
 	}), firsts, nil
@@ -179,7 +178,7 @@ func (c Checker) withRecordsSince(ctx context.Context, parts []Position, leaders
 // confirmNotCopied reads the source log, starting at the given offset. It returns an error if it finds a record that
 // was copied to the target. Transaction markers, aborted records and filtered records are not copied. After a first
 // start or a reset, no record counts as copied until the target has acknowledged a batch.
-func (c Checker) confirmNotCopied(ctx context.Context, p Position, from route.Offset) error {
+func (c LossChecker) confirmNotCopied(ctx context.Context, p AckedPosition, from route.Offset) error {
 	if !p.Copied {
 		stored, err := c.Store.Load(ctx, []route.Partition{p.Source})
 		if err != nil {
@@ -206,5 +205,5 @@ func (c Checker) confirmNotCopied(ctx context.Context, p Position, from route.Of
 		return nil
 	}
 	return fmt.Errorf("target partition %s has deleted all copied records, but the source retains %s from offset %d "+
-		"(check the target's retention, then run `causeway partitions reset`): %w", p.Target, p.Source, first, ErrLost)
+		"(check the target's retention, then run `causeway partitions reset`): %w", p.Target, p.Source, first, ErrTargetLost)
 }
