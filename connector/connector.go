@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/connector/loopcheck"
 	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
@@ -80,7 +79,7 @@ type Connector struct {
 	topics       *topics.Manager
 	conflicts    *topics.ConflictMonitor
 	loops        *loops.Watch
-	loopCheck    *loopcheck.Checker
+	loopCheck    *loops.Checker
 	targetLoss   recovery.LossChecker
 	transactions *transactionMonitor
 
@@ -181,7 +180,7 @@ func (c *Connector) buildComponents() {
 		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,
 		MarkedProducers: c.loops.Producers, DiscardSource: c.discardSource, Padder: c.padder, Wake: c.requestStart,
 	})
-	c.loopCheck = loopcheck.New(loopcheck.Config{Interval: cfg.LoopInterval, Wait: cfg.LoopWait, Drop: cfg.DropLoops}, loopcheck.Deps{
+	c.loopCheck = loops.NewChecker(loops.CheckerConfig{Interval: cfg.LoopInterval, Wait: cfg.LoopWait, Drop: cfg.DropLoops}, loops.CheckerDeps{
 		Watch: c.loops, Store: deps.Store, ProducerID: c.recovery.ProducerID,
 		Assigned: c.sourceTopics, StopRejected: c.stopLooping, Wake: c.requestStart,
 	})

@@ -12,7 +12,6 @@
 //
 //   - recovery: where a partition resumes, and whether the target still has the records that it acknowledged
 //   - topics: creating, growing and watching target topics
-//   - loopcheck: whether a topic must wait for loop detection
 //   - translate: which target offset corresponds to a source offset
 //
 // Run owns all goroutines. The package must not import coordination, statemodel, controller or api.

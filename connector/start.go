@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/connector/loopcheck"
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -217,7 +216,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 		}
 	}
 	ends := loops.Identity{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
-	if a.checkLoops(ctx, loopcheck.Admit, ends); len(a.topics) == 0 {
+	if a.checkLoops(ctx, loops.StepAdmit, ends); len(a.topics) == 0 {
 		return nil
 	}
 	if err = a.admit(ctx, ends); err != nil || len(a.topics) == 0 {
@@ -232,7 +231,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 			return err
 		}
 	}
-	if a.checkLoops(ctx, loopcheck.Declare, ends); len(a.topics) == 0 {
+	if a.checkLoops(ctx, loops.StepDeclare, ends); len(a.topics) == 0 {
 		return nil
 	}
 	failed, err = a.c.topics.Describe(ctx, a.pairs(), target)
@@ -268,7 +267,7 @@ func (a *startAttempt) targets() map[string]string {
 
 // checkLoops requests one phase of replication loop detection. It removes from this start attempt the topics that would
 // be copied in a loop. It also removes the partitions that must wait for the result.
-func (a *startAttempt) checkLoops(ctx context.Context, step loopcheck.Step, ends loops.Identity) {
+func (a *startAttempt) checkLoops(ctx context.Context, step loops.Step, ends loops.Identity) {
 	waiting := map[string][]route.Partition{}
 	for _, name := range a.c.loopCheck.Request(step, ends, a.targets()) {
 		if t := a.topics[name]; !t.loopExempt {

@@ -13,6 +13,7 @@
 // recognizes those batches by their producer ID. Each producer ID is also stored in its own consumer group (claim.go),
 // so that no worker can overwrite an ID that another worker has stored.
 //
-// Marker, Hop and Detect do no I/O. Watch reads and writes through a MarkerStore and starts no goroutines. The package
+// Marker, Hop and Detect do no I/O. Watch reads and writes through a MarkerStore and starts no goroutines. Checker
+// runs the checks of a Watch in the background, so that partitions with a checkpoint do not wait for them. The package
 // must not import the data path, wire, or any package that depends on them.
 package loops

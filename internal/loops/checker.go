@@ -1,16 +1,4 @@
-// Package loopcheck decides whether a topic may start or must wait for replication loop detection. Package loops
-// detects the loops.
-//
-// Loop markers are stored as consumer group offsets, so reading them requires the group coordinators. Copying records
-// does not require the coordinators and should not wait for them. The checks therefore run in the background, in
-// Checker.Run. The goroutine that starts partitions only queues the checks and reads their results:
-//
-//   - A partition with a checkpoint starts at once. If its topic's check then finds a loop, the partition is stopped.
-//   - A new partition waits for the check, for at most Config.Wait. So does every partition of a topic that an earlier
-//     check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
-//   - With Config.Drop every topic waits without a time limit, because the loop markers decide which records are
-//     copied.
-package loopcheck
+package loops
 
 import (
 	"context"
@@ -20,21 +8,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Config configures a Checker.
-type Config struct {
+// CheckerConfig configures a Checker.
+type CheckerConfig struct {
 	Interval time.Duration // time between periodic checks for loops that other routes have created or removed
 	Wait     time.Duration // how long a new partition waits for its check before it starts unchecked
 	Drop     bool          // omit looping batches instead of rejecting the topic
 }
 
-// Deps are the dependencies that the worker provides to a Checker.
-type Deps struct {
-	Watch *loops.Watch
+// CheckerDeps are the dependencies that the worker provides to a Checker.
+type CheckerDeps struct {
+	Watch *Watch
 	Store offsets.Store
 	// ProducerID returns the route with its producer ID, and allocates one if there is none.
 	ProducerID func(context.Context) (offsets.Route, error)
@@ -52,8 +39,8 @@ type Step int8
 
 // These are the phases of a loop check, in order.
 const (
-	Admit   Step = iota + 1 // read the loop markers, before the target topic is created
-	Declare                 // write this route's loop marker, after the target topic exists
+	StepAdmit   Step = iota + 1 // read the loop markers, before the target topic is created
+	StepDeclare                 // write this route's loop marker, after the target topic exists
 )
 
 // progress is the state of one topic's loop check.
@@ -63,20 +50,31 @@ type progress struct {
 	deadline        time.Time // when the topic stops waiting; zero until it starts to wait
 }
 
-// Checker runs the loop checks of one route on one worker. It is safe for concurrent use.
+// Checker decides whether a topic may start or must wait for loop detection. There is one for each route on a worker.
+// It is safe for concurrent use.
+//
+// Loop markers are stored as consumer group offsets, so reading them requires the group coordinators. Copying records
+// does not require the coordinators and should not wait for them. The checks therefore run in the background, in
+// Checker.Run. The goroutine that starts partitions only queues the checks and reads their results:
+//
+//   - A partition with a checkpoint starts at once. If its topic's check then finds a loop, the partition is stopped.
+//   - A new partition waits for the check, for at most CheckerConfig.Wait. So does every partition of a topic that an earlier
+//     check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
+//   - With CheckerConfig.Drop every topic waits without a time limit, because the loop markers decide which records are
+//     copied.
 type Checker struct {
-	cfg    Config
-	deps   Deps
+	cfg    CheckerConfig
+	deps   CheckerDeps
 	queued chan struct{}
 	newIDs chan struct{} // triggers the periodic check early, to add new producer IDs to the loop markers
 
 	mu     sync.Mutex // guards the fields below
-	ends   loops.Identity
+	ends   Identity
 	topics map[string]*progress // by source topic
 }
 
-// New returns a Checker. It does no I/O.
-func New(cfg Config, deps Deps) *Checker {
+// NewChecker returns a Checker. It does no I/O.
+func NewChecker(cfg CheckerConfig, deps CheckerDeps) *Checker {
 	return &Checker{
 		cfg: cfg, deps: deps, queued: make(chan struct{}, 1), newIDs: make(chan struct{}, 1), topics: map[string]*progress{},
 	}
@@ -84,7 +82,7 @@ func New(cfg Config, deps Deps) *Checker {
 
 // Request queues one phase of the loop check for topics, given as source topic → target topic. It returns the source
 // topics that must wait until that phase has finished. It does not block.
-func (c *Checker) Request(step Step, ends loops.Identity, topics map[string]string) (waiting []string) {
+func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (waiting []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ends = ends
@@ -153,7 +151,7 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 // error is a *route.HaltError if the topic must not start.
 func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newIDs bool) error {
 	err := c.deps.Watch.Announce(ctx, topic, ids...)
-	if _, rejected := errors.AsType[*loops.LoopError](err); rejected || errors.Is(err, loops.ErrUnannounced) {
+	if _, rejected := errors.AsType[*LoopError](err); rejected || errors.Is(err, ErrUnannounced) {
 		return route.Halt(err)
 	}
 	if newIDs {
@@ -169,8 +167,8 @@ func (c *Checker) Run(ctx context.Context) {
 	for {
 		select {
 		case <-c.queued:
-			c.runStep(ctx, Admit)
-			c.runStep(ctx, Declare)
+			c.runStep(ctx, StepAdmit)
+			c.runStep(ctx, StepDeclare)
 		case <-c.newIDs:
 			c.review(ctx)
 		case <-tick.C:
@@ -186,8 +184,8 @@ func (c *Checker) runStep(ctx context.Context, step Step) {
 	if len(topics) == 0 {
 		return
 	}
-	var rejected map[string]*loops.LoopError
-	if step == Admit {
+	var rejected map[string]*LoopError
+	if step == StepAdmit {
 		rejected = c.deps.Watch.Admit(ctx, c.withProducerID(ctx, ends), topics)
 	} else {
 		rejected = c.deps.Watch.Declare(ctx, topics)
@@ -199,7 +197,7 @@ func (c *Checker) runStep(ctx context.Context, step Step) {
 }
 
 // due returns the topics whose loop check is waiting for the given phase to run.
-func (c *Checker) due(step Step) (loops.Identity, map[string]string) {
+func (c *Checker) due(step Step) (Identity, map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	topics := map[string]string{}
@@ -212,7 +210,7 @@ func (c *Checker) due(step Step) (loops.Identity, map[string]string) {
 }
 
 // finish marks a phase of the loop check as done for the given topics.
-func (c *Checker) finish(step Step, topics map[string]string, rejected map[string]*loops.LoopError) {
+func (c *Checker) finish(step Step, topics map[string]string, rejected map[string]*LoopError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for topic, target := range topics {
@@ -239,7 +237,7 @@ func (c *Checker) review(ctx context.Context) {
 		for topic, check := range c.topics {
 			if !assigned[topic] {
 				delete(c.topics, topic)
-			} else if check.done >= Admit {
+			} else if check.done >= StepAdmit {
 				checked = append(checked, topic)
 			}
 		}
@@ -252,7 +250,7 @@ func (c *Checker) review(ctx context.Context) {
 // withProducerID allocates the route's producer ID if there is none yet. A topic's first loop marker then contains the
 // producer ID before the first record is written. If the checkpoints are lost later, the producer ID identifies the
 // route's records on the target.
-func (c *Checker) withProducerID(ctx context.Context, ends loops.Identity) loops.Identity {
+func (c *Checker) withProducerID(ctx context.Context, ends Identity) Identity {
 	if ends.Producer >= 0 {
 		return ends
 	}
