@@ -7,15 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
-	"github.com/causeway-mirror/causeway/connector/translate"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Reset is an operator's request to move a partition's checkpoint.
@@ -150,74 +147,3 @@ func (c *Connector) pausedLocked(p route.Partition) bool {
 
 // SetLimits sets the rate limits for all partitions together.
 func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
-
-// Translate finds the target offset of a source offset. If that is unknown, the result includes the reason. The
-// partition need not be assigned to this worker, because the translation starts from the stored checkpoint. Translate
-// returns ErrNotAssigned for an unassigned partition without a checkpoint, or an error of a broker or the store.
-func (c *Connector) Translate(ctx context.Context, source route.Partition, at route.Offset) (translate.Translation, error) {
-	out := translate.Translation{Source: source, Offset: at, TargetOffset: route.NoOffset}
-	stored, err := c.deps.Store.Load(ctx, []route.Partition{source})
-	if err != nil {
-		return out, fmt.Errorf("load checkpoint: %w", err)
-	}
-	from, found := stored[source]
-	c.mu.Lock()
-	p, reason := c.parts[source], ""
-	if p != nil {
-		out.Target, reason = p.target, inactiveReasonLocked(p)
-	}
-	c.mu.Unlock()
-	switch {
-	case reason != "":
-		out.Reason = reason
-		return out, nil
-	case !found && p == nil:
-		return out, fmt.Errorf("translate an offset of %s: %w", source, ErrNotAssigned)
-	case !found:
-		from = offsets.Checkpoint{Partition: source, SourceOffset: route.NoOffset}
-	}
-	return translate.Translator{
-		Handler: c.deps.Handler, Source: c.source, Target: c.target,
-		ReadCommitted: c.cfg.readCommitted(), DropLoops: c.cfg.DropLoops, SourceTimeout: translateSourceTimeout,
-	}.Translate(ctx, from, at)
-}
-
-// inactiveReasonLocked returns why a halted or stopped partition is not mirrored, or "" for any other partition.
-func inactiveReasonLocked(p *partition) string {
-	inactive, reason := p.state == halted || p.state == stopped, p.reason
-	if p.lane != nil {
-		var laneState mirror.State
-		laneState, reason = p.lane.State()
-		inactive = laneState == mirror.Halted || laneState == mirror.Stopped
-	}
-	if !inactive {
-		return ""
-	}
-	return "the partition is not being mirrored: " + reason
-}
-
-// translateSourceTimeout is how long an offset translation waits for a source that does not respond.
-const translateSourceTimeout = 10 * time.Second
-
-// TranslateGroup translates the committed offsets of a source consumer group for this worker's partitions, in order.
-func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]translate.Translation, error) {
-	committed, err := c.sourceAdmin.GroupOffsets(ctx, group)
-	if err != nil {
-		return nil, fmt.Errorf("source: %w", err)
-	}
-	all := make([]translate.Translation, 0, len(committed))
-	for _, p := range slices.SortedFunc(maps.Keys(committed), route.Partition.Compare) {
-		c.mu.Lock()
-		assigned := c.parts[p] != nil
-		c.mu.Unlock()
-		if !assigned {
-			continue
-		}
-		one, err := c.Translate(ctx, p, committed[p])
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, one)
-	}
-	return all, nil
-}

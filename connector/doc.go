@@ -12,7 +12,7 @@
 //
 //   - recovery: where a partition resumes, and whether the target still has the records that it acknowledged
 //   - topics: creating, growing and watching target topics
-//   - translate: which target offset corresponds to a source offset
+//   - padding: advancing an empty target partition to the source offset at which copying starts
 //
 // Run owns all goroutines. The package must not import coordination, statemodel, controller or api.
 package connector

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/connector/translate"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -30,7 +29,7 @@ func (e *Engine) TranslateGroup(ctx context.Context, group string) (all []api.Tr
 	return all, err
 }
 
-func translated(t translate.Translation) api.Translation {
+func translated(t connector.Translation) api.Translation {
 	return api.Translation{
 		Topic: t.Source.Topic, Partition: t.Source.Partition, Offset: int64(t.Offset), TargetTopic: t.Target.Topic,
 		TargetPartition: t.Target.Partition, TargetOffset: int64(t.TargetOffset), Exact: t.Exact, Reason: t.Reason,

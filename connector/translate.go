@@ -1,0 +1,352 @@
+package connector
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file finds the target offset that corresponds to a source offset.
+//
+// The result comes from the offset map in the stored checkpoint, after the checkpoint has been compared with the target
+// log. The source is not needed. If the source is reachable, the checkpoint is also compared with the source log, and a
+// result that is not exact is refined by reading both logs.
+//
+// The refinement finds a source record on the target by its sequence number. The checkpoint has a known sequence
+// number, so it needs only the number of records between the source record and the checkpoint. That number is first
+// estimated as the difference of the two source offsets, which is exact for a log without gaps. If the estimate is
+// wrong, the source log is read and its records are counted. The result is verified by comparing the two records.
+
+// Translation is the result of translating a consumer's source offset (Offset). It gives the target offset at which
+// that consumer can resume.
+type Translation struct {
+	Source route.Partition
+	Offset route.Offset // on the source
+	Target route.Partition
+	// TargetOffset is the offset at which the consumer resumes on the target. The consumer then misses no copied record
+	// that it had not yet read on the source. TargetOffset is route.NoOffset if it is unknown.
+	TargetOffset route.Offset
+	// Exact is set if TargetOffset points exactly to the consumer's next record, which may not have been copied yet.
+	// Otherwise TargetOffset may be too low, and the consumer may read some records again.
+	Exact  bool
+	Reason string // why TargetOffset is unknown or not exact
+}
+
+// Translate finds the target offset of a source offset. If that is unknown, the result includes the reason. The
+// partition need not be assigned to this worker, because the translation starts from the stored checkpoint. Translate
+// returns ErrNotAssigned for an unassigned partition without a checkpoint, or an error of a broker or the store.
+func (c *Connector) Translate(ctx context.Context, source route.Partition, at route.Offset) (Translation, error) {
+	out := Translation{Source: source, Offset: at, TargetOffset: route.NoOffset}
+	stored, err := c.deps.Store.Load(ctx, []route.Partition{source})
+	if err != nil {
+		return out, fmt.Errorf("load checkpoint: %w", err)
+	}
+	from, found := stored[source]
+	c.mu.Lock()
+	p, reason := c.parts[source], ""
+	if p != nil {
+		out.Target, reason = p.target, inactiveReasonLocked(p)
+	}
+	c.mu.Unlock()
+	switch {
+	case reason != "":
+		out.Reason = reason
+		return out, nil
+	case !found && p == nil:
+		return out, fmt.Errorf("translate an offset of %s: %w", source, ErrNotAssigned)
+	case !found:
+		from = offsets.Checkpoint{Partition: source, SourceOffset: route.NoOffset}
+	}
+	out.Target = route.Partition{Topic: c.deps.Handler.TargetName(source.Topic), Partition: from.TargetPartition()}
+	err = c.findTargetOffset(ctx, from, &out)
+	if rejected, ok := errors.AsType[*untranslatableError](err); ok {
+		out.Reason, err = rejected.why, nil
+	}
+	return out, err
+}
+
+// inactiveReasonLocked returns why a halted or stopped partition is not mirrored, or "" for any other partition.
+func inactiveReasonLocked(p *partition) string {
+	inactive, reason := p.state == halted || p.state == stopped, p.reason
+	if p.lane != nil {
+		var laneState mirror.State
+		laneState, reason = p.lane.State()
+		inactive = laneState == mirror.Halted || laneState == mirror.Stopped
+	}
+	if !inactive {
+		return ""
+	}
+	return "the partition is not being mirrored: " + reason
+}
+
+// translateSourceTimeout is how long an offset translation waits for a source that does not respond.
+const translateSourceTimeout = 10 * time.Second
+
+// TranslateGroup translates the committed offsets of a source consumer group for this worker's partitions, in order.
+func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]Translation, error) {
+	committed, err := c.sourceAdmin.GroupOffsets(ctx, group)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	all := make([]Translation, 0, len(committed))
+	for _, p := range slices.SortedFunc(maps.Keys(committed), route.Partition.Compare) {
+		c.mu.Lock()
+		assigned := c.parts[p] != nil
+		c.mu.Unlock()
+		if !assigned {
+			continue
+		}
+		one, err := c.Translate(ctx, p, committed[p])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+	}
+	return all, nil
+}
+
+// findTargetOffset fills in the target offset, after it has checked that the checkpoint still describes the logs.
+func (c *Connector) findTargetOffset(ctx context.Context, from offsets.Checkpoint, out *Translation) (err error) {
+	if from.Foreign || from.SourceOffset < 0 {
+		return untranslatable("no records of the partition have been copied yet")
+	}
+	l := lookup{from: from, dropsLoops: c.cfg.DropLoops}
+	if l.source, err = c.openSource(ctx, from); err != nil {
+		return err
+	}
+	l.target, err = logscan.Open(ctx, c.target, out.Target, false)
+	if err = checkOpened("target", out.Target, from.TargetTopicID, l.target, err); err != nil {
+		return err
+	}
+	if l.confirmed, err = l.check(ctx); err != nil {
+		return err
+	}
+	return l.find(ctx, out)
+}
+
+// openSource opens the source log. It returns nil if the source is unavailable.
+func (c *Connector) openSource(ctx context.Context, from offsets.Checkpoint) (*logscan.Source, error) {
+	p := from.Partition
+	topic, err := c.deps.Handler.Topic(p.Topic)
+	if err != nil {
+		return nil, fmt.Errorf("translate an offset of %s: %w", p, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, translateSourceTimeout)
+	defer cancel()
+	log, err := logscan.Open(ctx, c.source, p, c.cfg.readCommitted())
+	if err != nil && !logscan.IsMissing(err) {
+		return nil, nil //nolint:nilnil // the offset map does not need the source
+	}
+	return &logscan.Source{Log: log, Records: topic.Records}, checkOpened("source", p, from.SourceTopicID, log, err)
+}
+
+// lookup holds the state of one offset translation.
+type lookup struct {
+	from       offsets.Checkpoint
+	source     *logscan.Source // nil if the source is unavailable
+	target     logscan.Log
+	dropsLoops bool
+	confirmed  bool // the checkpoint is proven to belong to the current target log
+}
+
+// find sets the target offset.
+func (l *lookup) find(ctx context.Context, out *Translation) error {
+	mapped := l.from.Translate(out.Offset)
+	if mapped.Precision == offsets.Unknown {
+		return untranslatable("%s", mapped.Reason)
+	}
+	refinable := mapped.Reason == offsets.ReasonApproximate
+	if mapped.Precision == offsets.Exact && !l.confirmed {
+		refinable, mapped.Reason = true, "the target topic has no topic ID, and no mirrored record was found that proves that it was not recreated"
+	}
+	if refinable && l.source != nil && out.Offset >= l.source.Start {
+		switch at, err := l.refine(ctx, out.Offset); {
+		case err != nil:
+			return err
+		case at >= 0:
+			mapped = offsets.Translation{Offset: at}
+		}
+	}
+	if mapped.Offset < l.target.Start && mapped.Reason == "" {
+		mapped.Reason = fmt.Sprintf("the target has deleted the record at offset %d; the result is its log start offset", mapped.Offset)
+	}
+	out.TargetOffset, out.Exact, out.Reason = max(mapped.Offset, l.target.Start), mapped.Reason == "", mapped.Reason
+	return nil
+}
+
+// refine finds the exact target offset by reading both logs. It returns NoOffset if the record is not found, for
+// example because it was copied in an earlier producer epoch.
+func (l *lookup) refine(ctx context.Context, at route.Offset) (route.Offset, error) {
+	if at >= l.from.SourceOffset || !l.from.Idempotent() {
+		return route.NoOffset, nil
+	}
+	first, digest, err := l.source.First(ctx, at, l.from.SourceOffset)
+	switch {
+	case err != nil:
+		return route.NoOffset, fmt.Errorf("source: %w", err)
+	case first >= 0:
+		return l.findBySequence(ctx, first, digest)
+	case l.confirmed: // the source has no record between the offset and the checkpoint
+		return l.from.TargetOffset, nil
+	}
+	return route.NoOffset, nil
+}
+
+// findBySequence finds a source record on the target by its sequence number. It returns NoOffset if the target has a
+// different record at that sequence number.
+func (l *lookup) findBySequence(ctx context.Context, first route.Offset, digest uint64) (route.Offset, error) {
+	to, err := l.sentBefore(ctx, int64(l.from.SourceOffset-first), digest)
+	if err != nil || to >= 0 {
+		return to, err
+	}
+	n, err := l.source.Count(ctx, first, l.from.SourceOffset)
+	if err != nil {
+		return route.NoOffset, fmt.Errorf("source: %w", err)
+	}
+	return l.sentBefore(ctx, n, digest)
+}
+
+// maxDistance is the largest distance, in records, that sequence numbers can express, because they wrap around.
+const maxDistance = 1 << 30
+
+// sentBefore counts back n records from the checkpoint in the target log, and returns the offset of that record. It
+// returns NoOffset if the record's hash differs from digest.
+func (l *lookup) sentBefore(ctx context.Context, n int64, digest uint64) (route.Offset, error) {
+	latest := l.from.TargetOffset - route.Offset(n)
+	if n >= maxDistance || latest < l.target.Start {
+		return route.NoOffset, nil
+	}
+	sent := logscan.Sent{ID: l.from.ProducerID, Epoch: l.from.ProducerEpoch, Sequence: offsets.Plus(l.from.Sequence, int32(-n))}
+	at, found, err := l.target.Find(ctx, sent, latest)
+	if err != nil {
+		return route.NoOffset, fmt.Errorf("target: %w", err)
+	}
+	if found != digest {
+		return route.NoOffset, nil
+	}
+	return at, nil
+}
+
+// Every translation starts from the source offset and target offset in the checkpoint. Those offsets are invalid once
+// either log has been deleted, recreated or truncated. The worker may not have noticed that yet, because the partition
+// can be idle, paused or still starting. Each translation therefore checks the checkpoint against both logs, or
+// against the target log alone if the source is unavailable.
+
+// untranslatableError is the reason why the offsets of a partition cannot be translated. It becomes Translation.Reason.
+type untranslatableError struct{ why string }
+
+func (e *untranslatableError) Error() string { return e.why }
+
+func untranslatable(format string, args ...any) error {
+	return &untranslatableError{fmt.Sprintf(format, args...)}
+}
+
+// checkOpened interprets the result of logscan.Open. It fails if the topic does not have the checkpoint's topic ID.
+func checkOpened(side string, p route.Partition, id route.TopicID, log logscan.Log, err error) error {
+	switch {
+	case logscan.IsMissing(err):
+		return untranslatable("%s partition %s does not exist", side, p)
+	case err != nil:
+		return fmt.Errorf("%s: %w", side, err)
+	case id.Differs(log.TopicID):
+		return untranslatable("%s topic %s was recreated: its topic ID is %s, and the checkpoint has %s",
+			side, p.Topic, log.TopicID, id)
+	}
+	return nil
+}
+
+// check compares the checkpoint with both logs. confirmed is true if the checkpoint is proven to belong to the current
+// target log, by a matching topic ID or a matching record. If there is neither proof nor a mismatch, confirmed is false
+// and err is nil.
+func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
+	at := &l.from
+	if at.TargetOffset < 0 {
+		if at.TargetOffset, err = l.locateCheckpoint(ctx); err != nil {
+			return false, err
+		}
+	}
+	switch {
+	case l.source != nil && l.source.End < at.SourceOffset:
+		return false, untranslatable("the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
+			l.source.End, at.SourceOffset)
+	case l.target.End < at.TargetOffset:
+		return false, untranslatable("the target was truncated or recreated: its log ends at offset %d, "+
+			"but it had acknowledged all records before offset %d", l.target.End, at.TargetOffset)
+	case at.TargetOffset == 0:
+		return true, nil
+	case l.target.Start >= at.TargetOffset:
+		return !at.TargetTopicID.IsZero(), l.checkExpired(ctx)
+	case !at.Idempotent(): // no producer ID identifies the route's records, and the target may deny Read
+		return !at.TargetTopicID.IsZero(), nil
+	}
+	last, err := l.target.At(ctx, at.TargetOffset-1)
+	if err != nil {
+		return false, fmt.Errorf("target: %w", err)
+	}
+	switch {
+	case last.Cleaned, !at.Opened && last.ProducerID != at.ProducerID: // inconclusive: the record was compacted, or this route has not written any record yet
+		return !at.TargetTopicID.IsZero(), nil
+	case last.ProducerID != at.ProducerID:
+		return false, untranslatable("the target was truncated or recreated: the record at offset %d was not written by this route",
+			at.TargetOffset-1)
+	}
+	return true, l.checkSource(ctx, last.Digest)
+}
+
+// locateCheckpoint finds the target offset for a checkpoint that was stored without a target offset. The target's log
+// end offset cannot be used instead, because more records may have been copied since the checkpoint.
+func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
+	last := logscan.Sent{ID: l.from.ProducerID, Epoch: l.from.ProducerEpoch, Sequence: offsets.Plus(l.from.Sequence, -1)}
+	at, _, err := l.target.Find(ctx, last, l.target.End)
+	if err != nil {
+		return route.NoOffset, fmt.Errorf("target: %w", err)
+	}
+	if at < 0 {
+		return route.NoOffset, untranslatable("the checkpoint has no target offset, and the last copied record was not found on the target")
+	}
+	return at + 1, nil
+}
+
+// checkExpired handles a target that has deleted every copied record. That is normal for an idle topic if the source
+// has deleted them too.
+func (l *lookup) checkExpired(ctx context.Context) error {
+	if l.source == nil {
+		return nil
+	}
+	first, _, err := l.source.First(ctx, l.source.Start, l.from.SourceOffset)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	if first >= 0 {
+		return untranslatable("the target has deleted all copied records (its log starts at offset %d), "+
+			"and the source still has records from offset %d", l.target.Start, first)
+	}
+	return nil
+}
+
+// checkSource detects a recreated source topic that has no topic ID. It compares two records: the last source record
+// before the checkpoint, and the last record that was copied to the target. They differ if the topic was recreated.
+func (l *lookup) checkSource(ctx context.Context, copied uint64) error {
+	// Skip the comparison with `loops: drop` or right after a reset, because the source record before the checkpoint
+	// may never have been copied.
+	if l.source == nil || !l.from.SourceTopicID.IsZero() || !l.from.Opened || l.dropsLoops {
+		return nil
+	}
+	back, err := l.source.Back(ctx, l.from.SourceOffset, 0)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	if back.Before != 0 && back.Before != copied {
+		return untranslatable("the source was recreated, truncated or compacted: "+
+			"the last source record before offset %d differs from the last copied record", l.from.SourceOffset)
+	}
+	return nil
+}
