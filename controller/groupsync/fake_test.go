@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -42,7 +43,7 @@ func newFakeCluster(id string, partitions int) *fakeCluster {
 		id: id, offsets: map[string]groups.Offsets{}, listed: map[string]groups.Listed{}, topics: map[string]groups.Topic{},
 		groupErrs: map[string]error{},
 	}
-	topic := groups.Topic{ID: route.TopicID{id[0]}, Logs: make([]groups.Log, partitions)}
+	topic := groups.Topic{ID: route.TopicID{id[0]}, Logs: make([]wire.LogOffsets, partitions)}
 	for i := range topic.Logs {
 		topic.Logs[i].End = 1000
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -16,7 +16,7 @@ type sourcePartition struct {
 	template commit // the fields of a consumer's commit that do not depend on the group
 
 	target       route.Partition // Partition is -1 if the target partition is unknown
-	targetLog    groups.Log
+	targetLog    wire.LogOffsets
 	targetOrigin string // see originOf
 
 	checkpoint offsets.Checkpoint

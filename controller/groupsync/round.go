@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/progress"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -62,11 +63,11 @@ func (s *side) group(name string) (groups.Offsets, error) {
 }
 
 // log returns the offsets of a partition's log, and false if they are unknown.
-func (s *side) log(p route.Partition) (groups.Log, bool) {
+func (s *side) log(p route.Partition) (wire.LogOffsets, bool) {
 	if logs := s.topics[p.Topic].Logs; int(p.Partition) < len(logs) {
 		return logs[p.Partition], logs[p.Partition].Err == nil
 	}
-	return groups.Log{}, false
+	return wire.LogOffsets{}, false
 }
 
 // round is one pass over all groups.

@@ -49,12 +49,16 @@ const lookupTimeout = 30 * time.Second
 // Known reports whether the cluster is configured. With uReplicator's options, a controller can run without one.
 func (c Config) Known() bool { return len(c.Bootstrap) > 0 || c.Lookup != nil }
 
-// Address returns the bootstrap addresses, or else the address of Lookup, for messages.
-func (c Config) Address() string {
-	if len(c.Bootstrap) == 0 && c.Lookup != nil {
-		return c.Lookup.String()
+// Describe returns the role, the name and the address of the cluster, such as "source sjc1 (kafka-a:9092)".
+func (c Config) Describe() string {
+	name, address := c.Name, strings.Join(c.Bootstrap, ",")
+	if c.role != "" && name != c.role {
+		name = c.role + " " + name
 	}
-	return strings.Join(c.Bootstrap, ",")
+	if address == "" && c.Lookup != nil {
+		address = c.Lookup.String()
+	}
+	return name + " (" + address + ")"
 }
 
 // Resolve returns a copy of the configuration that has bootstrap addresses. It uses the network only if they must be

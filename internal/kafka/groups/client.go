@@ -3,8 +3,7 @@ package groups
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,23 +21,18 @@ import (
 // coordinator that cannot replicate commits counts as unresponsive.
 const DefaultTimeout = 4 * time.Second
 
-// Client accesses the consumer groups of one cluster. Its methods must not be called concurrently.
+// Client accesses the consumer groups of one cluster. It is safe for concurrent use.
 type Client struct {
 	wire    *wire.Client
 	timeout time.Duration
 	probes  sync.WaitGroup
 
 	mu           sync.Mutex // guards the fields below
-	conns        map[connKey]*wire.Conn
-	coordinators map[string]int32 // broker ID by group
-	unresponsive map[int32]error  // the timeout error of each broker that is being probed
-	responsive   int32            // a broker that responded to the latest List; -1 if there is none
-}
-
-// connKey identifies one of the connections to a broker.
-type connKey struct {
-	broker int32
-	index  int
+	closed       bool
+	idle         map[int32][]*wire.Conn // by broker ID: the connections that no call is using
+	coordinators map[string]int32       // broker ID by group, for Fetch and Commit
+	unresponsive map[int32]error        // the timeout error of each broker that is being probed
+	responsive   int32                  // a broker that responded to the latest ListGroups request; -1 if there is none
 }
 
 // NewClient returns a client that waits up to timeout for each response. It opens no connections.
@@ -52,45 +46,73 @@ func NewClient(cfg cluster.Config, timeout time.Duration, log hclog.Logger) (*Cl
 	}
 	return &Client{
 		wire: client, timeout: timeout, responsive: -1,
-		conns: map[connKey]*wire.Conn{}, coordinators: map[string]int32{}, unresponsive: map[int32]error{},
+		idle: map[int32][]*wire.Conn{}, coordinators: map[string]int32{}, unresponsive: map[int32]error{},
 	}, nil
 }
 
-// Close closes all connections.
+// Close closes the idle connections. A connection that is in use is closed when its call returns.
 func (c *Client) Close() {
 	c.wire.Close()
+	c.mu.Lock()
+	idle := c.idle
+	c.closed, c.idle = true, map[int32][]*wire.Conn{}
+	c.mu.Unlock()
 	c.probes.Wait()
-	for _, conn := range c.conns {
+	for _, conns := range idle {
+		for _, conn := range conns {
+			conn.Close()
+		}
+	}
+}
+
+// acquire returns a connection that no other call is using. The caller must pass it to release.
+func (c *Client) acquire(ctx context.Context, broker int32) (*wire.Conn, error) {
+	c.mu.Lock()
+	err, idle := c.unresponsive[broker], c.idle[broker]
+	idle = slices.DeleteFunc(idle, func(conn *wire.Conn) bool { return conn.Err() != nil })
+	var conn *wire.Conn
+	if last := len(idle) - 1; err == nil && last >= 0 {
+		conn, idle = idle[last], idle[:last]
+	}
+	c.idle[broker] = idle
+	c.mu.Unlock()
+	if conn != nil || err != nil {
+		return conn, err
+	}
+	conn, err = c.wire.Dial(ctx, broker)
+	return conn, c.observe(ctx, broker, err)
+}
+
+// release keeps a connection for the next call. It closes a connection that still has the request of a canceled call
+// in flight, because the next call would wait for that request. conn may be nil.
+func (c *Client) release(broker int32, conn *wire.Conn) {
+	if conn == nil {
+		return
+	}
+	c.mu.Lock()
+	keep := !c.closed && conn.OldestWait() == 0 && len(c.idle[broker]) < commitConnections
+	if keep {
+		c.idle[broker] = append(c.idle[broker], conn)
+	}
+	c.mu.Unlock()
+	if !keep {
 		conn.Close()
 	}
 }
 
-// conn returns an open connection. Only one goroutine at a time may ask for the same key.
-func (c *Client) conn(ctx context.Context, key connKey) (*wire.Conn, error) {
-	c.mu.Lock()
-	conn, err := c.conns[key], c.unresponsive[key.broker]
-	c.mu.Unlock()
-	if err != nil || conn != nil && conn.Err() == nil {
-		return conn, err
-	}
-	if conn, err = c.wire.Dial(ctx, key.broker); err != nil {
-		return nil, c.observe(ctx, key.broker, err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.conns[key] = conn
-	return conn, nil
-}
-
-// observe returns err. If err is a timeout, observe marks the broker as unresponsive until it responds to a probe.
+// observe returns err. If err is a timeout, observe marks the broker as unresponsive until it responds to a probe. It
+// also closes the broker's idle connections. After a network failure, each of them would delay one more call.
 func (c *Client) observe(ctx context.Context, broker int32, err error) error {
 	if !isTimeout(err) || ctx.Err() != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unresponsive[broker] == nil {
+	if c.unresponsive[broker] == nil && !c.closed {
 		c.unresponsive[broker] = err
+		for _, conn := range c.idle[broker] {
+			conn.Abort()
+		}
 		c.probes.Go(func() { c.probe(context.WithoutCancel(ctx), broker) })
 	}
 	return err
@@ -99,7 +121,9 @@ func (c *Client) observe(ctx context.Context, broker int32, err error) error {
 // probe sends requests to a broker until one does not time out. Other errors are fast, so they delay no caller.
 func (c *Client) probe(ctx context.Context, broker int32) {
 	for {
-		if _, err := c.wire.Request(ctx, broker, probeRequest()); !isTimeout(err) {
+		// ApiVersions needs no ACL and has a small response.
+		req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "causeway", ClientSoftwareVersion: "1"}
+		if _, err := c.wire.Request(ctx, broker, req); !isTimeout(err) {
 			break
 		}
 		backoff.Sleep(ctx, probePause)
@@ -120,9 +144,22 @@ func isTimeout(err error) bool {
 	return ok && timeout.Timeout()
 }
 
+// caller is a *wire.Conn or an anyBroker.
+type caller interface {
+	Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+}
+
+// anyBroker sends a request to the first broker that responds.
+type anyBroker struct{ client *wire.Client }
+
+// Call implements caller.
+func (a anyBroker) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return a.client.Request(ctx, -1, req)
+}
+
 // call sends a request and returns its response.
-func call[R kmsg.Response](ctx context.Context, conn *wire.Conn, req kmsg.Request) (R, error) {
-	r, err := conn.Call(ctx, req)
+func call[R kmsg.Response](ctx context.Context, to caller, req kmsg.Request) (R, error) {
+	r, err := to.Call(ctx, req)
 	resp, _ := r.(R) // the response type follows from the request type
 	return resp, err
 }
@@ -141,100 +178,55 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*wire.Metadata,
 // Topic describes the logs of a topic.
 type Topic struct {
 	ID   route.TopicID
-	Logs []Log // by partition
-	Err  error // set if the topic does not exist or may not be described
+	Logs []wire.LogOffsets // by partition
+	Err  error             // set if the topic does not exist or may not be described
 }
 
-// Log holds the log start offset and the high watermark of a partition, or the reason why they are unknown.
-type Log struct {
-	Start, End route.Offset
-	Err        error
-}
-
-// Topics returns an entry for each of the named topics.
+// Topics returns an entry for each of the named topics. It sends no request to an unresponsive broker.
 func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, error) {
 	m, err := c.metadata(ctx, names)
 	if err != nil {
 		return nil, err
 	}
+	leaders, logs := m.Leaders(names), map[route.Partition]wire.LogOffsets{}
+	c.mu.Lock()
+	for p, leader := range leaders {
+		if err := c.unresponsive[leader]; err != nil {
+			logs[p] = wire.LogOffsets{Err: err}
+			delete(leaders, p)
+		}
+	}
+	c.mu.Unlock()
+	for p, log := range c.wire.LogOffsets(ctx, leaders) {
+		logs[p] = log
+		_ = c.observe(ctx, leaders[p], log.Err)
+	}
 	topics := make(map[string]Topic, len(names))
-	leaders := map[route.Partition]int32{}
 	for _, name := range names {
 		described := m.Topics[name]
-		topic := Topic{ID: described.ID, Logs: make([]Log, len(described.Partitions)), Err: described.Err}
+		topic := Topic{ID: described.ID, Logs: make([]wire.LogOffsets, len(described.Partitions)), Err: described.Err}
 		if topic.Err == nil && len(topic.Logs) == 0 {
 			topic.Err = kerr.UnknownTopicOrPartition
 		}
+		for n := range topic.Logs {
+			topic.Logs[n] = logs[route.Partition{Topic: name, Partition: int32(n)}]
+		}
 		topics[name] = topic
-		for _, p := range described.Partitions {
-			if int(p.Partition) < len(topic.Logs) {
-				leaders[route.Partition{Topic: name, Partition: p.Partition}] = p.Leader
-			}
-		}
-	}
-	// The start is listed first. In the other order, retention could move the start past the listed end.
-	for p, start := range c.listOffsets(ctx, leaders, wire.AtStart) {
-		topics[p.Topic].Logs[p.Partition] = Log{Start: start.Offset, Err: start.Err}
-	}
-	for p, end := range c.listOffsets(ctx, leaders, wire.AtEnd) {
-		if log := &topics[p.Topic].Logs[p.Partition]; log.Err == nil {
-			log.End, log.Err = end.Offset, end.Err
-		}
 	}
 	return topics, ctx.Err()
 }
 
-// listOffsets returns an entry for every partition. It sends no request to an unresponsive broker.
-func (c *Client) listOffsets(ctx context.Context, leaders map[route.Partition]int32, at int64) map[route.Partition]wire.ListedOffset {
-	out := make(map[route.Partition]wire.ListedOffset, len(leaders))
-	reachable := make(map[route.Partition]int32, len(leaders))
-	c.mu.Lock()
-	for p, leader := range leaders {
-		if err := c.unresponsive[leader]; err != nil {
-			out[p] = wire.ListedOffset{Err: err}
-		} else {
-			reachable[p] = leader
-		}
-	}
-	c.mu.Unlock()
-	listed, _ := c.wire.ListOffsets(ctx, reachable, at, false) // each entry has its own error
-	for p, one := range listed {
-		out[p] = one
-		_ = c.observe(ctx, reachable[p], one.Err)
-	}
-	return out
-}
-
-// Retention returns the offsets.retention.minutes of a broker that responded to the latest List. The principal needs
-// DescribeConfigs on the cluster.
+// Retention returns the offsets.retention.minutes of a broker that responded to the latest List. It returns 0 if the
+// principal lacks DescribeConfigs on the cluster.
 func (c *Client) Retention(ctx context.Context) (time.Duration, error) {
-	const key = "offsets.retention.minutes"
-	conn, err := c.conn(ctx, connKey{broker: c.responsive})
+	c.mu.Lock()
+	broker := c.responsive
+	c.mu.Unlock()
+	conn, err := c.acquire(ctx, broker)
 	if err != nil {
 		return 0, err
 	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.responsive)), ConfigNames: []string{key},
-	}}
-	resp, err := call[*kmsg.DescribeConfigsResponse](ctx, conn, req)
-	if err != nil {
-		return 0, err
-	}
-	for _, resource := range resp.Resources {
-		for i := range resource.Configs {
-			if config := &resource.Configs[i]; config.Name == key && config.Value != nil {
-				minutes, err := strconv.Atoi(*config.Value)
-				return time.Duration(minutes) * time.Minute, err
-			}
-		}
-	}
-	return 0, fmt.Errorf("%s does not report %s", c.wire.Label(), key)
-}
-
-// probeRequest returns a request that needs no ACL and has a small response.
-func probeRequest() kmsg.Request {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	return req
+	defer c.release(broker, conn)
+	minutes, err := conn.BrokerConfig(ctx, "offsets.retention.minutes")
+	return time.Duration(minutes) * time.Minute, err
 }

@@ -1,7 +1,11 @@
-// Package groups reads and commits the offsets of many consumer groups at once.
+// Package groups sends all requests that read or commit the offsets of consumer groups.
 //
-// A [Client] talks to all group coordinators in parallel, and reports errors per group. It uses package wire instead of
-// the admin client, which sends one request at a time (docs/adr/022-group-sync.md).
+// [Client.List], [Client.Fetch] and [Client.Commit] serve group sync. They talk to all group coordinators in parallel,
+// and report errors per group (docs/adr/022-group-sync.md). The other methods access one group: the progress group, the
+// loop markers or the progress of a dead-letter replay. They wait a few seconds for a coordinator that is moving.
+//
+// Each call has its own connection to a coordinator, which later calls reuse. A round of group sync therefore does not
+// delay the loop markers, for which starting partitions wait.
 //
 // A broker that does not respond delays one call by the request timeout. After that, requests to the broker fail
 // immediately until a background probe gets a response. Close waits for these probes.

@@ -1,9 +1,13 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // Listing holds the groups of a cluster. Brokers silently omit the groups that the principal may not describe.
@@ -38,14 +41,38 @@ func (l Listed) Consumes() bool {
 // Active reports whether the group is known to have members.
 func (l Listed) Active() bool { return l.State != "" && l.State != "Empty" && l.State != "Dead" }
 
-// List lists the groups of every broker. It returns an error if no broker responds.
-func (c *Client) List(ctx context.Context) (Listing, error) {
+// List lists the groups of every broker, and remembers their coordinators for Fetch and Commit. It returns an error if
+// no broker responds.
+func (c *Client) List(ctx context.Context) (Listing, error) { return c.list(ctx, c.coordinators) }
+
+// Groups returns the sorted names of the groups that start with prefix. It fails unless every broker responds. Brokers
+// silently omit groups that the principal may not describe. If the list is empty, Groups therefore checks the ACL and
+// returns an authorization error if it is missing.
+func (c *Client) Groups(ctx context.Context, prefix string) ([]string, error) {
+	listing, err := c.list(ctx, map[string]int32{})
+	if err = cmp.Or(err, listing.Err); err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(listing.Groups, func(name string, _ Listed) bool { return !strings.HasPrefix(name, prefix) })
+	if len(listing.Groups) == 0 {
+		// Any broker can respond and the group need not exist, because brokers check ACLs first.
+		if _, err = c.joined(ctx, anyBroker{c.wire}, prefix); errors.Is(err, kerr.GroupAuthorizationFailed) {
+			return nil, c.wire.Denied(cluster.GroupACL("Describe", prefix+"*"), kerr.GroupAuthorizationFailed)
+		} else if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
+			return nil, err
+		}
+	}
+	return slices.Sorted(maps.Keys(listing.Groups)), nil
+}
+
+// list queries every broker, because each broker lists only the groups that it coordinates. It adds each group's broker
+// to coordinators, with c.mu held.
+func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listing, error) {
 	m, err := c.metadata(ctx, nil)
 	if err != nil {
 		return Listing{}, err
 	}
-	out := Listing{ClusterID: m.ClusterID, Groups: map[string]Listed{}}
-	c.responsive = -1
+	out, responded := Listing{ClusterID: m.ClusterID, Groups: map[string]Listed{}}, false
 	var brokers sync.WaitGroup
 	for broker := range m.Brokers {
 		brokers.Go(func() {
@@ -56,24 +83,25 @@ func (c *Client) List(ctx context.Context) (Listing, error) {
 				out.Err = err
 				return
 			}
-			c.responsive = broker
+			c.responsive, responded = broker, true
 			for _, g := range listed {
-				out.Groups[g.Group], c.coordinators[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState}, broker
+				out.Groups[g.Group], coordinators[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState}, broker
 			}
 		})
 	}
 	brokers.Wait()
-	if c.responsive < 0 {
+	if !responded {
 		return Listing{}, out.Err
 	}
 	return out, nil
 }
 
 func (c *Client) listOn(ctx context.Context, broker int32) ([]kmsg.ListGroupsResponseGroup, error) {
-	conn, err := c.conn(ctx, connKey{broker: broker})
+	conn, err := c.acquire(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
+	defer c.release(broker, conn)
 	resp, err := call[*kmsg.ListGroupsResponse](ctx, conn, kmsg.NewPtrListGroupsRequest())
 	if err != nil {
 		return nil, c.observe(ctx, broker, err)
@@ -91,6 +119,7 @@ const maxInFlight = 64
 func (c *Client) locate(ctx context.Context, names []string, failed func(group string, err error)) map[int32][]string {
 	byBroker := map[int32][]string{}
 	var unknown []string
+	c.mu.Lock()
 	for _, name := range names {
 		if broker, known := c.coordinators[name]; known {
 			byBroker[broker] = append(byBroker[broker], name)
@@ -98,21 +127,21 @@ func (c *Client) locate(ctx context.Context, names []string, failed func(group s
 			unknown = append(unknown, name)
 		}
 	}
-	if len(unknown) == 0 {
-		return byBroker
-	}
-	conn, connErr := c.conn(ctx, connKey{broker: c.responsive})
+	c.mu.Unlock()
+	// If no broker responds to one lookup, the remaining lookups fail at once instead of timing out one after another.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var lookups errgroup.Group
 	lookups.SetLimit(maxInFlight)
 	for _, name := range unknown {
-		if connErr != nil {
-			failed(name, connErr)
-			continue
-		}
 		lookups.Go(func() error {
-			broker, err := coordinatorOf(ctx, conn, name)
+			broker, err := c.coordinatorOf(ctx, name)
 			if err != nil {
-				failed(name, c.groupError("Describe", name, c.observe(ctx, c.responsive, err)))
+				if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
+					cancel(err)
+					err = context.Cause(ctx)
+				}
+				failed(name, err)
 				return nil
 			}
 			c.mu.Lock()
@@ -125,22 +154,26 @@ func (c *Client) locate(ctx context.Context, names []string, failed func(group s
 	return byBroker
 }
 
-func coordinatorOf(ctx context.Context, conn *wire.Conn, group string) (int32, error) {
+// coordinatorOf sends a FindCoordinator request.
+func (c *Client) coordinatorOf(ctx context.Context, group string) (int32, error) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKey, req.CoordinatorKeys = group, []string{group} // version 4 replaced the first field (KIP-699)
-	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, conn, req)
+	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, anyBroker{c.wire}, req)
 	if err != nil {
 		return 0, err
 	}
 	if len(resp.Coordinators) > 0 {
 		resp.NodeID, resp.ErrorCode = resp.Coordinators[0].NodeID, resp.Coordinators[0].ErrorCode
 	}
-	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
+	return resp.NodeID, c.groupError("Describe", group, kerr.ErrorForCode(resp.ErrorCode))
 }
 
 // groupError adds the cluster, and the missing ACL if there is one, to the error of a request for a group. It also
-// forgets the group's coordinator, which may have moved.
+// forgets the group's coordinator, which may have moved. It returns nil for nil.
 func (c *Client) groupError(operation, group string, err error) error {
+	if err == nil {
+		return nil
+	}
 	c.mu.Lock()
 	delete(c.coordinators, group)
 	c.mu.Unlock()

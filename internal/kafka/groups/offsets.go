@@ -36,7 +36,7 @@ type Fetched struct {
 // groupsPerFetch is the number of groups in one OffsetFetch request, if the broker supports batching (KIP-709).
 const groupsPerFetch = 50
 
-// Fetch returns an entry for each of the named groups. Call List first.
+// Fetch returns an entry for each of the named groups.
 func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 	out := make(map[string]Fetched, len(names))
 	var mu sync.Mutex
@@ -50,6 +50,8 @@ func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 		brokers.Go(func() { c.fetchFrom(ctx, broker, groups, store) })
 	}
 	brokers.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	// Short-lived groups would otherwise stay in the cache for ever.
 	maps.DeleteFunc(c.coordinators, func(group string, _ int32) bool { _, wanted := out[group]; return !wanted })
 	return out
@@ -57,28 +59,24 @@ func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 
 func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, store func(string, Fetched)) {
 	const firstBatchedVersion = 8
-	conn, connErr := c.conn(ctx, connKey{broker: broker})
+	conn, err := c.acquire(ctx, broker)
+	if err != nil {
+		for _, group := range groups {
+			store(group, Fetched{Err: c.groupError("Describe", group, err)})
+		}
+		return
+	}
+	defer c.release(broker, conn)
 	size := groupsPerFetch
-	if connErr == nil && conn.MaxVersion(kmsg.OffsetFetch.Int16()) < firstBatchedVersion {
+	if conn.MaxVersion(kmsg.OffsetFetch.Int16()) < firstBatchedVersion {
 		size = 1
 	}
 	var requests errgroup.Group
 	requests.SetLimit(maxInFlight)
 	for chunk := range slices.Chunk(groups, size) {
 		requests.Go(func() error {
-			var results map[string]Fetched
-			err := connErr
-			if err == nil {
-				results, err = fetch(ctx, conn, chunk)
-			}
-			for _, group := range chunk {
-				result, found := results[group]
-				if !found {
-					result.Err = cmp.Or[error](c.observe(ctx, broker, err), kerr.UnknownServerError)
-				}
-				if result.Err != nil {
-					result = Fetched{Err: c.groupError("Describe", group, result.Err)}
-				}
+			for group, result := range c.fetch(ctx, conn, chunk) {
+				_ = c.observe(ctx, broker, result.Err)
 				store(group, result)
 			}
 			return nil
@@ -87,8 +85,22 @@ func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, s
 	_ = requests.Wait() // errors are stored per group
 }
 
-// fetch sends one OffsetFetch request for all partitions of the groups.
-func fetch(ctx context.Context, conn *wire.Conn, groups []string) (map[string]Fetched, error) {
+// fetch reads all offsets of some groups from their coordinator. It returns an entry for each group.
+func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string) map[string]Fetched {
+	results, err := sendFetch(ctx, conn, groups)
+	out := make(map[string]Fetched, len(groups))
+	for _, group := range groups {
+		result, found := results[group]
+		if !found {
+			result.Err = cmp.Or[error](err, kerr.UnknownServerError)
+		}
+		out[group] = Fetched{Offsets: result.Offsets, Err: c.groupError("Describe", group, result.Err)}
+	}
+	return out
+}
+
+// sendFetch sends one OffsetFetch request.
+func sendFetch(ctx context.Context, conn *wire.Conn, groups []string) (map[string]Fetched, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Group = groups[0]
 	for _, group := range groups {
@@ -143,13 +155,12 @@ var ErrActive = errors.New("the group has members")
 // Failures holds the errors of the partitions whose offsets were not committed.
 type Failures map[route.Partition]error
 
-// commitConnections is the maximum number of connections to a coordinator. A broker processes one request of a
-// connection at a time, and a commit waits several milliseconds for the coordinator's batching and replication.
+// commitConnections is the number of connections that Commit uses for each coordinator. A broker processes one request
+// of a connection at a time, and a commit waits several milliseconds for the coordinator's batching and replication.
 const commitConnections = 8
 
 // Commit commits offsets without joining the groups, and returns the failures by group. A coordinator accepts such a
-// commit only while the group has no members; otherwise the error is ErrActive. No leader epoch is committed. Call List
-// first.
+// commit only while the group has no members; otherwise the error is ErrActive. No leader epoch is committed.
 func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[string]Failures {
 	out := map[string]Failures{}
 	var mu sync.Mutex
@@ -163,12 +174,10 @@ func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[str
 	fail := func(group string, err error) { store(group, failAll(commits[group], err)) }
 	var senders sync.WaitGroup
 	for broker, groups := range c.locate(ctx, slices.Collect(maps.Keys(commits)), fail) {
-		index := 0
 		for share := range slices.Chunk(groups, (len(groups)+commitConnections-1)/commitConnections) {
-			key := connKey{broker, index}
-			index++
 			senders.Go(func() {
-				conn, err := c.conn(ctx, key)
+				conn, err := c.acquire(ctx, broker)
+				defer c.release(broker, conn)
 				for _, group := range share {
 					var failures Failures
 					if err == nil {

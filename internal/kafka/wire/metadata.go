@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -69,9 +70,37 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	return m.ClusterID, nil
 }
 
+// MetadataWithOperations is like Metadata, but also requests the operations that the principal may perform (KIP-430).
+// That costs the broker an ACL check for each operation on each topic. Without topics, it requests none.
+func (c *Client) MetadataWithOperations(ctx context.Context, topics ...string) (*Metadata, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.IncludeClusterAuthorizedOperations, req.IncludeTopicAuthorizedOperations = true, true
+	return c.sendMetadata(ctx, req, append([]string{}, topics...))
+}
+
+// HiddenTopics returns an authorization error for each of the named topics that the principal may not describe. Brokers
+// omit such topics when they list all topics. If a request names a denied topic, they return an authorization error,
+// whether or not the topic exists. A broker before Kafka 0.11 cannot be asked (see withoutAutoCreation).
+func (c *Client) HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error) {
+	m, err := c.metadata(ctx, append([]string{}, topics...))
+	if err != nil {
+		return nil, err
+	}
+	hidden := map[string]error{}
+	for name, topic := range m.Topics {
+		if cluster.Classify(topic.Err) == cluster.Authorization {
+			hidden[name] = topic.Err
+		}
+	}
+	return hidden, nil
+}
+
 // metadata requests all topics if topics is nil, and no topics if it is empty.
 func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, error) {
-	req := kmsg.NewPtrMetadataRequest()
+	return c.sendMetadata(ctx, kmsg.NewPtrMetadataRequest(), topics)
+}
+
+func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, topics []string) (*Metadata, error) {
 	if topics != nil {
 		req.Topics = make([]kmsg.MetadataRequestTopic, 0, len(topics))
 	}
@@ -98,7 +127,7 @@ func (c *Client) metadata(ctx context.Context, topics []string) (*Metadata, erro
 		return nil, withRequestName(req, err)
 	}
 	m := &Metadata{Brokers: make(map[int32]Broker, len(resp.Brokers)), Topics: make(map[string]TopicMetadata, len(resp.Topics))}
-	m.version = resp.Version
+	m.version, m.Operations = resp.Version, Operations(resp.AuthorizedOperations)
 	if resp.ClusterID != nil {
 		m.ClusterID = *resp.ClusterID
 	}
@@ -131,7 +160,7 @@ func requestedOnly(all map[string]TopicMetadata, names []string) map[string]Topi
 	for _, name := range names {
 		t, exists := all[name]
 		if !exists {
-			t = TopicMetadata{Name: name, Err: kerr.UnknownTopicOrPartition}
+			t = TopicMetadata{Name: name, Err: kerr.UnknownTopicOrPartition, Operations: UnknownOperations}
 		}
 		requested[name] = t
 	}
@@ -154,7 +183,7 @@ func withoutAutoCreation(req kmsg.Request) kmsg.Request {
 func (c *Client) topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
 	out := TopicMetadata{
 		Name: *t.Topic, ID: route.TopicID(t.TopicID), Internal: t.IsInternal, Err: c.topicError("Describe", *t.Topic, t.ErrorCode),
-		Partitions: make([]PartitionMetadata, 0, len(t.Partitions)),
+		Partitions: make([]PartitionMetadata, 0, len(t.Partitions)), Operations: Operations(t.AuthorizedOperations),
 	}
 	for _, p := range t.Partitions {
 		out.Partitions = append(out.Partitions, PartitionMetadata{

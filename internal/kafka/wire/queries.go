@@ -220,6 +220,35 @@ func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, rec
 	return fmt.Errorf("write to %s: %w", p, err)
 }
 
+// DeleteRecords deletes the records of a partition below the given offset, which becomes the log start offset
+// (KIP-107). The request has its own connection to the given leader, because the broker responds only after all
+// replicas have deleted the records.
+func (c *Client) DeleteRecords(ctx context.Context, leader int32, p route.Partition, before route.Offset) error {
+	conn, err := c.Dial(ctx, leader)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout / 2)
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{{
+		Topic: p.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Partition, Offset: int64(before)}},
+	}}
+	r, err := conn.Call(ctx, req)
+	resp, ok := r.(*kmsg.DeleteRecordsResponse)
+	if err != nil || !ok {
+		return withRequestName(req, err)
+	}
+	for _, t := range resp.Topics {
+		for _, result := range t.Partitions {
+			if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
+				return fmt.Errorf("delete records of %s before offset %d: %w", p, before, err)
+			}
+		}
+	}
+	return nil
+}
+
 // request calls Request and converts the response to its concrete type.
 func request[R kmsg.Response](ctx context.Context, c *Client, broker int32, req kmsg.Request) (resp R, err error) {
 	r, err := c.Request(ctx, broker, req)

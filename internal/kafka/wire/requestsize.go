@@ -24,14 +24,18 @@ func BatchOverhead(topic string) int { return 18 + len(topic) }
 // MaxRequestSize reads the broker's socket.request.max.bytes. It returns 0 if the broker does not report the value,
 // for example because the principal lacks DescribeConfigs on the cluster.
 func (c *Conn) MaxRequestSize(ctx context.Context) (int, error) {
+	return c.BrokerConfig(ctx, MaxRequestSizeKey)
+}
+
+// BrokerConfig reads an integer config of the connection's broker. It returns 0 if the broker does not report it.
+func (c *Conn) BrokerConfig(ctx context.Context, key string) (int, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.broker)),
-		ConfigNames: []string{MaxRequestSizeKey},
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.broker)), ConfigNames: []string{key},
 	}}
 	r, err := c.Call(ctx, req)
 	if err != nil {
-		return 0, fmt.Errorf("read %s: %w", MaxRequestSizeKey, err)
+		return 0, fmt.Errorf("read %s: %w", key, err)
 	}
 	resp, ok := r.(*kmsg.DescribeConfigsResponse)
 	if !ok {
@@ -39,7 +43,7 @@ func (c *Conn) MaxRequestSize(ctx context.Context) (int, error) {
 	}
 	for _, resource := range resp.Resources {
 		for i := range resource.Configs {
-			if config := &resource.Configs[i]; config.Name == MaxRequestSizeKey && config.Value != nil {
+			if config := &resource.Configs[i]; config.Name == key && config.Value != nil {
 				return strconv.Atoi(*config.Value)
 			}
 		}

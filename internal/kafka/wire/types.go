@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -10,8 +12,33 @@ type Metadata struct {
 	ClusterID string
 	Brokers   map[int32]Broker
 	Topics    map[string]TopicMetadata
+	// Operations are those on the cluster resource. Only Metadata versions 8 to 10 report them.
+	Operations Operations
 
 	version int16 // of the Metadata response
+}
+
+// Leaders returns the broker IDs of the leaders of all partitions of the named topics. The ID is -1 for a partition
+// without a leader.
+func (m *Metadata) Leaders(topics []string) map[route.Partition]int32 {
+	leaders := map[route.Partition]int32{}
+	for _, name := range topics {
+		for _, p := range m.Topics[name].Partitions {
+			leaders[route.Partition{Topic: name, Partition: p.Partition}] = p.Leader
+		}
+	}
+	return leaders
+}
+
+// Operations is a bit set of the operations that the principal may perform on a resource (KIP-430).
+type Operations int32
+
+// UnknownOperations means that the operations were not requested, or that the broker is older than Kafka 2.3.
+const UnknownOperations Operations = -1 << 31
+
+// Denies reports whether the operations are known and do not include op.
+func (o Operations) Denies(op kmsg.ACLOperation) bool {
+	return o != UnknownOperations && o&(1<<op) == 0
 }
 
 // SameCluster reports whether source and target have the same cluster ID and at least one broker in common. The ID
@@ -42,6 +69,7 @@ type TopicMetadata struct {
 	Internal   bool
 	Err        error
 	Partitions []PartitionMetadata
+	Operations Operations // see Client.MetadataWithOperations
 }
 
 // PartitionMetadata describes a partition. Leader is -1 if there is no leader. LeaderEpoch is -1 if the broker does not

@@ -1,0 +1,111 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// kafkaTimeout limits one call of a Kafka method.
+const kafkaTimeout = 30 * time.Second
+
+// kafka implements Kafka.
+type kafka struct {
+	*clients.Set
+
+	readCommitted bool
+}
+
+// NewKafka returns the controller's access to a cluster. It returns nil if the set is nil, which means that the cluster
+// is not configured. readCommitted is true if the route does not copy the records of open transactions.
+func NewKafka(set *clients.Set, readCommitted bool) Kafka {
+	if set == nil {
+		return nil
+	}
+	return kafka{set, readCommitted}
+}
+
+// String implements Kafka.
+func (k kafka) String() string { return k.Config.Describe() }
+
+// explain adds the cluster to an error, unless the error already names it.
+func (k kafka) explain(err error) error {
+	if _, namesCluster := errors.AsType[*wire.LinkError](err); namesCluster || err == nil {
+		return err
+	}
+	return fmt.Errorf("%s: %s: %w", k, cluster.Classify(err), err)
+}
+
+func (k kafka) topics(ctx context.Context, names []string) (map[string]wire.TopicMetadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	defer cancel()
+	m, err := k.Control.Metadata(ctx, names...)
+	if err != nil {
+		return nil, k.explain(err)
+	}
+	return m.Topics, nil
+}
+
+// Counts implements Kafka.
+func (k kafka) Counts(ctx context.Context, names ...string) (map[string]int32, error) {
+	topics, err := k.topics(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	counts := make(map[string]int32, len(topics))
+	for name, topic := range topics {
+		if topic.Err == nil && !topic.Internal && len(topic.Partitions) > 0 {
+			counts[name] = int32(len(topic.Partitions))
+		}
+	}
+	return counts, nil
+}
+
+// HiddenTopics implements Kafka.
+func (k kafka) HiddenTopics(ctx context.Context, names ...string) (map[string]error, error) {
+	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	defer cancel()
+	return k.Control.HiddenTopics(ctx, names...)
+}
+
+// TopicIDs implements Kafka.
+func (k kafka) TopicIDs(ctx context.Context, names ...string) (map[string]route.TopicID, error) {
+	topics, err := k.topics(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	ids := make(map[string]route.TopicID, len(topics))
+	for name, topic := range topics {
+		if topic.Err != nil {
+			return nil, fmt.Errorf("cluster %s: topic %s: %w", k.Config.Name, name, topic.Err)
+		}
+		ids[name] = topic.ID
+	}
+	return ids, nil
+}
+
+// Ends implements Kafka.
+func (k kafka) Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
+	return k.listEnds(ctx, parts, k.readCommitted)
+}
+
+// LogEnds implements Kafka.
+func (k kafka) LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
+	return k.listEnds(ctx, parts, false)
+}
+
+func (k kafka) listEnds(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, error) {
+	if len(parts) == 0 {
+		return map[route.Partition]route.Offset{}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	defer cancel()
+	ends, _, err := k.Control.EndOffsets(ctx, parts, stable)
+	return ends, k.explain(err)
+}
