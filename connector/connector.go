@@ -3,9 +3,7 @@ package connector
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
-	"slices"
 	"sync"
 	"time"
 
@@ -21,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
@@ -39,7 +37,7 @@ type Deps struct {
 	Registerer     prometheus.Registerer
 	Route          route.Route
 	Worker         string
-	Source, Target cluster.Config
+	Source, Target *clients.Set // the caller closes them after Run has returned
 	Store          offsets.Store
 	Events         *events.Log
 	Handler        *handler.Handler
@@ -63,9 +61,6 @@ type Connector struct {
 
 	// The Kafka clients and the data path.
 	source, target *wire.Client
-	fillerTarget   *wire.Client // only for padding, whose DeleteRecords requests would delay others on a shared connection
-	sourceAdmin    *cluster.Admin
-	admins         map[*wire.Client][]*cluster.Admin // all admin clients, by source and target
 	pool           *slab.Pool
 	fetchers       *fetcher.Fetchers
 	spill          *spill.Manager // nil if spill is off; Run sets it with mu held
@@ -100,31 +95,18 @@ type Connector struct {
 	configuredLimits []string   // the topics that had limits in the Handler at the last Reconfigure
 }
 
-// requestTimeout applies to requests that do not wait for replication. It is short enough to detect a dead broker
-// within 30 seconds.
-const requestTimeout = 10 * time.Second
+// requestTimeout limits the lookups of the background checks.
+const requestTimeout = clients.DataTimeout
 
 // New builds a Connector. It does no I/O.
 func New(cfg Config, deps Deps) (*Connector, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	deps.Source, deps.Target = deps.Source.WithRole(cluster.RoleSource), deps.Target.WithRole(cluster.RoleTarget)
 	c := &Connector{
 		cfg: cfg, deps: deps, created: time.Now(), startRequests: make(chan struct{}, 1),
+		source: deps.Source.Data, target: deps.Target.Data,
 		parts: map[route.Partition]*partition{}, settings: map[string]control.Topic{},
-	}
-	link := wire.DefaultConfig()
-	link.RequestTimeout = requestTimeout
-	var err error
-	if c.source, err = wire.New(deps.Source, link, deps.Log.Named("source")); err != nil {
-		return nil, fmt.Errorf("source: %w", err)
-	}
-	if c.target, err = wire.New(deps.Target, link, deps.Log.Named("target")); err != nil {
-		return nil, fmt.Errorf("target: %w", err)
-	}
-	if c.fillerTarget, err = wire.New(deps.Target, link, deps.Log.Named("padding")); err != nil {
-		return nil, fmt.Errorf("target: %w", err)
 	}
 	c.buildDataPath()
 	c.buildComponents()
@@ -147,36 +129,26 @@ func (c *Connector) buildDataPath() {
 	c.producer = producer.New(c.cfg.producer(), producer.Deps{
 		Client: c.target, Log: log.Named("producer"), Registerer: registerer, Route: label,
 	})
-	c.fetchers = fetcher.New(c.cfg.fetcher(c.deps.Source.ClientRack), fetcher.Deps{
+	c.fetchers = fetcher.New(c.cfg.fetcher(c.deps.Source.Config.ClientRack), fetcher.Deps{
 		Client: c.source, Pool: c.pool, Log: log.Named("fetcher"), Registerer: registerer, Route: label,
 	})
 }
 
 func (c *Connector) buildComponents() {
 	cfg, deps := c.cfg, c.deps
-	c.admins = map[*wire.Client][]*cluster.Admin{}
-	newAdmin := func(side *wire.Client, of cluster.Config, name string) *cluster.Admin {
-		admin := cluster.NewAdmin(of, deps.Log.Named(name))
-		c.admins[side] = append(c.admins[side], admin)
-		return admin
-	}
-	targetAdmin := newAdmin(c.target, deps.Target, "admin")
-	c.sourceAdmin = newAdmin(c.source, deps.Source, "source-admin")
-	// Loop detection has its own clients. An Admin runs one call at a time, and loop detection may wait a long time for
-	// a group coordinator. With a shared client, that wait would delay the start of partitions.
 	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Standalone: !cfg.Share, Drop: cfg.DropLoops},
-		newAdmin(c.source, deps.Source, "loops"), newAdmin(c.target, deps.Target, "loops"), deps.Log.Named("loops"), deps.Events)
+		deps.Source.Groups, deps.Target.Groups, deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
 		Log: deps.Log, Events: deps.Events, Handler: deps.Handler, Store: deps.Store,
-		Source: c.source, Target: c.target, SourceAdmin: c.sourceAdmin, TargetAdmin: targetAdmin,
+		Source: c.source, Target: c.target, SourceAdmin: deps.Source.DataAdmin, TargetAdmin: deps.Target.DataAdmin,
 	})
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
 	c.padder = padding.New(cfg.Padding, padding.Deps{
-		Log: deps.Log.Named("padding"), Source: c.source, Target: c.fillerTarget, Policies: c.topics, Codecs: cfg.TargetCodecs,
+		Log: deps.Log.Named("padding"), Source: c.source, Target: c.target, Policies: c.topics, Codecs: cfg.TargetCodecs,
 		Held: c.held, Wake: c.requestStart,
 	})
-	c.recovery = recovery.New(cfg.recovery(deps.Worker, deps.Source.Name), recovery.Deps{
+	c.recovery = recovery.New(cfg.recovery(deps.Worker, deps.Source.Config.Name), recovery.Deps{
 		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,
 		MarkedProducers: c.loops.Producers, DiscardSource: c.discardSource, Padder: c.padder, Wake: c.requestStart,
 	})
@@ -228,12 +200,6 @@ func (c *Connector) Run(ctx context.Context) error {
 	err = errors.Join(g.Wait(), err)
 	if c.spill != nil {
 		err = errors.Join(err, c.spill.Close())
-	}
-	c.source.Close()
-	c.target.Close()
-	c.fillerTarget.Close()
-	for _, admin := range slices.Concat(c.admins[c.source], c.admins[c.target]) {
-		err = errors.Join(err, admin.Close())
 	}
 	return c.reportStoreFailure(err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -66,6 +67,15 @@ func startAs(t *testing.T, src, dst []string, store offsets.Store, change func(*
 	return startLogged(t, bootstraps{src, dst}, store, testWriter{t}, change)
 }
 
+// newClients returns the clients of a cluster, and closes them when the test ends.
+func newClients(t *testing.T, role string, cfg cluster.Config, log hclog.Logger) *clients.Set {
+	t.Helper()
+	set, err := clients.New(role, cfg, log)
+	require.NoError(t, err)
+	t.Cleanup(set.Close)
+	return set
+}
+
 // bootstraps holds the bootstrap servers of both clusters.
 type bootstraps struct{ src, dst []string }
 
@@ -85,14 +95,21 @@ func startLogged(t *testing.T, at bootstraps, store offsets.Store, out io.Writer
 	r := route.Route{Source: "src", Target: "dst", ID: "1"}
 	eventLog = events.NewLog(r, "w1", 100, log, reg)
 	eventLog.SetStore(store, offsets.MaxEvents)
+	source := newClients(t, cluster.RoleSource, cluster.Config{Name: "src", Bootstrap: at.src}, log)
+	target := newClients(t, cluster.RoleTarget, cluster.Config{Name: "dst", Bootstrap: at.dst}, log)
 	c, err = connector.New(cfg, connector.Deps{
 		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: eventLog, Handler: h,
-		Source: cluster.Config{Name: "src", Bootstrap: at.src}, Target: cluster.Config{Name: "dst", Bootstrap: at.dst},
+		Source: source, Target: target,
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- c.Run(ctx) }()
+	go func() {
+		err := c.Run(ctx)
+		source.Close()
+		target.Close()
+		done <- err
+	}()
 	stopped := false
 	stop = func() {
 		if stopped {

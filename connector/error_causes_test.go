@@ -129,7 +129,7 @@ func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Co
 	o.events = events.NewLog(r, "w1", 1000, log, registry)
 	o.Connector, err = connector.New(cfg, connector.Deps{
 		Log: log, Registerer: registry, Route: r, Worker: "w1", Store: store, Events: o.events, Handler: h,
-		Source: source, Target: target,
+		Source: newClients(t, cluster.RoleSource, source, log), Target: newClients(t, cluster.RoleTarget, target, log),
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -57,9 +58,16 @@ func idleAt(t *testing.T, bootstrap []string, store offsets.Store, out io.Writer
 	h, err := handler.New(handler.DefaultConfig(), "src", "dst")
 	require.NoError(t, err)
 	log, reg, r := hclog.New(&hclog.LoggerOptions{Output: out}), prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: "1"}
+	connect := func(role string, at cluster.Config) *clients.Set {
+		set, err := clients.New(role, at, hclog.NewNullLogger())
+		require.NoError(t, err)
+		t.Cleanup(set.Close)
+		return set
+	}
 	c, err := New(DefaultConfig(), Deps{
 		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: events.NewLog(r, "w1", 100, log, reg), Handler: h,
-		Source: cluster.Config{Name: "src", Bootstrap: bootstrap}, Target: cluster.Config{Name: "dst", Bootstrap: bootstrap},
+		Source: connect(cluster.RoleSource, cluster.Config{Name: "src", Bootstrap: bootstrap}),
+		Target: connect(cluster.RoleTarget, cluster.Config{Name: "dst", Bootstrap: bootstrap}),
 	})
 	require.NoError(t, err)
 	return c

@@ -3,8 +3,8 @@ package connector
 import (
 	"context"
 	"maps"
+	"slices"
 
-	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -70,22 +70,7 @@ func (c *Connector) listSourceEnds(ctx context.Context, lanes laneSet, stable bo
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	meta, err := c.source.Metadata(ctx, topicsOf(maps.Keys(lanes))...)
-	if err != nil {
-		return nil, nil
-	}
-	leaders, ends := map[route.Partition]int32{}, map[route.Partition]route.Offset{}
-	for p := range lanes {
-		if broker, err := topics.Leader(meta.Topics[p.Topic], p); err == nil {
-			leaders[p] = broker
-		}
-	}
-	listed, _ := c.source.ListOffsets(ctx, leaders, wire.AtEnd, stable) // each partition has its own error
-	for p, end := range listed {
-		if end.Err == nil {
-			ends[p] = end.Offset
-		}
-	}
+	ends, meta, _ := c.source.EndOffsets(ctx, slices.Collect(maps.Keys(lanes)), stable)
 	return ends, meta
 }
 

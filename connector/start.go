@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
@@ -119,7 +120,7 @@ func (a *startAttempt) run(ctx context.Context) error {
 	if len(a.parts) == 0 {
 		return nil
 	}
-	source, err := a.c.supportedMetadata(ctx, a.c.source, a.names(), (*wire.Metadata).CheckSource)
+	source, err := supportedMetadata(ctx, a.c.deps.Source, a.names(), (*wire.Metadata).CheckSource)
 	if err != nil {
 		a.c.markFailed(a.parts, fmt.Errorf("source: %w", err))
 		return err
@@ -147,15 +148,13 @@ func (a *startAttempt) run(ctx context.Context) error {
 }
 
 // supportedMetadata returns metadata, or an error if the cluster is too old. It also names a topic with which the
-// admin clients of that cluster can connect.
-func (c *Connector) supportedMetadata(ctx context.Context, client *wire.Client, names []string, check func(*wire.Metadata) error) (*wire.Metadata, error) {
-	meta, err := client.Metadata(ctx, names...)
+// admin client of that cluster can connect.
+func supportedMetadata(ctx context.Context, of *clients.Set, names []string, check func(*wire.Metadata) error) (*wire.Metadata, error) {
+	meta, err := of.Data.Metadata(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
-	for _, admin := range c.admins[client] {
-		admin.SetBootstrapTopic(meta.BootstrapTopic())
-	}
+	of.DataAdmin.SetBootstrapTopic(meta.BootstrapTopic())
 	return meta, check(meta)
 }
 
@@ -199,7 +198,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	target, err := a.c.supportedMetadata(ctx, a.c.target, names, (*wire.Metadata).CheckTarget)
+	target, err := supportedMetadata(ctx, a.c.deps.Target, names, (*wire.Metadata).CheckTarget)
 	if err != nil {
 		return err
 	}

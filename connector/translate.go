@@ -92,7 +92,7 @@ const translateSourceTimeout = 10 * time.Second
 
 // TranslateGroup translates the committed offsets of a source consumer group for this worker's partitions, in order.
 func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]Translation, error) {
-	committed, err := c.sourceAdmin.GroupOffsets(ctx, group)
+	committed, err := c.deps.Source.Groups.GroupOffsets(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
@@ -104,7 +104,7 @@ func (c *Connector) TranslateGroup(ctx context.Context, group string) ([]Transla
 		if !assigned {
 			continue
 		}
-		one, err := c.Translate(ctx, p, committed[p])
+		one, err := c.Translate(ctx, p, committed[p].Offset)
 		if err != nil {
 			return nil, err
 		}

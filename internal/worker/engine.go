@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -30,13 +31,14 @@ import (
 
 // Deps are the dependencies of an Engine.
 type Deps struct {
-	Log        hclog.Logger
-	Registerer prometheus.Registerer
-	Store      offsets.Store
-	Events     *events.Log
-	Handler    *handler.Handler
-	Admit      connector.AdmitFunc
-	Shared     bool // true if the route's partitions may be spread over several workers
+	Log            hclog.Logger
+	Registerer     prometheus.Registerer
+	Source, Target *clients.Set
+	Store          offsets.Store
+	Events         *events.Log
+	Handler        *handler.Handler
+	Admit          connector.AdmitFunc
+	Shared         bool // true if the route's partitions may be spread over several workers
 	// Resources is the route's share of the process's memory and spill limits. If it is nil, the route has them to itself.
 	Resources *Share
 }
@@ -60,7 +62,7 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 	cfg.Share = deps.Shared
 	share := cmp.Or(deps.Resources, &Share{})
 	c, err := connector.New(cfg, connector.Deps{
-		Log: deps.Log, Registerer: deps.Registerer, Route: f.RouteName(), Worker: worker, Source: f.Route.Source, Target: f.Route.Target,
+		Log: deps.Log, Registerer: deps.Registerer, Route: f.RouteName(), Worker: worker, Source: deps.Source, Target: deps.Target,
 		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Buffers: share.buffers, SpillSpace: share.spill,
 	})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -83,10 +84,15 @@ func (r *rig) start() {
 	r.events = events.NewLog(id, "w1", 100, log, reg)
 	r.metrics = reg
 	r.events.SetStore(store, offsets.MaxEvents)
+	connect := func(role, name string) *clients.Set {
+		set, err := clients.New(role, cluster.Config{Name: name, Bootstrap: r.kafka.Bootstrap(), ClientID: r.clientID}, log)
+		require.NoError(t, err)
+		t.Cleanup(set.Close)
+		return set
+	}
 	c, err := connector.New(r.cfg, connector.Deps{
 		Log: log, Registerer: reg, Route: id, Worker: "w1", Store: store, Events: r.events, Handler: h,
-		Source: cluster.Config{Name: "src", Bootstrap: r.kafka.Bootstrap(), ClientID: r.clientID},
-		Target: cluster.Config{Name: "dst", Bootstrap: r.kafka.Bootstrap(), ClientID: r.clientID},
+		Source: connect(cluster.RoleSource, "src"), Target: connect(cluster.RoleTarget, "dst"),
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

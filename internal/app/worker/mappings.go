@@ -9,13 +9,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // watchMappingFile adds a background job that reports nonexistent source topics in the topic mapping file. The worker
 // does this check because the controller may not have the file.
-func (w *Worker) watchMappingFile(p *process.Route, f *config.File) {
+func (w *Worker) watchMappingFile(p *process.Route, f *config.File, source *wire.Client) {
 	var lists atomic.Pointer[selection.Lists]
 	read := func(f *config.File) {
 		topics := &f.Route.Topics
@@ -24,14 +24,12 @@ func (w *Worker) watchMappingFile(p *process.Route, f *config.File) {
 	read(f)
 	p.OnReload(read)
 	p.Go(func(ctx context.Context) {
-		admin := cluster.NewAdmin(f.Route.Source, p.Log.Named("mappings")) // connects at the first request
-		defer func() { _ = admin.Close() }()
 		for running := true; running; running = backoff.Sleep(ctx, f.Route.Topics.DiscoverInterval.Duration()) {
 			if len(lists.Load().Settings) == 0 {
 				w.mappings.Update(p.Events, nil)
-			} else if found, err := admin.Topics(ctx); err == nil { // the error is ignored, because the data path reports an unreachable source
+			} else if found, err := source.Metadata(ctx); err == nil { // the error is ignored, because the data path reports an unreachable source
 				w.mappings.Update(p.Events, lists.Load().Check(selection.Source{
-					Topics: slices.Sorted(maps.Keys(found)), SkipReason: func(string) string { return "" },
+					Topics: slices.Sorted(maps.Keys(found.Topics)), SkipReason: func(string) string { return "" },
 				}))
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -69,11 +70,17 @@ func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
 		return nil, err
 	}
 	p.OnClose(share.Close)
+	source, sourceErr := clients.New(cluster.RoleSource, f.Route.Source, p.Log)
+	target, targetErr := clients.New(cluster.RoleTarget, f.Route.Target, p.Log)
+	p.OnClose(func() error { source.Close(); target.Close(); return nil })
+	if err = errors.Join(sourceErr, targetErr); err != nil {
+		return nil, err
+	}
 	route := routecheck.New(deps.Member, f, p.Handler, p.Log)
 	route.Overlaps = p.Overlaps
 	e, err := engine.New(f, p.ID(), engine.Deps{
 		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit, Shared: !deps.Standalone,
-		Resources: share,
+		Resources: share, Source: source, Target: target,
 	})
 	if err != nil {
 		return nil, err
@@ -104,7 +111,7 @@ func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
 		if !deps.WithController {
 			p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
 		}
-		w.watchMappingFile(p, f)
+		w.watchMappingFile(p, f, source.Control)
 	}
 	return w, nil
 }

@@ -24,9 +24,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
-// dataTimeout applies to the worker's requests that do not wait for replication. It is short enough to detect a dead
+// DataTimeout applies to the worker's requests that do not wait for replication. It is short enough to detect a dead
 // broker within 30 seconds.
-const dataTimeout = 10 * time.Second
+const DataTimeout = 10 * time.Second
 
 // Set holds the clients of one Kafka cluster. All of them are safe for concurrent use.
 type Set struct {
@@ -48,7 +48,7 @@ func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	cfg, log = cfg.WithRole(role), log.Named(role)
 	s := &Set{Config: cfg, DataAdmin: cluster.NewAdmin(cfg, log), Admin: cluster.NewAdmin(cfg, log)}
 	data := wire.DefaultConfig()
-	data.RequestTimeout = dataTimeout
+	data.RequestTimeout = DataTimeout
 	var err error
 	if s.Data, err = wire.New(cfg, data, log); err == nil {
 		s.Control, err = wire.NewClient(cfg, log)
