@@ -21,7 +21,7 @@ func example() Checkpoint {
 	}
 }
 
-// This is the stored format in files and in ZooKeeper. Changing it requires a new Version.
+// This is the stored format in files and in ZooKeeper. Changing it requires a new formatVersion.
 const exampleText = `{"v":1,"topic":"orders","partition":3,"source_offset":1200,"target_offset":1190,"sequence":1180,"producer_id":4001,` +
 	`"producer_epoch":2,"source_topic_id":"AQAAAAAAAAAAAAAAAAAAAA","target_topic_id":"AgAAAAAAAAAAAAAAAAAAAA","leader_epoch":7,` +
 	`"fingerprint":"1:ab","writer":"w1","opened":true,"clean":true,"acked_at":"2026-01-02T03:04:05.000000006Z"}`
@@ -136,7 +136,7 @@ func TestRouteJSON(t *testing.T) {
 	r := Route{SourceCluster: "a", TargetCluster: "b", ProducerID: math.MaxInt64, Discovered: true, FirstTopics: map[string]int32{"x": 3}, Version: 4}
 	text, err := json.Marshal(r)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"v":2,"source_cluster":"a","target_cluster":"b","producer_id":9223372036854775807,"discovered":true,"first_topics":{"x":3},"version":4}`, string(text))
+	require.JSONEq(t, `{"v":1,"source_cluster":"a","target_cluster":"b","producer_id":9223372036854775807,"discovered":true,"first_topics":{"x":3},"version":4}`, string(text))
 	var got Route
 	require.NoError(t, json.Unmarshal(text, &got))
 	require.Equal(t, r, got)
@@ -149,16 +149,29 @@ func TestRouteJSON(t *testing.T) {
 	require.Error(t, json.Unmarshal([]byte(strings.Replace(string(text), `-1`, `-2`, 1)), &got))
 }
 
-func TestVersion1RouteHasNoPartitionCounts(t *testing.T) {
+func TestRouteOfAnotherVersionIsRejected(t *testing.T) {
 	t.Parallel()
-	const old = `{"v":1,"source_cluster":"a","target_cluster":"b","producer_id":5,"discovered":true,"first_topics":["x"],"version":4}`
+	r := Route{ProducerID: 5, Looping: []string{"x"}}
+	text, err := json.Marshal(r)
+	require.NoError(t, err)
 	var got Route
-	require.NoError(t, json.Unmarshal([]byte(old), &got))
-	require.Equal(t, map[string]int32{"x": 0}, got.FirstTopics)
-	require.False(t, got.InFirstDiscovery(route.Partition{Topic: "x"}))
+	require.NoError(t, json.Unmarshal(text, &got))
+	require.Equal(t, r, got)
 	var version *VersionError
-	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(old, `"v":1`, `"v":4`, 1)), &got), &version)
-	require.ErrorContains(t, version, "unsupported format version 4 (the latest that this Causeway release supports is 3)")
+	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(string(text), `"v":1`, `"v":2`, 1)), &got), &version)
+	require.ErrorContains(t, version, "unsupported format version 2 (the latest that this Causeway release supports is 1)")
+}
+
+func TestSourceMarksAreStoredTogether(t *testing.T) {
+	t.Parallel()
+	c := example()
+	c.SourceMarks = route.LogMarks{First: route.BatchMark{Next: 1, CRC: 2, Timestamp: 3}, Last: route.BatchMark{Next: 4, CRC: 5, Timestamp: 6}}
+	text, err := json.Marshal(c)
+	require.NoError(t, err)
+	var read Checkpoint
+	require.NoError(t, json.Unmarshal(text, &read))
+	require.True(t, c.Equal(read))
+	require.Error(t, json.Unmarshal([]byte(strings.Replace(string(text), `"next_offset":1,`, "", 1)), &read))
 }
 
 func TestInFirstDiscovery(t *testing.T) {

@@ -243,7 +243,7 @@ func (c Checkpoint) ReversedMap(source, target route.Offset) MapBuilder {
 }
 
 // WithMap returns the checkpoint with the builder's map. Call it after setting the other fields. If those fields imply
-// the same map, Map is left zero, and releases without offset maps can still read the stored checkpoint.
+// the same map, Map is left zero, which keeps the stored checkpoint small.
 func (c Checkpoint) WithMap(b *MapBuilder) Checkpoint {
 	if c.Map = b.snapshot(); c.Map == c.impliedMap() {
 		c.Map = Map{}

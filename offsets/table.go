@@ -30,11 +30,8 @@ const MaxDocumentBytes = 900_000
 // ErrTableFull means that a Table has reached its size limit. Its existing rows are intact.
 var ErrTableFull = errors.New("the table is full")
 
-// The shard count and the hash function in byShard are part of the stored format.
-const (
-	tableVersion = 1
-	tableShards  = 32
-)
+// tableShards is the number of documents of a Table. It and the hash function in byShard are part of the stored format.
+const tableShards = 32
 
 // Table is a durable map from strings to JSON values that several processes may change concurrently. Its rows are
 // distributed over 32 documents, so it holds about 28 MB.
@@ -51,34 +48,31 @@ type shard[V any] struct {
 
 // Load returns all rows. If any part of the table cannot be read, it returns no rows.
 func (t Table[V]) Load(ctx context.Context) (map[string]V, error) {
-	all := map[string]V{}
-	var mu sync.Mutex
-	var group errgroup.Group
+	shards := map[uint32][]string{}
 	for n := range uint32(tableShards) {
-		group.Go(func() error {
-			_, rows, err := t.read(ctx, n)
-			mu.Lock()
-			defer mu.Unlock()
-			maps.Copy(all, rows)
-			return err
-		})
+		shards[n] = nil
 	}
-	if err := group.Wait(); err != nil {
-		return nil, err
-	}
-	return all, nil
+	return t.collect(ctx, shards)
 }
 
 // Get returns the rows that have one of the keys. It reads only the documents that can hold these keys.
 func (t Table[V]) Get(ctx context.Context, keys []string) (map[string]V, error) {
+	return t.collect(ctx, byShard(keys))
+}
+
+// collect reads documents concurrently, and returns the rows with the given keys. Nil keys select the whole document.
+func (t Table[V]) collect(ctx context.Context, shards map[uint32][]string) (map[string]V, error) {
 	found := map[string]V{}
 	var mu sync.Mutex
 	var group errgroup.Group
-	for n, keys := range byShard(keys) {
+	for n, keys := range shards {
 		group.Go(func() error {
 			_, rows, err := t.read(ctx, n)
 			mu.Lock()
 			defer mu.Unlock()
+			if keys == nil {
+				maps.Copy(found, rows)
+			}
 			for _, key := range keys {
 				if value, ok := rows[key]; ok {
 					found[key] = value
@@ -132,7 +126,7 @@ func (t Table[V]) updateShard(ctx context.Context, n uint32, keys []string, chan
 			delete(rows, key)
 		}
 	}
-	next, err := json.Marshal(shard[V]{V: tableVersion, Rows: rows})
+	next, err := json.Marshal(shard[V]{V: formatVersion, Rows: rows})
 	switch {
 	case err != nil:
 		return fmt.Errorf("encode document %s: %w", t.document(n), err)
@@ -154,7 +148,7 @@ func (t Table[V]) read(ctx context.Context, n uint32) (text []byte, rows map[str
 	if text == nil {
 		return nil, s.Rows, nil
 	}
-	if err = checkVersion(text, []int{tableVersion}); err == nil {
+	if _, err = checkVersion(text); err == nil {
 		err = json.Unmarshal(text, &s)
 	}
 	if err == nil && s.Rows == nil {

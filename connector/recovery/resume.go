@@ -26,8 +26,7 @@ func (d *decision) resume(ctx context.Context) error {
 		return d.adoptForeign(ctx)
 	}
 	d.next.Fingerprint = d.fingerprint(d.source)
-	was, now := parseFingerprint(d.at.Fingerprint), parseFingerprint(d.next.Fingerprint)
-	moved := was.hasTarget && was.target != d.target.Partition
+	moved := d.at.TargetPartition() != d.target.Partition
 	var err error
 	switch restart := d.part.Restart; {
 	case d.at.TargetTopicID.Differs(d.pair.Target.ID):
@@ -36,11 +35,11 @@ func (d *decision) resume(ctx context.Context) error {
 		err = d.sourceRecreated(ctx)
 	case moved:
 		reason := fmt.Sprintf("the target topic now has %d partitions, so this partition is copied to partition %d instead of %d",
-			len(d.pair.Target.Partitions), d.target.Partition, was.target)
+			len(d.pair.Target.Partitions), d.target.Partition, d.at.TargetPartition())
 		d.emitWhenStored(d.event(events.TargetChanged, events.Warning,
 			"new records are copied to another target partition; earlier records stay where they are", reason))
 		d.warnIfUnclean(reason)
-	case was.processing != now.processing:
+	case processing(d.at.Fingerprint) != processing(d.next.Fingerprint):
 		err = d.filterChanged(ctx)
 	case restart.Cause != 0 && restart.ProducerID == d.at.ProducerID && restart.ProducerEpoch == d.at.ProducerEpoch:
 		if err = d.applyRestart(ctx, restart); errors.Is(err, errKeepCheckpoint) {
@@ -158,7 +157,7 @@ const (
 	uncommittedMark = "+read_uncommitted"
 	dropMark        = offsets.DropMark
 	targetMark      = offsets.TargetMark // precedes the number of the target partition if it differs from the source partition's
-	// atLeastOnceMark makes a change of route.delivery start a new epoch, also in releases without that setting.
+	// atLeastOnceMark makes a change of route.delivery start a new epoch.
 	atLeastOnceMark = "+at-least-once"
 )
 
@@ -180,19 +179,11 @@ func (a *attempt) fingerprint(p route.Partition) string {
 	return text
 }
 
-type fingerprintParts struct {
-	processing string // the filters, transforms, isolation level and delivery mode
-	target     int32
-	hasTarget  bool // false if both partitions have the same number, or if an older release wrote the checkpoint
-}
-
-func parseFingerprint(fingerprint string) fingerprintParts {
-	if processing, target, ok := strings.Cut(fingerprint, targetMark); ok {
-		if n, err := strconv.ParseInt(target, 10, 32); err == nil {
-			return fingerprintParts{processing, int32(n), true}
-		}
-	}
-	return fingerprintParts{processing: fingerprint}
+// processing returns the part of a fingerprint that identifies the filter, the transform, the isolation level and the
+// delivery mode.
+func processing(fingerprint string) string {
+	text, _, _ := strings.Cut(fingerprint, targetMark)
+	return text
 }
 
 // filterChanged resumes after a change of the filter, transform or isolation level. The target may have records after

@@ -192,28 +192,24 @@ func TestFailedEpochBumpEmitsNothing(t *testing.T) {
 	require.Len(t, f.emitted(), 1)
 }
 
-// An older release did not record the target partition in the checkpoint. Such a checkpoint resumes in the same
-// producer epoch, and the target partition is added to it.
+// The fingerprint names a target partition that has another number. While that number stays the same, the partition
+// resumes in the same producer epoch.
 func TestFingerprintRecordsTheTargetPartition(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for _, row := range []struct {
 		source, target int32 // partition numbers
-		stored, next   string
+		fingerprint    string
 	}{
-		{8, 4, "1:ab", "1:ab>1"},
-		{8, 4, "1:ab>1", "1:ab>1"},
-		{8, 8, "1:ab", "1:ab"},
+		{8, 4, "1:ab>1"},
+		{8, 8, "1:ab"},
 	} {
 		f.pair.Mapping.Fingerprint, f.pair.Alignment = "1:ab", align(t, row.source, row.target)
-		at := offsets.Checkpoint{Partition: route.Partition{Topic: "t", Partition: 5}, Fingerprint: row.stored, ProducerID: 7, Sequence: 9}
+		at := offsets.Checkpoint{Partition: route.Partition{Topic: "t", Partition: 5}, Fingerprint: row.fingerprint, ProducerID: 7, Sequence: 9}
 		next, err := f.resume(at, mirror.EpochBump{})
 		require.NoError(t, err)
-		at.Fingerprint = row.next
 		require.Equal(t, at, next)
 	}
-	require.Equal(t, fingerprintParts{"1:ab+read_uncommitted", 12, true}, parseFingerprint("1:ab+read_uncommitted>12"))
-	require.Equal(t, fingerprintParts{processing: "1:ab>x"}, parseFingerprint("1:ab>x"))
 }
 
 // Regression test: a reset must be reported only once, even if storing its checkpoint fails at first and then succeeds.

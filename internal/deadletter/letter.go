@@ -86,8 +86,8 @@ func rewriteSingle(b batch.Batch, change func(*batch.Record)) (batch.Batch, erro
 // letter holds the parsed headers of a dead letter.
 type letter struct {
 	source     string
-	partition  int32        // the source partition; -1 if the header is missing
-	offset     route.Offset // the source offset; NoOffset if the header is missing
+	partition  int32        // the source partition
+	offset     route.Offset // the source offset
 	reason     string
 	target     route.Partition
 	timestamp  int64 // the original timestamp, in Unix milliseconds
@@ -106,20 +106,14 @@ func parseLetter(r *batch.Record) (l letter, ok bool) {
 		headers[h.Key] = h.Value
 		l.ownHeaders--
 	}
-	number, named := headers[headerNumber]
-	if !named { // older dead letters lack this header; assume the source's partition number
-		number = headers[headerPartition]
+	valid := true
+	number := func(key string, bits int) int64 {
+		n, err := strconv.ParseInt(string(headers[key]), 10, bits)
+		valid = valid && err == nil
+		return n
 	}
-	partition, err := strconv.ParseInt(string(number), 10, 32)
-	stamp, err2 := strconv.ParseInt(string(headers[headerTimestamp]), 10, 64)
-	l.source, l.timestamp, l.reason = string(headers[headerTopic]), stamp, string(headers[headerReason])
-	l.partition, l.offset = -1, route.NoOffset
-	if n, err := strconv.ParseInt(string(headers[headerPartition]), 10, 32); err == nil {
-		l.partition = int32(n)
-	}
-	if n, err := strconv.ParseInt(string(headers[headerOffset]), 10, 64); err == nil {
-		l.offset = route.Offset(n)
-	}
-	l.target = route.Partition{Topic: string(headers[headerTarget]), Partition: int32(partition)}
-	return l, err == nil && err2 == nil && partition >= 0 && l.source != "" && l.target.Topic != ""
+	l.source, l.reason, l.timestamp = string(headers[headerTopic]), string(headers[headerReason]), number(headerTimestamp, 64)
+	l.partition, l.offset = int32(number(headerPartition, 32)), route.Offset(number(headerOffset, 64))
+	l.target = route.Partition{Topic: string(headers[headerTarget]), Partition: int32(number(headerNumber, 32))}
+	return l, valid && l.target.Partition >= 0 && l.source != "" && l.target.Topic != ""
 }
