@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -300,4 +301,216 @@ func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err erro
 		l.in.awaitCommit = 0
 		l.wake.Source()
 	}
+}
+
+// errSuspended is the status reason of a suspended lane.
+var errSuspended = errors.New("no contact with the coordinator; the partition may have been assigned to another worker")
+
+// errHeld is the error for batches that are still in flight when a paused or suspended partition resumes. It makes the
+// lane query the target's last sequence again before it sends.
+var errHeld = errors.New("the partition was paused or suspended, and another worker may have produced in the meantime")
+
+// Suspend stops the lane's fetches, sends and queries until Resume. Responses to batches in flight are still processed.
+// It is idempotent.
+func (l *Lane) Suspend() {
+	l.lock()
+	defer l.mu.Unlock()
+	l.suspended = true
+}
+
+// Resume undoes Suspend. Another worker may have produced in the meantime, so the target is queried for its last
+// sequence number before the next batch is sent.
+func (l *Lane) Resume() {
+	l.lock()
+	defer l.mu.Unlock()
+	if l.suspended {
+		l.suspended = false
+		l.resumeLocked()
+	}
+}
+
+// Pause stops the lane's fetches, sends and queries at an operator's request, or resumes them if on is false. Responses
+// to batches in flight are still processed. It is idempotent.
+func (l *Lane) Pause(on bool) {
+	l.lock()
+	defer l.mu.Unlock()
+	if l.paused == on {
+		return
+	}
+	l.paused = on
+	if on {
+		l.freeIfPausedLocked()
+	} else {
+		l.resumeLocked() // the target may have expired the producer ID in the meantime
+	}
+}
+
+// freeIfPausedLocked frees the batches of a paused lane once none is in flight, because a pause can last for days. The
+// lane fetches them again when it resumes.
+func (l *Lane) freeIfPausedLocked() {
+	if l.paused && l.in.held > 0 && l.out.inFlight.len() == 0 && l.in.gap == 0 {
+		l.setBacklogLocked(false)
+		l.resetLocked()
+	}
+}
+
+// resumeLocked resumes the partition, starting with a query for the target's last sequence number. It does nothing if
+// the partition is still paused or suspended.
+func (l *Lane) resumeLocked() {
+	if l.heldLocked() {
+		return
+	}
+	switch l.takeover.State() {
+	case takeover.Replicating, takeover.Confirming, takeover.Reconciling:
+		if l.out.inFlight.len() > 0 {
+			l.failedLocked(&route.PartitionError{Class: route.Moved, Code: "HELD", Err: errHeld})
+		} else {
+			l.restartTakeoverLocked()
+		}
+	case takeover.Querying, takeover.Failing, takeover.Halted: // in these states the target is queried before the next batch anyway
+	}
+	l.in.withheld = false
+	l.wake.Source()
+	l.wake.Sink()
+}
+
+// heldLocked reports whether the lane is paused or suspended.
+func (l *Lane) heldLocked() bool { return l.paused || l.suspended }
+
+// codeOtherTopic is Kafka's error code for a topic ID that differs from the requested one: the topic was recreated.
+const codeOtherTopic = "INCONSISTENT_TOPIC_ID"
+
+// PendingEpochBump returns why the lane cannot continue from its checkpoint and must be restarted in a new producer
+// epoch. The Cause is zero if no restart is needed.
+func (l *Lane) PendingEpochBump() EpochBump {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.in.err != nil && l.in.err.Code == codeOtherTopic {
+		return EpochBump{Cause: Recreated}
+	}
+	return l.pos.bump
+}
+
+// RejectedForSize reports whether the target has rejected a batch as too large. If the target's size limit has changed
+// since, the partition must be restarted. RejectedForSize also returns two sizes in bytes. The first (limit) is the
+// size at which batches are split, or 0 if they are not split. The second (size) is the size of the rejected batch, or
+// 0 if that batch is within the limit.
+func (l *Lane) RejectedForSize() (limit, size int, rejected bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.plan.MaxBatchBytes, l.out.excess, l.rejectedForSizeLocked()
+}
+
+func (l *Lane) rejectedForSizeLocked() bool {
+	f := l.takeover.Err()
+	return f != nil && (f.Code == codeTooLarge || f.Code == codeBeyondSegment)
+}
+
+// Halted reports whether the lane has reported a halt and has not yet reported a recovery.
+func (l *Lane) Halted() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pos.halted
+}
+
+// TakeReloadRequest reports whether the checkpoint must be reloaded from the store. A reload is requested when a
+// response from the target or the store suggests that another worker has started a newer producer epoch. The call
+// clears the request, and also returns this worker's checkpoint. The partition keeps retrying in the meantime, because
+// the target's response may be out of date.
+func (l *Lane) TakeReloadRequest() (c offsets.Checkpoint, reload bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	reload, l.pos.reload = l.pos.reload, false
+	return l.pos.checkpoint, reload
+}
+
+// Forget unregisters a lane that could not be drained. Responses to its batches may still arrive, but they are not
+// committed. The partition's next owner finds those records when it queries the target.
+func (m *Mirror) Forget(l *Lane) {
+	s := l.stream
+	s.mu.Lock()
+	if s.lanes[l.plan.Source] == l {
+		delete(s.lanes, l.plan.Source)
+	}
+	delete(s.active, l)
+	s.mu.Unlock()
+	m.metrics.forget(l.plan.Source.Topic, m.Lanes)
+}
+
+// A worker may have ten thousand partitions, most of them idle for hours. Polling each of them several times per second
+// would use more CPU than the rest of the worker. Periodic work, such as commits, retries and listing end offsets, is
+// therefore done only for the lanes in the active set. A lane is added to that set whenever its state may change, and
+// is removed when it has no pending work.
+
+// lock locks the lane and adds it to the active set. Use it instead of l.mu.Lock for any change that may need periodic
+// work afterwards, such as a commit or a retry.
+func (l *Lane) lock() {
+	l.mu.Lock()
+	l.activateLocked()
+}
+
+func (l *Lane) activateLocked() {
+	if !l.active {
+		l.active = l.stream.addActive(l)
+	}
+}
+
+// deactivateLocked removes the lane from the active set if it has no pending work.
+func (l *Lane) deactivateLocked() {
+	if l.active && l.idleLocked() {
+		l.active = false
+		l.stream.removeActive(l)
+	}
+}
+
+func (l *Lane) idleLocked() bool {
+	in, o := &l.in, &l.out
+	switch {
+	case l.closing, l.pos.dirty, l.pos.reload, l.merging.backlog:
+		return false
+	case in.err != nil, in.retried, len(in.entries) > 0, in.gap > 0, in.awaitCommit > 0, in.withheld && !l.heldLocked():
+		return false
+	case l.pos.bump.Cause != 0, in.rejected.err != nil, l.listedEndUnconfirmedLocked() && !l.heldLocked():
+		return false
+	case o.queue.len() > 0, o.inFlight.len() > 0, l.rejectedForSizeLocked():
+		return false
+	}
+	return l.takeover.Producing()
+}
+
+// ActiveLanes returns the lanes that may have pending work, in no particular order. Callers need to check only these
+// lanes with PendingEpochBump, RejectedForSize, TakeReloadRequest and SourceExhausted.
+func (m *Mirror) ActiveLanes() []*Lane {
+	var all []*Lane
+	for _, s := range m.streams {
+		all = append(all, s.listActive()...)
+	}
+	return all
+}
+
+// addActive adds a lane to the active set. It returns false if the lane has been removed from the stream.
+func (s *Stream) addActive(l *Lane) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lanes[l.plan.Source] != l {
+		return false
+	}
+	s.active[l] = struct{}{}
+	return true
+}
+
+func (s *Stream) removeActive(l *Lane) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.active, l)
+}
+
+func (s *Stream) listActive() []*Lane {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]*Lane, 0, len(s.active))
+	for l := range s.active {
+		all = append(all, l)
+	}
+	return all
 }

@@ -372,3 +372,92 @@ func (l *Lane) retry(byOperator bool) {
 		l.wake.Sink()
 	}
 }
+
+// leaderEpochs lists the most recent leader epochs of the fetched source batches, oldest first. It is similar to a
+// broker's leader epoch cache (KIP-101). The list is never empty, because it starts with the checkpoint's leader epoch.
+type leaderEpochs []leaderEpoch
+
+type leaderEpoch struct {
+	epoch int32
+	start route.Offset // NoOffset if unknown
+}
+
+const maxLeaderEpochs = 8
+
+// add records the leader epoch of a batch that begins at start.
+func (es *leaderEpochs) add(epoch int32, start route.Offset) {
+	last := (*es)[len(*es)-1]
+	if epoch <= last.epoch {
+		return
+	}
+	if last.epoch < 0 { // the earlier records may be of this epoch too
+		start = route.NoOffset
+	}
+	if *es = append(*es, leaderEpoch{epoch, start}); len(*es) > maxLeaderEpochs {
+		*es = (*es)[1:]
+		(*es)[0].start = route.NoOffset
+	}
+}
+
+// divergence returns the offset where the source log may start to differ from the records that were already fetched. It
+// returns false if that offset is unknown. The arguments are the diverging epoch and its end offset from the fetch
+// response (KIP-320). If the fetched records switched to a later leader epoch before that end offset, the result is the
+// offset of the switch.
+func (es *leaderEpochs) divergence(epoch int32, end route.Offset) (route.Offset, bool) {
+	for _, e := range *es {
+		if e.epoch > epoch {
+			return min(end, e.start), e.start >= 0
+		}
+	}
+	return 0, false
+}
+
+// A lane normally learns the source's end offset from its fetch responses. If the lane does not fetch, its reported lag
+// would stay constant while the real lag grows. The connector therefore gets the end offset of such a partition with
+// ListOffsets. That offset is used only to report lag. It does not prove that the partition can be fetched, so it does
+// not clear the halted state, and does not show that a new owner of the partition is ready.
+
+// NeedsEndOffset reports whether the source's end offset may be stale, because no fetch response is updating it. The
+// caller should then get the offset with ListOffsets and pass it to SetListedEnd. Only lanes that are in the active
+// set, paused or suspended need to be checked.
+func (l *Lane) NeedsEndOffset() bool {
+	now := l.stream.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.pos.stopped && (l.in.withheld || l.capacityLocked(now) == 0 || l.in.retried || l.listedEndUnconfirmedLocked())
+}
+
+// listedEndUnconfirmedLocked reports whether ListOffsets returned a higher source end offset than the latest fetch
+// response did. In that case the ListOffsets request is repeated periodically. Otherwise the stale end offset would be
+// reported as lag forever after the source log was truncated.
+func (l *Lane) listedEndUnconfirmedLocked() bool { return l.pos.listed > l.endLocked() }
+
+// SetListedEnd stores the source's end offset from a ListOffsets response: the last stable offset, or the high
+// watermark with read_uncommitted. id is the ID of the topic to which the offset belongs.
+func (l *Lane) SetListedEnd(id route.TopicID, end route.Offset) {
+	now := l.stream.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &l.pos.checkpoint
+	if end < c.SourceOffset || !id.IsZero() && !c.SourceTopicID.IsZero() && id != c.SourceTopicID {
+		end = route.NoOffset // the offset is out of date, or belongs to a recreated topic
+	}
+	l.pos.listed = end
+	l.updateLagLocked(now)
+	if !l.heldLocked() {
+		l.activateLocked()
+	}
+}
+
+// reportedEndLocked returns the end offset from which lag is calculated.
+func (l *Lane) reportedEndLocked() route.Offset { return max(l.endLocked(), l.pos.listed) }
+
+// reportedOffsetsLocked returns the source's log offsets, adjusted to agree with the reported lag.
+func (l *Lane) reportedOffsetsLocked() route.LogOffsets {
+	x := l.in.extent
+	x.End = max(x.End, l.pos.listed)
+	if !l.stream.cfg.ReadUncommitted {
+		x.LastStable = max(x.LastStable, l.pos.listed)
+	}
+	return x
+}
