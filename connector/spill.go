@@ -17,7 +17,7 @@ func (c *Connector) openSpill() error {
 		return nil
 	}
 	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: c.cfg.Timers.SpillRetryInterval}, spill.Deps{
-		Events: c.deps.Events, Pool: c.pool, Space: c.deps.SpillSpace, Log: c.deps.Log.Named("spool"),
+		Events: c.deps.Events, Pool: c.pool, Space: c.deps.SpillSpace, Log: c.deps.Log.Named("spill"),
 		Registerer: c.deps.Registerer, Route: c.deps.Route.String(),
 	})
 	c.mu.Lock() // Status may be called before Run
@@ -107,7 +107,7 @@ func (c *Connector) discardSource(source route.Partition, reason string) error {
 		return nil
 	}
 	if err := c.spill.SetAside(source, reason); err != nil {
-		return fmt.Errorf("quarantine the spilled batches of %s: %w", source, err)
+		return fmt.Errorf("set aside the spilled batches of %s: %w", source, err)
 	}
 	return nil
 }

@@ -104,14 +104,14 @@ func (c *Connector) Status() Status {
 
 // addSpill adds the state of a partition's spill files to its status. The spill.Partition may be nil. Files that are
 // not open yet count too, because the controller must not move a partition that has spilled data.
-func addSpill(s *PartitionStatus, disk *spill.Manager, line *spill.Partition) {
+func addSpill(s *PartitionStatus, disk *spill.Manager, open *spill.Partition) {
 	s.SpilledBytes = disk.ClosedBytes(s.Source)
-	if line == nil {
+	if open == nil {
 		return
 	}
-	spilled := line.Spilled()
+	spilled := open.Spilled()
 	s.SpilledBytes, s.Position = max(s.SpilledBytes, spilled.Bytes), max(s.Position, spilled.Next)
-	if problem := line.LastError(); problem != "" {
+	if problem := open.LastError(); problem != "" {
 		s.LastError = "spill: " + problem
 	}
 }

@@ -29,8 +29,8 @@ const maxListText = 24 << 20
 // List returns the dead letters of a source topic that have not been replayed, in offset order for each partition. It
 // reads all of them and does not change the replay progress. It returns ErrNoTopic, a broker error, or an error if the
 // list is too large.
-func (b *Queue) List(ctx context.Context, source, topic string) (all []Letter, err error) {
-	w, err := b.newPass(ctx, source, topic)
+func (q *Queue) List(ctx context.Context, source, topic string) (all []Letter, err error) {
+	w, err := q.newPass(ctx, source, topic)
 	if err != nil {
 		return nil, err
 	}

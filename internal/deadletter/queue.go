@@ -77,24 +77,24 @@ type progress struct {
 //
 // After an error, the result counts the records that were processed before it. The errors are ErrBusy, ErrNoTopic and
 // broker errors.
-func (b *Queue) Replay(ctx context.Context, source, topic string) (Result, error) {
+func (q *Queue) Replay(ctx context.Context, source, topic string) (Result, error) {
 	select {
-	case b.replaying <- struct{}{}:
+	case q.replaying <- struct{}{}:
 	default:
 		return Result{}, ErrBusy
 	}
-	defer func() { <-b.replaying }()
-	w, err := b.newPass(ctx, source, topic)
+	defer func() { <-q.replaying }()
+	w, err := q.newPass(ctx, source, topic)
 	if err != nil {
 		return Result{}, err
 	}
 	if !slices.ContainsFunc(w.ranges, func(s partitionRange) bool { return s.from < s.to }) {
 		return Result{}, nil // nothing to replay; avoid registering a producer ID, which would be stored permanently
 	}
-	if w.id, w.epoch, err = b.client.InitProducerID(ctx); err != nil {
+	if w.id, w.epoch, err = q.client.InitProducerID(ctx); err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
 	}
-	if err := b.announceID(ctx, source, w.id); err != nil {
+	if err := q.announceID(ctx, source, w.id); err != nil {
 		return Result{}, err
 	}
 	if err := w.reserve(ctx, topic); err != nil {
@@ -106,8 +106,8 @@ func (b *Queue) Replay(ctx context.Context, source, topic string) (Result, error
 }
 
 // newPass reads the stored progress and determines the offset range to read in each partition.
-func (b *Queue) newPass(ctx context.Context, source, topic string) (*pass, error) {
-	m, err := b.client.Metadata(ctx, topic)
+func (q *Queue) newPass(ctx context.Context, source, topic string) (*pass, error) {
+	m, err := q.client.Metadata(ctx, topic)
 	if err != nil {
 		return nil, fmt.Errorf("target: %w", err)
 	}
@@ -115,17 +115,17 @@ func (b *Queue) newPass(ctx context.Context, source, topic string) (*pass, error
 	if len(t.Partitions) == 0 {
 		return nil, fmt.Errorf("%w: %s: %w", ErrNoTopic, topic, orUnknown(t.Err))
 	}
-	stored, err := b.loadProgress(ctx, topic, t.ID)
+	stored, err := q.loadProgress(ctx, topic, t.ID)
 	if err != nil {
 		return nil, err
 	}
 	if stored.Next[source] == nil {
 		stored.Next[source] = map[int32]route.Offset{}
 	}
-	w := &pass{queue: b, source: source, stored: stored, next: map[route.Partition]int32{}}
+	w := &pass{queue: q, source: source, stored: stored, next: map[route.Partition]int32{}}
 	for i := range int32(len(t.Partitions)) {
 		p := route.Partition{Topic: topic, Partition: i}
-		log, err := logscan.Open(ctx, b.client, p, false)
+		log, err := logscan.Open(ctx, q.client, p, false)
 		if err != nil {
 			return nil, fmt.Errorf("target: %w", err)
 		}
@@ -134,11 +134,11 @@ func (b *Queue) newPass(ctx context.Context, source, topic string) (*pass, error
 	return w, nil
 }
 
-func (b *Queue) announceID(ctx context.Context, source string, id int64) error {
-	if b.announce == nil {
+func (q *Queue) announceID(ctx context.Context, source string, id int64) error {
+	if q.announce == nil {
 		return nil
 	}
-	return b.announce(ctx, source, id)
+	return q.announce(ctx, source, id)
 }
 
 var errUnknown = errors.New("does not exist, or the principal may not describe it")
@@ -152,9 +152,9 @@ func orUnknown(err error) error {
 
 // loadProgress reads the replay progress. It ignores progress that was stored before the dead-letter topic was
 // recreated.
-func (b *Queue) loadProgress(ctx context.Context, topic string, id route.TopicID) (progress, error) {
+func (q *Queue) loadProgress(ctx context.Context, topic string, id route.TopicID) (progress, error) {
 	fresh := progress{Version: progressVersion, ID: id, Next: map[string]map[int32]route.Offset{}}
-	all, err := b.store.GroupMetadata(ctx, b.group)
+	all, err := q.store.GroupMetadata(ctx, q.group)
 	if err != nil {
 		return fresh, fmt.Errorf("read the dead-letter replay progress: %w", err)
 	}
@@ -168,7 +168,7 @@ func (b *Queue) loadProgress(ctx context.Context, topic string, id route.TopicID
 		err = fmt.Errorf("unsupported version %d, expected %d", was.Version, progressVersion) //nolint:err113 // only displayed
 	}
 	if err != nil {
-		return fresh, fmt.Errorf("group %s, topic %s: metadata %q: %w", b.group, topic, text, err)
+		return fresh, fmt.Errorf("group %s, topic %s: metadata %q: %w", q.group, topic, text, err)
 	}
 	if was.ID != id || was.Next == nil {
 		return fresh, nil

@@ -58,7 +58,7 @@ const pollInterval = 250 * time.Millisecond
 // Open opens the spill directory. It fails if another process is using it. Call Run once, and Close after Run has
 // returned.
 func Open(cfg Config, d Deps) (*Manager, error) {
-	s := &Manager{cfg: cfg, deps: d, wake: make(chan struct{}, workers), pollEvery: pollInterval, partitions: map[route.Partition]*Partition{}}
+	m := &Manager{cfg: cfg, deps: d, wake: make(chan struct{}, workers), pollEvery: pollInterval, partitions: map[route.Partition]*Partition{}}
 	disk := cfg.Spill
 	if !disk.MemoryFirst {
 		disk.Limits.MemoryCapacity = 0
@@ -68,8 +68,8 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 		disk.SegmentBytes = max(most, 1) // space is freed only by deleting whole segments
 	}
 	var err error
-	s.store, err = queue.Open(disk, queue.Deps{
-		Registerer: d.Registerer, Route: d.Route, Space: d.Space, Notify: s.notify, CommitCheckpoint: s.commitCheckpoint,
+	m.store, err = queue.Open(disk, queue.Deps{
+		Registerer: d.Registerer, Route: d.Route, Space: d.Space, Notify: m.notify, CommitCheckpoint: m.commitCheckpoint,
 		MemoryFull: func() bool { return d.Pool.Budget().Used() > d.Pool.Budget().Max()/memoryShare },
 		Alloc: func(n int) ([]byte, queue.Holder) {
 			held := d.Pool.Get(n, 0)
@@ -80,7 +80,7 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open spill directory: %w", err)
 	}
-	return s, nil
+	return m, nil
 }
 
 // memoryShare limits the memory of the spill queues: they keep new batches in memory only while at most 1/memoryShare
@@ -92,68 +92,68 @@ const memoryShare = 4
 const minSegments = 16
 
 // Run runs the I/O workers, the timer and the file syncs until ctx is done.
-func (s *Manager) Run(ctx context.Context) error {
+func (m *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.store.Run(ctx) })
+	g.Go(func() error { return m.store.Run(ctx) })
 	for range workers {
-		g.Go(func() error { s.work(ctx); return nil })
+		g.Go(func() error { m.work(ctx); return nil })
 	}
-	g.Go(func() error { s.poll(ctx); return nil })
+	g.Go(func() error { m.poll(ctx); return nil })
 	return g.Wait()
 }
 
 // Close closes the remaining partitions and the directory. Spilled data stays on disk.
-func (s *Manager) Close() error {
+func (m *Manager) Close() error {
 	var errs []error
-	for _, l := range s.list() {
-		errs = append(errs, l.Close())
+	for _, p := range m.list() {
+		errs = append(errs, p.Close())
 	}
-	return errors.Join(append(errs, s.store.Close())...)
+	return errors.Join(append(errs, m.store.Close())...)
 }
 
 // ClosedBytes returns the size of a partition's spill files if its queue is not open. That is the case before the
 // partition starts and after a disk error. It does no I/O.
-func (s *Manager) ClosedBytes(p route.Partition) int64 { return s.store.ClosedBytes(p) }
+func (m *Manager) ClosedBytes(p route.Partition) int64 { return m.store.ClosedBytes(p) }
 
 // SetAside moves a partition's spill files to the set-aside directory, where they are kept but never read. The
 // Partition must be closed.
-func (s *Manager) SetAside(p route.Partition, reason string) error {
-	return s.store.SetAside(p, reason)
+func (m *Manager) SetAside(p route.Partition, reason string) error {
+	return m.store.SetAside(p, reason)
 }
 
 // poll periodically schedules every partition for processing by an I/O goroutine.
-func (s *Manager) poll(ctx context.Context) {
-	backoff.Every(ctx, s.pollEvery, func() {
-		for _, l := range s.list() {
-			s.enqueue(l)
+func (m *Manager) poll(ctx context.Context) {
+	backoff.Every(ctx, m.pollEvery, func() {
+		for _, p := range m.list() {
+			m.enqueue(p)
 		}
 	})
 }
 
 // work is the loop of one I/O goroutine: it calls step for each scheduled partition. Two goroutines never process the
 // same partition at once.
-func (s *Manager) work(ctx context.Context) {
+func (m *Manager) work(ctx context.Context) {
 	for ctx.Err() == nil {
-		s.mu.Lock()
-		if len(s.pending) == 0 {
-			s.mu.Unlock()
+		m.mu.Lock()
+		if len(m.pending) == 0 {
+			m.mu.Unlock()
 			select {
-			case <-s.wake:
+			case <-m.wake:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		l := s.pending[0]
-		s.pending = s.pending[1:]
-		l.sched = running
-		s.mu.Unlock()
-		l.step(ctx)
-		s.mu.Lock()
-		again := l.sched == runningAgain
-		l.sched = idle
-		s.mu.Unlock()
+		p := m.pending[0]
+		m.pending = m.pending[1:]
+		p.sched = running
+		m.mu.Unlock()
+		p.step(ctx)
+		m.mu.Lock()
+		again := p.sched == runningAgain
+		p.sched = idle
+		m.mu.Unlock()
 		if again {
-			s.enqueue(l)
+			m.enqueue(p)
 		}
 	}
 }
@@ -169,53 +169,53 @@ const (
 )
 
 // enqueue schedules a partition for processing by an I/O goroutine. It does not block or make callbacks.
-func (s *Manager) enqueue(l *Partition) {
-	s.mu.Lock()
-	switch l.sched {
+func (m *Manager) enqueue(p *Partition) {
+	m.mu.Lock()
+	switch p.sched {
 	case idle:
-		l.sched = queued
-		s.pending = append(s.pending, l)
+		p.sched = queued
+		m.pending = append(m.pending, p)
 	case running:
-		l.sched = runningAgain
+		p.sched = runningAgain
 	case queued, runningAgain:
 	}
-	s.mu.Unlock()
+	m.mu.Unlock()
 	select {
-	case s.wake <- struct{}{}:
+	case m.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (s *Manager) list() []*Partition {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := make([]*Partition, 0, len(s.partitions))
-	for _, l := range s.partitions {
-		all = append(all, l)
+func (m *Manager) list() []*Partition {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := make([]*Partition, 0, len(m.partitions))
+	for _, p := range m.partitions {
+		all = append(all, p)
 	}
 	return all
 }
 
 // commitCheckpoint commits the checkpoint of a partition that is about to spill.
-func (s *Manager) commitCheckpoint(ctx context.Context, p route.Partition, at route.Offset) error {
-	s.mu.Lock()
-	l := s.partitions[p]
-	s.mu.Unlock()
-	if l == nil {
+func (m *Manager) commitCheckpoint(ctx context.Context, source route.Partition, at route.Offset) error {
+	m.mu.Lock()
+	p := m.partitions[source]
+	m.mu.Unlock()
+	if p == nil {
 		return nil
 	}
-	return l.commitCheckpoint(ctx, at)
+	return p.commitCheckpoint(ctx, at)
 }
 
 // setFull records whether the disk is full. It emits the disk_full event once, and does not repeat the event until a
 // write has succeeded.
-func (s *Manager) setFull(full bool, why string) {
-	s.mu.Lock()
-	changed := s.full != full
-	s.full = full
-	s.mu.Unlock()
+func (m *Manager) setFull(full bool, why string) {
+	m.mu.Lock()
+	changed := m.full != full
+	m.full = full
+	m.mu.Unlock()
 	if changed && full {
-		s.deps.Events.Emit(events.Event{
+		m.deps.Events.Emit(events.Event{
 			Type: events.DiskFull, Severity: events.Warning, Reason: why,
 			Message: "no space left for spilling batches to disk, so fetching has stopped for partitions whose target is stalled; free disk space or raise the worker.spill limit that was reached",
 		})
@@ -228,10 +228,10 @@ const admitWait = 20 * time.Millisecond
 
 // admit returns for how many of the given bytes there is memory to read them from disk. If it returns 0, the caller
 // retries later.
-func (s *Manager) admit(ctx context.Context, bytes int64) int64 {
+func (m *Manager) admit(ctx context.Context, bytes int64) int64 {
 	ctx, cancel := context.WithTimeout(ctx, admitWait)
 	defer cancel()
-	budget := s.deps.Pool.Budget()
+	budget := m.deps.Pool.Budget()
 	bytes, err := budget.ReserveUpTo(ctx, bytes, 0)
 	if err != nil {
 		return 0
@@ -241,7 +241,7 @@ func (s *Manager) admit(ctx context.Context, bytes int64) int64 {
 }
 
 // notify converts a notice from a queue into an event.
-func (s *Manager) notify(n queue.Notice) {
+func (m *Manager) notify(n queue.Notice) {
 	var e events.Event
 	switch n.Kind {
 	case queue.Started:
@@ -264,5 +264,5 @@ func (s *Manager) notify(n queue.Notice) {
 	if n.Reason != "" {
 		e = e.Because(n.Reason)
 	}
-	s.deps.Events.Emit(e.Range(first, last))
+	m.deps.Events.Emit(e.Range(first, last))
 }

@@ -53,7 +53,7 @@ type Partition struct {
 	spilling       bool
 	hole           route.Offset // end of the offset range that must be refetched because it is missing on disk; 0 if none
 	holeGeneration uint32       // the lane's generation when hole was set; a rewind changes the generation, so hole is ignored
-	extent         route.LogOffsets
+	logOffsets     route.LogOffsets
 	disk           Spilled // size and end offset of the spill files, updated by each call of step
 	closed         bool
 }
@@ -65,10 +65,10 @@ type Spilled struct {
 }
 
 // Spilled returns a recent snapshot of the partition's files. It does no I/O.
-func (l *Partition) Spilled() Spilled {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.disk
+func (p *Partition) Spilled() Spilled {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.disk
 }
 
 // outflow tracks the progress of reading spilled batches from disk and passing them to the lane.
@@ -114,118 +114,118 @@ const maxUnwritten = 4 << 20
 // NewPartition creates the spill state of a source partition. origin identifies the source log; spill files from a
 // different log are moved to the set-aside directory. wake is called when the result of Want has changed, and must not
 // block. NewPartition returns queue.ErrBusy if the source partition already has a Partition that is not closed.
-func (s *Manager) NewPartition(p route.Partition, origin string, pace RateLimiter, wake func()) (*Partition, error) {
-	l := &Partition{manager: s, partition: p, origin: origin, limiter: pace, wake: wake}
-	l.extent = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.partitions[p] != nil {
-		return nil, fmt.Errorf("spill of %s: %w", p, queue.ErrBusy)
+func (m *Manager) NewPartition(source route.Partition, origin string, limiter RateLimiter, wake func()) (*Partition, error) {
+	p := &Partition{manager: m, partition: source, origin: origin, limiter: limiter, wake: wake}
+	p.logOffsets = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.partitions[source] != nil {
+		return nil, fmt.Errorf("spill of %m: %w", source, queue.ErrBusy)
 	}
-	s.partitions[p] = l
-	return l, nil
+	m.partitions[source] = p
+	return p, nil
 }
 
 // Origin returns the origin that was passed to NewPartition.
-func (l *Partition) Origin() string { return l.origin }
+func (p *Partition) Origin() string { return p.origin }
 
 // StartSpilling starts fetching to disk from a committed offset, before the partition has a lane.
-func (l *Partition) StartSpilling(at route.Position) error {
-	l.stepMu.Lock()
-	defer l.stepMu.Unlock()
-	l.from = at.Offset
-	return l.spill(at)
+func (p *Partition) StartSpilling(at route.Position) error {
+	p.stepMu.Lock()
+	defer p.stepMu.Unlock()
+	p.from = at.Offset
+	return p.spill(at)
 }
 
 // Hold stops or resumes fetching to disk while the partition has no lane. Use it when the partition is paused or
 // halted, except when the cause is an unavailable target. Hold has no effect once a lane is attached. From then on, the
 // lane's Flow method decides whether fetching pauses.
-func (l *Partition) Hold(on bool) {
-	l.mu.Lock()
-	changed := l.held != on
-	l.held = on
-	l.mu.Unlock()
+func (p *Partition) Hold(on bool) {
+	p.mu.Lock()
+	changed := p.held != on
+	p.held = on
+	p.mu.Unlock()
 	if changed {
-		l.Wake()
+		p.Wake()
 	}
 }
 
 // Open prepares the partition for a lane that starts at the given checkpoint. The lane will first receive any spilled
 // batches from that offset on. Nothing is delivered before Attach.
-func (l *Partition) Open(at route.Position) {
-	l.stepMu.Lock()
-	defer l.stepMu.Unlock()
-	l.from = at.Offset
-	if l.queue != nil && l.queue.Stats().Committed != at.Offset {
-		_ = l.closeQueue() // reopened below, at the lane's offset
+func (p *Partition) Open(at route.Position) {
+	p.stepMu.Lock()
+	defer p.stepMu.Unlock()
+	p.from = at.Offset
+	if p.queue != nil && p.queue.Stats().Committed != at.Offset {
+		_ = p.closeQueue() // reopened below, at the lane's offset
 	}
-	if l.queue != nil {
+	if p.queue != nil {
 		return
 	}
-	held, err := l.manager.store.Holds(l.partition)
-	if err == nil && (held || l.diskOnly()) {
-		err = l.spill(at)
+	held, err := p.manager.store.Holds(p.partition)
+	if err == nil && (held || p.diskOnly()) {
+		err = p.spill(at)
 	}
 	if err != nil { // keep retrying the disk, because it may have the only copy of some records
-		l.mu.Lock()
-		l.spilling, l.next = true, at
-		l.mu.Unlock()
-		l.failed(err)
-	} else if !held && !l.diskOnly() {
-		l.mu.Lock()
-		l.spilling, l.next = false, route.Position{}
-		l.mu.Unlock()
+		p.mu.Lock()
+		p.spilling, p.next = true, at
+		p.mu.Unlock()
+		p.failed(err)
+	} else if !held && !p.diskOnly() {
+		p.mu.Lock()
+		p.spilling, p.next = false, route.Position{}
+		p.mu.Unlock()
 	}
 }
 
 // Attach connects a lane, after Open was called with the lane's checkpoint. The lane may receive batches immediately,
 // so it must already be registered with the producer. Attach does no I/O.
-func (l *Partition) Attach(lane Lane) {
-	l.mu.Lock()
-	if !l.closed {
-		l.lane = lane
-		if l.extent.End >= 0 {
-			lane.Extent(l.extent) // an incremental fetch session does not repeat unchanged offsets (KIP-227)
+func (p *Partition) Attach(lane Lane) {
+	p.mu.Lock()
+	if !p.closed {
+		p.lane = lane
+		if p.logOffsets.End >= 0 {
+			lane.Extent(p.logOffsets) // an incremental fetch session does not repeat unchanged offsets (KIP-227)
 		}
 	}
-	l.mu.Unlock()
-	l.Wake()
+	p.mu.Unlock()
+	p.Wake()
 }
 
 // diskOnly reports whether all batches go through the disk, even while the target is healthy.
-func (l *Partition) diskOnly() bool { return l.manager.cfg.Spill.Limits.MemoryCapacity == 0 }
+func (p *Partition) diskOnly() bool { return p.manager.cfg.Spill.Limits.MemoryCapacity == 0 }
 
 // spill opens the queue at a position and sends all further fetches to it. The caller holds stepMu.
-func (l *Partition) spill(at route.Position) error {
-	l.mu.Lock()
-	closed := l.closed
-	l.mu.Unlock()
+func (p *Partition) spill(at route.Position) error {
+	p.mu.Lock()
+	closed := p.closed
+	p.mu.Unlock()
 	if closed {
 		return queue.ErrClosed
 	}
-	if l.queue == nil {
-		q, err := l.manager.store.Queue(l.partition, l.origin, at.Offset)
+	if p.queue == nil {
+		q, err := p.manager.store.Queue(p.partition, p.origin, at.Offset)
 		if err != nil {
 			return err
 		}
-		l.queue = q
+		p.queue = q
 	}
-	if next := l.queue.Stats().Next; next != at.Offset {
-		at = route.Position{Offset: next, LeaderEpoch: l.lastEpoch()}
+	if next := p.queue.Stats().Next; next != at.Offset {
+		at = route.Position{Offset: next, LeaderEpoch: p.lastEpoch()}
 	}
-	l.mu.Lock()
-	l.dropLocked() // discard batches that are waiting to be written; they may not start at the new position
-	l.spilling, l.next, l.hole = true, at, 0
-	l.generation++
-	l.mu.Unlock()
-	l.wake()
-	l.manager.enqueue(l)
+	p.mu.Lock()
+	p.dropLocked() // discard batches that are waiting to be written; they may not start at the new position
+	p.spilling, p.next, p.hole = true, at, 0
+	p.generation++
+	p.mu.Unlock()
+	p.wake()
+	p.manager.enqueue(p)
 	return nil
 }
 
 // lastEpoch returns the source's leader epoch of the last spilled item, or -1 if it is unknown.
-func (l *Partition) lastEpoch() int32 {
-	last, err := l.queue.Last()
+func (p *Partition) lastEpoch() int32 {
+	last, err := p.queue.Last()
 	if err != nil {
 		return -1
 	}
@@ -255,9 +255,9 @@ func epochOf(data []byte) int32 {
 
 // Wake notifies the fetcher and schedules the partition's disk work. The lane calls Wake when it needs a different
 // offset or a different number of bytes. Wake does not block or call the lane.
-func (l *Partition) Wake() {
-	l.wake()
-	l.manager.enqueue(l)
+func (p *Partition) Wake() {
+	p.wake()
+	p.manager.enqueue(p)
 }
 
 // commitTimeout limits a checkpoint commit, because the I/O worker serves no other partition in the meantime.
@@ -265,10 +265,10 @@ const commitTimeout = 5 * time.Second
 
 // commitCheckpoint commits the lane's checkpoint. Without a lane there is nothing to commit, because spilling started
 // at a committed offset.
-func (l *Partition) commitCheckpoint(ctx context.Context, at route.Offset) error {
-	l.mu.Lock()
-	lane := l.lane
-	l.mu.Unlock()
+func (p *Partition) commitCheckpoint(ctx context.Context, at route.Offset) error {
+	p.mu.Lock()
+	lane := p.lane
+	p.mu.Unlock()
 	if lane == nil {
 		return nil
 	}
@@ -279,34 +279,34 @@ func (l *Partition) commitCheckpoint(ctx context.Context, at route.Offset) error
 
 // Want implements fetcher.Lane. The lowest bits of the returned generation say whether the fetched batches go to the
 // lane or to disk.
-func (l *Partition) Want() (at route.Position, generation uint32, maxBytes int32) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.withheld = false
-	if l.lane != nil && (!l.spilling || l.hole > 0) {
-		at, generation, maxBytes := l.lane.Want()
+func (p *Partition) Want() (at route.Position, generation uint32, maxBytes int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.withheld = false
+	if p.lane != nil && (!p.spilling || p.hole > 0) {
+		at, generation, maxBytes := p.lane.Want()
 		switch {
-		case l.spilling && at.Offset < l.hole && generation == l.holeGeneration && maxBytes > 0:
+		case p.spilling && at.Offset < p.hole && generation == p.holeGeneration && maxBytes > 0:
 			return at, generation<<kinds | forHole, maxBytes
-		case l.spilling:
-		case at.Offset >= l.next.Offset:
+		case p.spilling:
+		case at.Offset >= p.next.Offset:
 			return at, generation<<kinds | forLane, maxBytes
 		default: // the lane has rewound to an offset that is on disk
-			l.spillAgainLocked()
+			p.spillAgainLocked()
 		}
 	}
-	capacity := max(0, maxUnwritten-l.bytes)
-	if !l.spilling || l.closed || time.Now().Before(l.retryAt) {
+	capacity := max(0, maxUnwritten-p.bytes)
+	if !p.spilling || p.closed || time.Now().Before(p.retryAt) {
 		capacity = 0
 	}
-	if l.heldLocked() || capacity > 0 && !l.limiter.Due() {
+	if p.heldLocked() || capacity > 0 && !p.limiter.Due() {
 		capacity = 0
 	}
 	if capacity < maxUnwritten/4 { // wait until more bytes can be requested, because small fetches are expensive
 		capacity = 0
 	}
-	l.withheld = capacity == 0
-	return l.next, l.generation<<kinds | forDisk, int32(capacity)
+	p.withheld = capacity == 0
+	return p.next, p.generation<<kinds | forDisk, int32(capacity)
 }
 
 // heldLocked reports whether fetching to disk must pause.
@@ -315,54 +315,54 @@ func (l *Partition) Want() (at route.Position, generation uint32, maxBytes int32
 // can recover only if a fetch response arrives after its next retry. But a fetch session sends only one response for an
 // idle partition (KIP-227). If fetching continued, that response would arrive before the retry, and the partition would
 // stay halted.
-func (l *Partition) heldLocked() bool {
-	if l.lane == nil {
-		return l.held
+func (p *Partition) heldLocked() bool {
+	if p.lane == nil {
+		return p.held
 	}
-	f := l.lane.Flow()
+	f := p.lane.Flow()
 	if f.Held || !f.Faulted {
 		return f.Held
 	}
-	at, _, _ := l.lane.Want()
-	return at.Offset == l.next.Offset
+	at, _, _ := p.lane.Want()
+	return at.Offset == p.next.Offset
 }
 
 // spillAgainLocked returns to spilling, because the disk still has the offsets that the lane requests.
-func (l *Partition) spillAgainLocked() {
-	l.spilling = true
-	l.generation++
-	l.manager.enqueue(l)
+func (p *Partition) spillAgainLocked() {
+	p.spilling = true
+	p.generation++
+	p.manager.enqueue(p)
 }
 
 // Append implements fetcher.Lane. It drops batches that were fetched before the partition rewound, or before it started
 // or stopped spilling.
-func (l *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.extent = x
+func (p *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.logOffsets = x
 	kind, generation := generation&(1<<kinds-1), generation>>kinds
 	switch {
 	case kind == forDisk:
-		if l.spilling && generation == l.generation&(1<<(32-kinds)-1) && !l.closed {
-			l.bufferLocked(s, batches, next)
+		if p.spilling && generation == p.generation&(1<<(32-kinds)-1) && !p.closed {
+			p.bufferLocked(s, batches, next)
 		}
-		if l.lane != nil {
-			l.lane.Extent(x)
+		if p.lane != nil {
+			p.lane.Extent(x)
 		}
-	case l.lane == nil:
-	case kind == forLane && !l.spilling:
-		l.lane.Append(generation, s, batches, next, x)
-	case kind == forHole && l.inHoleLocked(generation):
-		batches, next = before(l.hole, batches, next)
-		l.lane.Append(generation, s, batches, next, x)
-		l.manager.enqueue(l)
+	case p.lane == nil:
+	case kind == forLane && !p.spilling:
+		p.lane.Append(generation, s, batches, next, x)
+	case kind == forHole && p.inHoleLocked(generation):
+		batches, next = before(p.hole, batches, next)
+		p.lane.Append(generation, s, batches, next, x)
+		p.manager.enqueue(p)
 	}
 }
 
 // inHoleLocked reports whether a fetch was sent to fill the current gap in the spill files. The generation number
 // identifies the fetch.
-func (l *Partition) inHoleLocked(generation uint32) bool {
-	return l.hole > 0 && generation == l.holeGeneration&(1<<(32-kinds)-1)
+func (p *Partition) inHoleLocked(generation uint32) bool {
+	return p.hole > 0 && generation == p.holeGeneration&(1<<(32-kinds)-1)
 }
 
 // before removes the batches that start at or after the given end offset, and adjusts the next fetch position
@@ -385,143 +385,143 @@ func before(end route.Offset, batches []batch.Batch, next route.Position) ([]bat
 }
 
 // bufferLocked queues batches to be written to disk.
-func (l *Partition) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Position) {
-	p := put{first: l.next.Offset, next: next}
-	records, bytes := int64(0), l.bytes
+func (p *Partition) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Position) {
+	fetched := put{first: p.next.Offset, next: next}
+	records, bytes := int64(0), p.bytes
 	for _, b := range batches {
-		if b.NextOffset() <= l.next.Offset {
+		if b.NextOffset() <= p.next.Offset {
 			continue // a fetch response can start before the requested offset
 		}
-		p.batches = append(p.batches, b)
-		records, l.bytes = records+int64(b.Records()), l.bytes+int64(len(b))
-		l.next = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
+		fetched.batches = append(fetched.batches, b)
+		records, p.bytes = records+int64(b.Records()), p.bytes+int64(len(b))
+		p.next = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
 	}
-	if len(p.batches) > 0 {
-		p.slab = s
+	if len(fetched.batches) > 0 {
+		fetched.slab = s
 		s.Retain(1)
 	}
-	l.limiter.Charge(records, l.bytes-bytes)
-	if next.Offset > l.next.Offset {
-		l.next = next
+	p.limiter.Charge(records, p.bytes-bytes)
+	if next.Offset > p.next.Offset {
+		p.next = next
 	}
-	if l.next.Offset > p.first {
-		l.waiting = append(l.waiting, p)
-		l.manager.enqueue(l)
+	if p.next.Offset > fetched.first {
+		p.waiting = append(p.waiting, fetched)
+		p.manager.enqueue(p)
 	}
 }
 
 // Extent implements fetcher.Lane.
-func (l *Partition) Extent(x route.LogOffsets) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.extent = x
-	if l.lane != nil {
-		l.lane.Extent(x)
+func (p *Partition) Extent(x route.LogOffsets) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.logOffsets = x
+	if p.lane != nil {
+		p.lane.Extent(x)
 	}
 }
 
 // Fail implements fetcher.Lane. It handles a failed fetch. While the lane is still reading earlier batches from disk,
 // the fetch is retried. The lane receives the error only when it reaches the offset that failed. If the source has
 // deleted the requested offsets, the gap is recorded on disk, and fetching continues after the gap.
-func (l *Partition) Fail(generation uint32, f *route.PartitionError) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (p *Partition) Fail(generation uint32, f *route.PartitionError) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	kind, generation := generation&(1<<kinds-1), generation>>kinds
-	gap := f.Code == mirror.CodeOutOfRange && f.LogOffsets.Start > l.next.Offset
+	gap := f.Code == mirror.CodeOutOfRange && f.LogOffsets.Start > p.next.Offset
 	changed := f.Class == route.SourceChanged && !gap
 	switch {
 	case kind == forDisk && gap:
 		end := route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1}
-		l.waiting = append(l.waiting, put{first: l.next.Offset, next: end, gap: true})
-		l.next, l.withheld = end, true
-		l.generation++
-		l.manager.enqueue(l)
+		p.waiting = append(p.waiting, put{first: p.next.Offset, next: end, gap: true})
+		p.next, p.withheld = end, true
+		p.generation++
+		p.manager.enqueue(p)
 	case kind == forDisk:
 		// With a MemoryCapacity of 0, every fetch goes to disk. The lane would never see a fetch error unless it is
 		// reported here.
-		if l.diskOnly() && l.lane != nil && !l.unsentLocked() {
-			if at, current, _ := l.lane.Want(); at.Offset == l.next.Offset {
-				l.failLaneLocked(current, f, changed)
+		if p.diskOnly() && p.lane != nil && !p.unsentLocked() {
+			if at, current, _ := p.lane.Want(); at.Offset == p.next.Offset {
+				p.failLaneLocked(current, f, changed)
 				return // the lane schedules the retry
 			}
 		}
-		l.postponeLocked(f)
-	case l.lane == nil:
-	case kind == forLane && changed && l.unsentLocked():
-		l.postponeLocked(f)
-	case kind == forHole && !l.inHoleLocked(generation): // an outdated fetch; the requested offsets are on disk
-		l.wake()
-	case kind == forHole && f.LogOffsets.Start > l.hole:
+		p.postponeLocked(f)
+	case p.lane == nil:
+	case kind == forLane && changed && p.unsentLocked():
+		p.postponeLocked(f)
+	case kind == forHole && !p.inHoleLocked(generation): // an outdated fetch; the requested offsets are on disk
+		p.wake()
+	case kind == forHole && f.LogOffsets.Start > p.hole:
 		g := *f
-		g.LogOffsets.Start = l.hole // report only the gap in the spill files as deleted; later offsets are still on disk
-		l.lane.Fail(generation, &g)
+		g.LogOffsets.Start = p.hole // report only the gap in the spill files as deleted; later offsets are still on disk
+		p.lane.Fail(generation, &g)
 	default:
-		l.failLaneLocked(generation, f, kind == forLane && changed)
+		p.failLaneLocked(generation, f, kind == forLane && changed)
 	}
 }
 
 // failLaneLocked passes an error to the lane. changed is true if the source log no longer matches the spilled batches.
-func (l *Partition) failLaneLocked(generation uint32, f *route.PartitionError, changed bool) {
+func (p *Partition) failLaneLocked(generation uint32, f *route.PartitionError, changed bool) {
 	if changed {
-		l.changedAt = l.next.Offset
+		p.changedAt = p.next.Offset
 	}
-	l.lane.Fail(generation, f)
+	p.lane.Fail(generation, f)
 }
 
 // unsentLocked reports whether the disk has records that are not on the target yet. Until those records are sent, the
 // lane must not learn that the source log was truncated or recreated. Otherwise the lane would restart on the new log,
 // and the spilled records would be lost.
-func (l *Partition) unsentLocked() bool { return l.lane.Flow().Found < l.next.Offset }
+func (p *Partition) unsentLocked() bool { return p.lane.Flow().Found < p.next.Offset }
 
 // postponeLocked retries a failed fetch after Config.Retry.
-func (l *Partition) postponeLocked(f *route.PartitionError) {
-	l.retryAt, l.withheld = time.Now().Add(l.manager.cfg.Retry), true
-	l.manager.deps.Log.Warn("failed to fetch the source records that follow the spilled records; retrying", "topic", l.partition.Topic,
-		"partition", l.partition.Partition, "offset", int64(l.next.Offset), "error", f)
+func (p *Partition) postponeLocked(f *route.PartitionError) {
+	p.retryAt, p.withheld = time.Now().Add(p.manager.cfg.Retry), true
+	p.manager.deps.Log.Warn("failed to fetch the source records that follow the spilled records; retrying", "topic", p.partition.Topic,
+		"partition", p.partition.Partition, "offset", int64(p.next.Offset), "error", f)
 }
 
 // Close closes the partition. The fetcher must have stopped using it. The spill files are deleted if a committed
 // checkpoint covers them. They are moved to the set-aside directory if the source log has changed. Otherwise they are
 // kept.
-func (l *Partition) Close() error {
-	l.stepMu.Lock()
-	defer l.stepMu.Unlock()
-	l.mu.Lock()
-	lane, changedAt := l.lane, l.changedAt
-	l.closed, l.lane = true, nil
-	l.mu.Unlock()
+func (p *Partition) Close() error {
+	p.stepMu.Lock()
+	defer p.stepMu.Unlock()
+	p.mu.Lock()
+	lane, changedAt := p.lane, p.changedAt
+	p.closed, p.lane = true, nil
+	p.mu.Unlock()
 	var err error
-	l.drop()
-	l.closeTake()
-	switch q := l.queue; {
+	p.drop()
+	p.closeTake()
+	switch q := p.queue; {
 	case q != nil && lane != nil && lane.Flow().Stored >= q.Stats().Next:
-		l.queue, err = nil, q.Discard()
+		p.queue, err = nil, q.Discard()
 	case q != nil && changedAt > 0 && changedAt == q.Stats().Next: // after a restart, the partition must read the new source log, not these spill files
-		l.queue, err = nil, q.SetAside("the source log has changed, and the target already has the spilled records")
+		p.queue, err = nil, q.SetAside("the source log has changed, and the target already has the spilled records")
 	default:
-		err = l.closeQueue()
+		err = p.closeQueue()
 	}
-	s := l.manager
-	s.mu.Lock()
-	if s.partitions[l.partition] == l {
-		delete(s.partitions, l.partition)
+	m := p.manager
+	m.mu.Lock()
+	if m.partitions[p.partition] == p {
+		delete(m.partitions, p.partition)
 	}
-	s.mu.Unlock()
+	m.mu.Unlock()
 	return err
 }
 
 // drop frees the batches that are not written yet. They are fetched again.
-func (l *Partition) drop() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.dropLocked()
+func (p *Partition) drop() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dropLocked()
 }
 
-func (l *Partition) dropLocked() {
-	for _, p := range l.waiting {
-		if p.slab != nil {
-			p.slab.Release()
+func (p *Partition) dropLocked() {
+	for _, fetched := range p.waiting {
+		if fetched.slab != nil {
+			fetched.slab.Release()
 		}
 	}
-	l.waiting, l.bytes = nil, 0
+	p.waiting, p.bytes = nil, 0
 }

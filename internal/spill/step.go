@@ -15,44 +15,44 @@ import (
 
 // step does the pending disk work of a partition: it starts or stops spilling, writes fetched batches, passes spilled
 // batches to the lane, and deletes files that are no longer needed.
-func (l *Partition) step(ctx context.Context) {
-	l.stepMu.Lock()
-	defer l.stepMu.Unlock()
-	l.mu.Lock()
-	lane, spilling, closed := l.lane, l.spilling, l.closed
-	l.mu.Unlock()
+func (p *Partition) step(ctx context.Context) {
+	p.stepMu.Lock()
+	defer p.stepMu.Unlock()
+	p.mu.Lock()
+	lane, spilling, closed := p.lane, p.spilling, p.closed
+	p.mu.Unlock()
 	if closed {
 		return
 	}
 	var err error
 	switch {
 	case spilling:
-		if err = l.write(ctx); err == nil && lane != nil {
-			err = l.serve(ctx, lane)
+		if err = p.write(ctx); err == nil && lane != nil {
+			err = p.serve(ctx, lane)
 		}
 	case lane != nil:
-		err = l.direct(lane)
+		err = p.direct(lane)
 	}
-	if err == nil && lane != nil && l.queue != nil {
-		err = l.queue.Trim(lane.Flow().Stored)
+	if err == nil && lane != nil && p.queue != nil {
+		err = p.queue.Trim(lane.Flow().Stored)
 	}
 	switch {
 	case err == nil:
-		l.clearOldError()
+		p.clearOldError()
 	case ctx.Err() == nil:
-		l.failed(err)
+		p.failed(err)
 	}
 	disk := Spilled{}
-	if l.queue != nil {
-		now := l.queue.Stats()
+	if p.queue != nil {
+		now := p.queue.Stats()
 		disk = Spilled{Bytes: now.DiskBytes, Next: now.Next}
 	}
-	l.mu.Lock()
-	l.disk = disk
-	wake := l.withheld && l.bytes <= maxUnwritten/2 && !time.Now().Before(l.retryAt)
-	l.mu.Unlock()
+	p.mu.Lock()
+	p.disk = disk
+	wake := p.withheld && p.bytes <= maxUnwritten/2 && !time.Now().Before(p.retryAt)
+	p.mu.Unlock()
 	if wake {
-		l.wake()
+		p.wake()
 	}
 }
 
@@ -69,123 +69,123 @@ const recoveredAfter = 10
 // failed handles a disk error. It closes the queue, which is reopened later, because the contents of its files are
 // unknown after an error. Batches that were not written are fetched again. The SpillFailed event is not repeated until
 // the disk has recovered.
-func (l *Partition) failed(err error) {
-	_ = l.closeQueue()
+func (p *Partition) failed(err error) {
+	_ = p.closeQueue()
 	now := time.Now()
-	l.mu.Lock()
-	firstError := l.lastErr.reason == ""
-	l.lastErr = spillError{reason: err.Error(), at: now}
-	l.retryAt = now.Add(l.manager.cfg.Retry)
-	l.mu.Unlock()
+	p.mu.Lock()
+	firstError := p.lastErr.reason == ""
+	p.lastErr = spillError{reason: err.Error(), at: now}
+	p.retryAt = now.Add(p.manager.cfg.Retry)
+	p.mu.Unlock()
 	if firstError {
-		e := events.Of(l.partition, events.SpillFailed, events.Warning, "cannot spill the partition to disk; retrying")
-		l.manager.deps.Events.Emit(e.Because(err.Error()))
+		e := events.Of(p.partition, events.SpillFailed, events.Warning, "cannot spill the partition to disk; retrying")
+		p.manager.deps.Events.Emit(e.Because(err.Error()))
 	}
 }
 
 // clearOldError forgets an error that has not recurred for a while.
-func (l *Partition) clearOldError() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.lastErr.reason != "" && time.Since(l.lastErr.at) > recoveredAfter*l.manager.cfg.Retry {
-		l.lastErr = spillError{}
+func (p *Partition) clearOldError() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.lastErr.reason != "" && time.Since(p.lastErr.at) > recoveredAfter*p.manager.cfg.Retry {
+		p.lastErr = spillError{}
 	}
 }
 
 // LastError returns why the partition cannot spill, or "" if it can.
-func (l *Partition) LastError() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lastErr.reason
+func (p *Partition) LastError() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastErr.reason
 }
 
 // closeQueue closes the queue and keeps its files.
-func (l *Partition) closeQueue() error {
-	l.drop()
-	l.closeTake()
-	if l.queue == nil {
+func (p *Partition) closeQueue() error {
+	p.drop()
+	p.closeTake()
+	if p.queue == nil {
 		return nil
 	}
-	err := l.queue.Close()
-	l.queue = nil
+	err := p.queue.Close()
+	p.queue = nil
 	return err
 }
 
-func (l *Partition) closeTake() {
-	if l.take != nil {
-		l.take.Rollback()
-		l.take, l.handed = nil, nil
+func (p *Partition) closeTake() {
+	if p.take != nil {
+		p.take.Rollback()
+		p.take, p.handed = nil, nil
 	}
 }
 
 // direct does the disk work of a partition that is not spilling. It deletes spill files that are no longer needed, and
 // starts spilling if the target has made no progress for OverflowTimeout.
-func (l *Partition) direct(lane Lane) error {
+func (p *Partition) direct(lane Lane) error {
 	f := lane.Flow()
-	if l.take != nil {
-		if err := l.commitAcked(f.Acked.Offset); err != nil {
+	if p.take != nil {
+		if err := p.commitAcked(f.Acked.Offset); err != nil {
 			return err
 		}
 	}
-	q := l.queue
+	q := p.queue
 	gone := q != nil && f.Stored >= q.Stats().Next
 	if gone {
-		l.closeTake()
-		l.queue = nil
+		p.closeTake()
+		p.queue = nil
 		if err := q.Discard(); err != nil {
 			return err
 		}
-		l.mu.Lock()
-		l.next = route.Position{} // nothing is on disk any more
-		l.mu.Unlock()
+		p.mu.Lock()
+		p.next = route.Position{} // nothing is on disk any more
+		p.mu.Unlock()
 	}
-	limits := l.manager.cfg.Spill.Limits
+	limits := p.manager.cfg.Spill.Limits
 	if f.Stalled.IsZero() || time.Since(f.Stalled) < limits.OverflowTimeout {
 		return nil
 	}
-	if l.queue != nil && f.Acked.Offset >= l.queue.Stats().Next {
+	if p.queue != nil && f.Acked.Offset >= p.queue.Stats().Next {
 		return nil // the old spill files must be deleted first, and that needs a checkpoint commit
 	}
-	return l.spill(f.Acked)
+	return p.spill(f.Acked)
 }
 
 // maxPutBytes is the target size of one write transaction. A lane may receive this much more than it requested.
 const maxPutBytes = 256 << 10
 
 // write writes the fetched batches to disk.
-func (l *Partition) write(ctx context.Context) error {
-	if l.queue == nil {
-		return l.reopen()
+func (p *Partition) write(ctx context.Context) error {
+	if p.queue == nil {
+		return p.reopen()
 	}
-	l.mu.Lock()
-	puts := l.waiting
-	l.waiting = nil
-	l.mu.Unlock()
+	p.mu.Lock()
+	puts := p.waiting
+	p.waiting = nil
+	p.mu.Unlock()
 	var err error
 	for i := range puts {
 		if err == nil {
-			err = l.put(ctx, &puts[i])
+			err = p.put(ctx, &puts[i])
 		}
 		if puts[i].slab != nil {
 			puts[i].slab.Release()
 		}
 	}
-	l.mu.Lock()
+	p.mu.Lock()
 	for i := range puts {
 		for _, b := range puts[i].batches {
-			l.bytes -= int64(len(b))
+			p.bytes -= int64(len(b))
 		}
 	}
-	l.mu.Unlock()
+	p.mu.Unlock()
 	if err == nil {
 		if len(puts) > 0 {
-			l.manager.setFull(false, "")
+			p.manager.setFull(false, "")
 		}
 		return nil
 	}
-	l.refetch()
+	p.refetch()
 	if errors.Is(err, queue.ErrFull) {
-		l.manager.setFull(true, err.Error())
+		p.manager.setFull(true, err.Error())
 		return nil
 	}
 	return err
@@ -193,64 +193,64 @@ func (l *Partition) write(ctx context.Context) error {
 
 // refetch is called when batches could not be written to disk. It schedules a new fetch of those batches after the
 // delay Config.Retry.
-func (l *Partition) refetch() {
-	at := route.Position{Offset: l.queue.Stats().Next, LeaderEpoch: l.lastEpoch()}
-	l.mu.Lock()
-	l.dropLocked() // also discard the later batches, because they follow the batches that could not be written
-	l.next = at
-	l.generation++
-	l.retryAt = time.Now().Add(l.manager.cfg.Retry)
-	l.withheld = true
-	l.mu.Unlock()
+func (p *Partition) refetch() {
+	at := route.Position{Offset: p.queue.Stats().Next, LeaderEpoch: p.lastEpoch()}
+	p.mu.Lock()
+	p.dropLocked() // also discard the later batches, because they follow the batches that could not be written
+	p.next = at
+	p.generation++
+	p.retryAt = time.Now().Add(p.manager.cfg.Retry)
+	p.withheld = true
+	p.mu.Unlock()
 }
 
 // reopen opens the queue after a failure.
-func (l *Partition) reopen() error {
-	l.mu.Lock()
-	lane, waiting := l.lane, time.Now().Before(l.retryAt)
-	l.mu.Unlock()
+func (p *Partition) reopen() error {
+	p.mu.Lock()
+	lane, waiting := p.lane, time.Now().Before(p.retryAt)
+	p.mu.Unlock()
 	if waiting {
 		return nil
 	}
-	at := route.Position{Offset: l.from, LeaderEpoch: -1}
+	at := route.Position{Offset: p.from, LeaderEpoch: -1}
 	if lane != nil {
 		at = lane.Flow().Acked
 	}
-	return l.spill(at)
+	return p.spill(at)
 }
 
 // put writes one fetch response, in transactions of about maxPutBytes.
-func (l *Partition) put(ctx context.Context, p *put) error {
-	if l.manager.cfg.Spill.MemoryFirst && p.slab != nil {
-		own := slab.Copy(p.slab, p.batches) // without a copy, the queue would keep the whole fetch response in memory
+func (p *Partition) put(ctx context.Context, fetched *put) error {
+	if p.manager.cfg.Spill.MemoryFirst && fetched.slab != nil {
+		own := slab.Copy(fetched.slab, fetched.batches) // without a copy, the queue would keep the whole fetch response in memory
 		own.ChargeCapacity()
-		p.slab.Release()
-		p.slab = own
+		fetched.slab.Release()
+		fetched.slab = own
 	}
-	at, size := p.first, 0
-	t := l.queue.Put()
+	at, size := fetched.first, 0
+	t := p.queue.Put()
 	flush := func() error {
 		if err := t.Commit(ctx); err != nil {
 			t.Rollback()
 			return err
 		}
-		t, size = l.queue.Put(), 0
+		t, size = p.queue.Put(), 0
 		return nil
 	}
-	for _, b := range p.batches {
+	for _, b := range fetched.batches {
 		if size > 0 && size+len(b) > maxPutBytes {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
-		p.slab.Retain(1)
-		t.Add(queue.Item{First: at, Next: b.NextOffset(), Data: b, Hold: p.slab})
+		fetched.slab.Retain(1)
+		t.Add(queue.Item{First: at, Next: b.NextOffset(), Data: b, Hold: fetched.slab})
 		at, size = b.NextOffset(), size+len(b)
 	}
-	if p.gap {
-		t.Add(queue.Item{First: at, Next: p.next.Offset, Data: make([]byte, gapBytes)})
-	} else if p.next.Offset > at {
-		t.Add(queue.Item{First: at, Next: p.next.Offset, Data: binary.BigEndian.AppendUint32(nil, uint32(p.next.LeaderEpoch))})
+	if fetched.gap {
+		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, gapBytes)})
+	} else if fetched.next.Offset > at {
+		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: binary.BigEndian.AppendUint32(nil, uint32(fetched.next.LeaderEpoch))})
 	}
 	return flush()
 }
@@ -259,32 +259,32 @@ func (l *Partition) put(ctx context.Context, p *put) error {
 const maxFeedBytes = 1 << 20
 
 // serve passes batches from disk to the lane until the lane is full or the disk has no more.
-func (l *Partition) serve(ctx context.Context, lane Lane) error {
-	for l.queue != nil {
+func (p *Partition) serve(ctx context.Context, lane Lane) error {
+	for p.queue != nil {
 		at, generation, capacity := lane.Want()
-		if l.take == nil || l.served != generation {
-			if err := l.retake(generation); err != nil {
+		if p.take == nil || p.served != generation {
+			if err := p.retake(generation); err != nil {
 				return err
 			}
 		}
 		flow := lane.Flow()
-		if err := l.commitAcked(flow.Acked.Offset); err != nil {
+		if err := p.commitAcked(flow.Acked.Offset); err != nil {
 			return err
 		}
-		l.mu.Lock()
-		if at.Offset >= l.hole {
-			l.hole = 0
+		p.mu.Lock()
+		if at.Offset >= p.hole {
+			p.hole = 0
 		}
-		hole := l.hole > 0
-		l.mu.Unlock()
+		hole := p.hole > 0
+		p.mu.Unlock()
 		if hole || capacity == 0 {
 			return nil
 		}
-		admitted := l.manager.admit(ctx, int64(min(capacity, maxFeedBytes)))
+		admitted := p.manager.admit(ctx, int64(min(capacity, maxFeedBytes)))
 		if admitted == 0 {
 			return nil
 		}
-		more, err := l.feed(lane, at.Offset, generation, int(admitted))
+		more, err := p.feed(lane, at.Offset, generation, int(admitted))
 		if err != nil || !more {
 			return err
 		}
@@ -293,30 +293,30 @@ func (l *Partition) serve(ctx context.Context, lane Lane) error {
 }
 
 // retake restarts reading at the first unacknowledged item.
-func (l *Partition) retake(generation uint32) error {
-	l.closeTake()
-	l.mu.Lock()
-	l.hole = 0
-	l.mu.Unlock()
-	take, err := l.queue.Take()
+func (p *Partition) retake(generation uint32) error {
+	p.closeTake()
+	p.mu.Lock()
+	p.hole = 0
+	p.mu.Unlock()
+	take, err := p.queue.Take()
 	if err != nil {
 		return err
 	}
-	l.take, l.served = take, generation
+	p.take, p.served = take, generation
 	return nil
 }
 
 // commitAcked removes the items that the target has acknowledged from the queue.
-func (l *Partition) commitAcked(acked route.Offset) error {
+func (p *Partition) commitAcked(acked route.Offset) error {
 	n := 0
-	for n < len(l.handed) && l.handed[n] <= acked {
+	for n < len(p.handed) && p.handed[n] <= acked {
 		n++
 	}
 	if n == 0 {
 		return nil
 	}
-	l.handed = append(l.handed[:0], l.handed[n:]...)
-	return l.take.Commit(n)
+	p.handed = append(p.handed[:0], p.handed[n:]...)
+	return p.take.Commit(n)
 }
 
 // feed reads batches from disk and passes them to the lane. The argument capacity is the approximate number of bytes to
@@ -325,37 +325,37 @@ func (l *Partition) commitAcked(acked route.Offset) error {
 // A frame is a group of batches that is read from disk as a whole, and feed always passes on the whole frame. If each
 // partition kept a partly delivered frame in memory, those frames could use up the memory budget, and no partition
 // could read its next frame.
-func (l *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
+func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity int) (more bool, err error) {
 	var (
-		g    = drainedBatches{part: l, lane: lane, generation: generation}
+		g    = drainedBatches{part: p, lane: lane, generation: generation}
 		size int
 	)
-	defer l.take.Drop() // the lane has its own references to the batches
-	for size < capacity || l.take.HasBuffered() {
-		item, err := l.take.Next(0)
+	defer p.take.Drop() // the lane has its own references to the batches
+	for size < capacity || p.take.HasBuffered() {
+		item, err := p.take.Next(0)
 		var corruption *queue.Corruption
 		switch {
 		case errors.Is(err, queue.ErrEmpty) && g.next.Offset == 0:
-			l.markHole(l.queue.Stats().Next, at) // corrupt items at the end are reported only on the first read, so check for missing offsets
-			l.caughtUp(lane)
+			p.markHole(p.queue.Stats().Next, at) // corrupt items at the end are reported only on the first read, so check for missing offsets
+			p.caughtUp(lane)
 			return false, nil
 		case errors.Is(err, queue.ErrEmpty):
 			g.deliver()
 			return true, nil
 		case errors.As(err, &corruption):
 			g.deliver()
-			l.markHole(corruption.Next, max(at, g.next.Offset))
+			p.markHole(corruption.Next, max(at, g.next.Offset))
 			return true, nil
 		case err != nil:
 			return false, err
 		}
-		l.handed = append(l.handed, item.Next)
+		p.handed = append(p.handed, item.Next)
 		switch {
 		case item.Next <= at: // the lane has already fetched this item from the source
-			l.take.Drop()
+			p.take.Drop()
 		case len(item.Data) == gapBytes:
 			g.deliver()
-			l.markHole(item.Next, max(at, g.next.Offset))
+			p.markHole(item.Next, max(at, g.next.Offset))
 			return true, nil
 		case len(item.Data) == emptyBytes:
 			g.next = route.Position{Offset: item.Next, LeaderEpoch: epochOf(item.Data)}
@@ -383,63 +383,63 @@ type drainedBatches struct {
 	bytes   int64
 }
 
-func (g *drainedBatches) add(item queue.Item) {
+func (d *drainedBatches) add(item queue.Item) {
 	held, _ := item.Hold.(*slab.Slab) // Alloc always returns a slab
-	if g.in != nil && held != g.in {
-		g.deliver()
+	if d.in != nil && held != d.in {
+		d.deliver()
 	}
 	b := batch.Batch(item.Data)
-	g.in, g.batches = held, append(g.batches, b)
-	g.records, g.bytes = g.records+int64(b.Records()), g.bytes+int64(len(b))
-	g.next = route.Position{Offset: item.Next, LeaderEpoch: b.LeaderEpoch()}
+	d.in, d.batches = held, append(d.batches, b)
+	d.records, d.bytes = d.records+int64(b.Records()), d.bytes+int64(len(b))
+	d.next = route.Position{Offset: item.Next, LeaderEpoch: b.LeaderEpoch()}
 }
 
-func (g *drainedBatches) deliver() {
-	if g.next.Offset == 0 {
+func (d *drainedBatches) deliver() {
+	if d.next.Offset == 0 {
 		return
 	}
 	// Refund these records to the rate limiter. They were counted when they were fetched, and the lane will count them
 	// again.
-	g.part.limiter.Charge(-g.records, -g.bytes)
-	if g.part.manager.cfg.Spill.MemoryFirst && g.in != nil {
+	d.part.limiter.Charge(-d.records, -d.bytes)
+	if d.part.manager.cfg.Spill.MemoryFirst && d.in != nil {
 		// The lane modifies batch headers in place, so it needs a copy. The queue may still deliver the original
 		// batches again or write them to disk.
-		g.in = slab.Copy(g.in, g.batches)
-		defer g.in.Release()
+		d.in = slab.Copy(d.in, d.batches)
+		defer d.in.Release()
 	}
-	g.lane.Append(g.generation, g.in, g.batches, g.next, g.part.sourceOffsets())
-	g.in, g.batches, g.records, g.bytes = nil, g.batches[:0], 0, 0
+	d.lane.Append(d.generation, d.in, d.batches, d.next, d.part.sourceOffsets())
+	d.in, d.batches, d.records, d.bytes = nil, d.batches[:0], 0, 0
 }
 
 // sourceOffsets returns the latest known log offsets of the source.
-func (l *Partition) sourceOffsets() route.LogOffsets {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.extent
+func (p *Partition) sourceOffsets() route.LogOffsets {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.logOffsets
 }
 
 // markHole makes the lane fetch the offset range [at, next) from the source instead of the disk. The records in that
 // range are corrupt on disk, or the source deleted them before they were spilled.
-func (l *Partition) markHole(next, at route.Offset) {
+func (p *Partition) markHole(next, at route.Offset) {
 	if next <= at {
 		return
 	}
-	l.mu.Lock()
-	l.hole, l.holeGeneration = next, l.served
-	l.mu.Unlock()
-	l.wake()
+	p.mu.Lock()
+	p.hole, p.holeGeneration = next, p.served
+	p.mu.Unlock()
+	p.wake()
 }
 
 // caughtUp stops spilling if the lane has received all spilled batches and the target is accepting records.
-func (l *Partition) caughtUp(lane Lane) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (p *Partition) caughtUp(lane Lane) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	f := lane.Flow()
 	at, generation, capacity := lane.Want()
-	enough := f.Free >= l.manager.cfg.Spill.Limits.OverflowDeactivationThreshold
-	if l.diskOnly() || len(l.waiting) > 0 || !f.Stalled.IsZero() || !enough || capacity == 0 || generation != l.served || at.Offset < l.next.Offset {
+	enough := f.Free >= p.manager.cfg.Spill.Limits.OverflowDeactivationThreshold
+	if p.diskOnly() || len(p.waiting) > 0 || !f.Stalled.IsZero() || !enough || capacity == 0 || generation != p.served || at.Offset < p.next.Offset {
 		return
 	}
-	l.spilling = false
-	l.wake()
+	p.spilling = false
+	p.wake()
 }
