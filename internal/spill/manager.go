@@ -63,7 +63,6 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 	if !disk.MemoryFirst {
 		disk.Limits.MemoryCapacity = 0
 	}
-	disk.Limits.OverflowTimeout = 0 // the Partition has already waited for this timeout
 	if most := disk.MaxBytes / minSegments; disk.SegmentBytes > most {
 		disk.SegmentBytes = max(most, 1) // space is freed only by deleting whole segments
 	}

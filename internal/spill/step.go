@@ -332,7 +332,7 @@ func (p *Partition) feed(lane Lane, at route.Offset, generation uint32, capacity
 	)
 	defer p.take.Drop() // the lane has its own references to the batches
 	for size < capacity || p.take.HasBuffered() {
-		item, err := p.take.Next(0)
+		item, err := p.take.Next()
 		var corruption *queue.Corruption
 		switch {
 		case errors.Is(err, queue.ErrEmpty) && g.next.Offset == 0:

@@ -76,9 +76,9 @@ func benchmark(b *testing.B, cold bool) {
 	take, err := q.Take()
 	require.NoError(b, err)
 	for n := 0; ; n++ {
-		_, err := take.Next(0)
+		_, err := take.Next()
 		if errors.Is(err, ErrEmpty) {
-			require.Equal(b, b.N*items, int(q.Stats().TakenItems)+take.Taken())
+			require.Equal(b, b.N*items, count(q.store.metrics.takenItems)+taken(take))
 			break
 		}
 		require.NoError(b, err)
@@ -86,7 +86,7 @@ func benchmark(b *testing.B, cold bool) {
 			require.NoError(b, take.Commit(items))
 		}
 	}
-	require.NoError(b, take.End())
+	require.NoError(b, commitAll(take))
 	read := time.Since(started)
 	speed := func(d time.Duration) float64 { return float64(b.N) * benchBytes / 1e6 / d.Seconds() }
 	b.ReportMetric(speed(written), "write-MB/s")
@@ -149,7 +149,7 @@ func BenchmarkMemory(b *testing.B) {
 		p := q.Put()
 		p.Add(Item{First: route.Offset(n), Next: route.Offset(n + 1), Data: data})
 		require.NoError(b, p.Commit(b.Context()))
-		_, err := take.Next(0)
+		_, err := take.Next()
 		require.NoError(b, err)
 		require.NoError(b, take.Commit(1))
 	}

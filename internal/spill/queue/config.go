@@ -12,18 +12,18 @@ type Config struct {
 	MaxBytes     int64         // maximum size of all files, including those that were set aside; at least 1
 	SegmentBytes int64         // size at which a new segment file is started
 	SyncInterval time.Duration // time between two syncs of the written files
-	Limits       Limits        // initial limits of each queue
+	Limits       Limits        // limits of each queue
 	MemoryFirst  bool          // makes package spill buffer batches in the queues' memory before it writes them to disk
 }
 
-// Limits defines how much a queue keeps in memory and when it overflows to disk. Queue.Reconfigure changes them.
+// Limits defines how much a queue keeps in memory and when it overflows to disk.
 type Limits struct {
 	MemoryCapacity                int           // maximum items in memory; 0 = everything goes to disk
 	ByteCapacity                  int64         // maximum bytes in memory, counted in slots of AvgItemSize; 0 = no byte limit
 	ByteCapacityBufferPercentage  int           // percentage of ByteCapacity that is reserved for per-item overhead
 	AvgItemSize                   int64         // slot size in bytes: an item of n bytes uses ceil(n / AvgItemSize) slots, at least one
-	OverflowCapacity              int64         // maximum items on disk; 0 = nothing goes to disk
-	OverflowTimeout               time.Duration // how long Put.Commit waits for free memory, unless the queue is already writing to disk
+	OverflowCapacity              int64         // maximum items on disk; with 0, the connector does not spill and opens no Store
+	OverflowTimeout               time.Duration // how long package spill waits for a stalled target before it uses the queue
 	OverflowDeactivationThreshold int           // percent of memory that must be free before the queue stops writing to disk
 }
 

@@ -122,7 +122,7 @@ func spillUntilKilled(t *testing.T) {
 				panic(err)
 			}
 			for range 5 + rand.IntN(100) {
-				item, err := take.Next(time.Millisecond)
+				item, err := take.Next()
 				if err != nil {
 					continue
 				}
@@ -132,7 +132,7 @@ func spillUntilKilled(t *testing.T) {
 				take.Rollback()
 				continue
 			}
-			if take.End() != nil {
+			if commitAll(take) != nil {
 				panic("end")
 			}
 			<-time.After(time.Duration(rand.IntN(20)) * time.Millisecond)

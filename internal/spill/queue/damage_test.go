@@ -201,7 +201,7 @@ func TestCorruptionWhileInUse(t *testing.T) {
 					require.NoError(t, err)
 					found := 0
 					for {
-						_, err := take.Next(0)
+						_, err := take.Next()
 						if errors.Is(err, ErrEmpty) {
 							break
 						}
@@ -212,7 +212,7 @@ func TestCorruptionWhileInUse(t *testing.T) {
 						require.NoError(t, err)
 					}
 					require.Equal(t, 1, found)
-					require.Equal(t, take.Taken(), r.queue.Stats().Items)
+					require.Equal(t, taken(take), r.queue.Stats().Items)
 					take.Rollback()
 					next = r.fill(next, 2)
 				}
@@ -222,7 +222,7 @@ func TestCorruptionWhileInUse(t *testing.T) {
 				require.Len(t, lost, 1)
 				require.GreaterOrEqual(t, lost[0].First, base)
 				require.Contains(t, lost[0].Error(), segmentName(base))
-				require.Positive(t, r.queue.Stats().Lost)
+				require.Positive(t, count(r.store.metrics.lost))
 				require.NoError(t, r.queue.Trim(end))
 				require.Equal(t, []Kind{Started, Corrupt, Drained}, r.kinds())
 			})

@@ -43,7 +43,7 @@ func FuzzSegment(f *testing.F) {
 		require.NoError(t, err)
 		at := route.Offset(0)
 		for {
-			item, err := take.Next(0)
+			item, err := take.Next()
 			var c *Corruption
 			switch {
 			case errors.As(err, &c):
@@ -52,7 +52,7 @@ func FuzzSegment(f *testing.F) {
 				at = c.Next
 				continue
 			case errors.Is(err, ErrEmpty):
-				require.NoError(t, take.End())
+				require.NoError(t, commitAll(take))
 				if !last && !slices.Contains(r.kinds(), SetAside) {
 					require.Equal(t, end, at)
 				}

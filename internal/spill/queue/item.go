@@ -35,7 +35,7 @@ func (i Item) release() {
 }
 
 var (
-	// ErrFull means that memory or disk has no free space now. Nothing was stored, and the commit can be retried.
+	// ErrFull means that the disk has no free space now. Nothing was stored, and the commit can be retried.
 	ErrFull = errors.New("no space left")
 	// ErrTooLarge means that a transaction can never fit, even into an empty queue.
 	ErrTooLarge = errors.New("transaction too large for the queue")

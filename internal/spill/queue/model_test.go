@@ -29,24 +29,24 @@ func TestQueueMatchesTheReferenceModel(t *testing.T) {
 		cfg := small(filepath.Join(above, strconv.Itoa(runs)))
 		defer func() { require.NoError(t, os.RemoveAll(cfg.Dir)) }()
 		cfg.MaxBytes = int64(rapid.SampledFrom([]int{1 << 30, 4000}).Draw(t, "max_bytes"))
+		cfg.Limits = drawLimits(t, cfg.Limits)
 		m := &machine{t: t, src: source{}}
 		m.rig = &rig{t: noCleanup{t: t}, cfg: cfg, noSync: true}
 		m.rig.open(0)
 		defer func() { require.NoError(t, m.rig.store.Close()) }()
 		t.Repeat(map[string]func(*rapid.T){
-			"":            func(*rapid.T) { m.check() },
-			"put":         func(t *rapid.T) { m.put(rapid.IntRange(1, 5).Draw(t, "items")) },
-			"put more":    func(t *rapid.T) { m.put(rapid.IntRange(1, 5).Draw(t, "items")) },
-			"abandon":     func(*rapid.T) { m.abandon() },
-			"take":        func(t *rapid.T) { m.take(rapid.IntRange(1, 6).Draw(t, "items")) },
-			"commit":      func(t *rapid.T) { m.commit(rapid.Float64Range(0, 1).Draw(t, "share")) },
-			"end":         func(*rapid.T) { m.end() },
-			"roll back":   func(*rapid.T) { m.rollBack() },
-			"checkpoint":  func(*rapid.T) { m.checkpoint() },
-			"reconfigure": m.reconfigure,
-			"sync":        func(*rapid.T) { require.NoError(m.t, m.rig.queue.log.sync()) },
-			"crash":       func(*rapid.T) { m.restart(m.rig.crash) },
-			"stop":        func(*rapid.T) { m.restart(func() { require.NoError(m.t, m.rig.store.Close()) }) },
+			"":           func(*rapid.T) { m.check() },
+			"put":        func(t *rapid.T) { m.put(rapid.IntRange(1, 5).Draw(t, "items")) },
+			"put more":   func(t *rapid.T) { m.put(rapid.IntRange(1, 5).Draw(t, "items")) },
+			"abandon":    func(*rapid.T) { m.abandon() },
+			"take":       func(t *rapid.T) { m.take(rapid.IntRange(1, 6).Draw(t, "items")) },
+			"commit":     func(t *rapid.T) { m.commit(rapid.Float64Range(0, 1).Draw(t, "share")) },
+			"end":        func(*rapid.T) { m.end() },
+			"roll back":  func(*rapid.T) { m.rollBack() },
+			"checkpoint": func(*rapid.T) { m.checkpoint() },
+			"sync":       func(*rapid.T) { require.NoError(m.t, m.rig.queue.log.sync()) },
+			"crash":      func(*rapid.T) { m.restart(m.rig.crash) },
+			"stop":       func(*rapid.T) { m.restart(func() { require.NoError(m.t, m.rig.store.Close()) }) },
 		})
 		m.drain()
 	})
@@ -103,7 +103,7 @@ func (m *machine) take(n int) {
 		if k := len(m.want.taken); k > 0 {
 			at = m.want.taken[k-1].Next
 		}
-		item, err := m.open.Next(0)
+		item, err := m.open.Next()
 		if at == m.want.next {
 			require.ErrorIs(m.t, err, ErrEmpty)
 			return
@@ -132,7 +132,7 @@ func (m *machine) end() {
 	if m.open == nil {
 		return
 	}
-	require.NoError(m.t, m.open.End())
+	require.NoError(m.t, commitAll(m.open))
 	if n := len(m.want.taken); n > 0 {
 		m.want.committed = m.want.taken[n-1].Next
 	}
@@ -152,29 +152,26 @@ func (m *machine) checkpoint() {
 	require.NoError(m.t, m.rig.queue.Trim(m.want.stored))
 }
 
-func (m *machine) reconfigure(t *rapid.T) {
-	l := m.rig.cfg.Limits
+func drawLimits(t *rapid.T, l Limits) Limits {
 	l.MemoryCapacity = rapid.IntRange(0, 8).Draw(t, "memory_capacity")
-	l.OverflowCapacity = int64(rapid.SampledFrom([]int{0, 10, 1 << 20}).Draw(t, "overflow_capacity"))
+	l.OverflowCapacity = int64(rapid.SampledFrom([]int{10, 1 << 20}).Draw(t, "overflow_capacity"))
 	l.ByteCapacity = int64(rapid.SampledFrom([]int{0, 300, 1000}).Draw(t, "byte_capacity"))
 	l.AvgItemSize = int64(rapid.SampledFrom([]int{10, 64, 500}).Draw(t, "avg_item_size"))
 	l.OverflowDeactivationThreshold = rapid.IntRange(0, 100).Draw(t, "overflow_deactivation_threshold")
-	if l.Validate() != nil {
-		return
-	}
-	require.NoError(t, m.rig.queue.Reconfigure(l))
+	return l
 }
 
-// restart stops the store by calling end, and reopens it at the stored checkpoint. Every item that was on disk must
+// restart stops the store by calling stop, and reopens it at the stored checkpoint. Every item that was on disk must
 // still exist. Items that were only in memory are added again, starting at the end of the queue.
-func (m *machine) restart(end func()) {
+func (m *machine) restart(stop func()) {
 	settled := m.rig.checkpoints
 	if len(settled) > 0 {
 		m.want.stored = max(m.want.stored, settled[len(settled)-1])
 	}
 	before := m.rig.queue.Stats()
 	m.rollBack()
-	end()
+	stop()
+	m.rig.cfg.Limits = drawLimits(m.t, m.rig.cfg.Limits) // an operator may have changed them
 	m.rig.open(m.want.stored)
 	after := m.rig.queue.Stats()
 	require.NotContains(m.t, m.rig.kinds(), SetAside)

@@ -2,10 +2,8 @@ package queue
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -24,11 +22,11 @@ func (q *Queue) Put() *Put { return &Put{q: q} }
 // Add adds an item. The transaction takes over one reference to i.Hold from the caller.
 func (p *Put) Add(i Item) { p.items = append(p.items, i) }
 
-// Commit stores all items or none. If the queue is already overflowing to disk, the items go to disk. Otherwise Commit
-// waits up to OverflowTimeout for free memory, and writes the items to disk if none becomes free.
+// Commit stores all items or none. The items go to disk if they do not fit into memory, or if the queue is already
+// overflowing. Commit never waits for space, because its goroutine also serves other partitions.
 //
-// It returns ErrFull, ErrTooLarge, ErrNotContiguous, ErrClosed, ErrEnded, the error of ctx, or an I/O error. After an
-// error the transaction is unchanged, and can be retried or rolled back.
+// It returns ErrFull, ErrTooLarge, ErrNotContiguous, ErrClosed, ErrEnded, the error of Deps.CommitCheckpoint, or an I/O
+// error. After an error the transaction is unchanged, and can be retried or rolled back.
 func (p *Put) Commit(ctx context.Context) error {
 	if p.ended {
 		return ErrEnded
@@ -49,9 +47,6 @@ func (p *Put) Rollback() {
 		i.release()
 	}
 	p.ended, p.items = true, nil
-	p.q.mu.Lock()
-	p.q.count.putRollbacks++
-	p.q.mu.Unlock()
 	p.q.store.metrics.putRollbacks.Inc()
 }
 
@@ -70,87 +65,40 @@ func (q *Queue) commitPut(ctx context.Context, items []Item) error {
 	if len(items) == 0 {
 		return nil
 	}
-	stored, err := q.toMemory(ctx, items)
-	if err == nil && !stored {
-		err = q.toDisk(ctx, items)
-	}
-	if err != nil {
-		return err
+	if !q.toMemory(items) {
+		if err := q.toDisk(ctx, items); err != nil {
+			return err
+		}
 	}
 	q.mu.Lock()
 	q.next = next
-	q.count.puts++
-	q.count.putItems += uint64(len(items))
 	q.mu.Unlock()
 	q.store.metrics.putItems.Add(float64(len(items)))
-	signal(q.filled)
 	return nil
 }
 
-// toMemory waits for free memory and stores the items there. If it returns false and no error, they must go to disk.
-func (q *Queue) toMemory(ctx context.Context, items []Item) (stored bool, err error) {
-	var expires *time.Timer
-	defer func() { stop(expires) }()
+// toMemory stores the items in memory if they fit. If it returns false, they must go to disk.
+func (q *Queue) toMemory(items []Item) (stored bool) {
 	if full := q.store.deps.MemoryFull; full != nil && full() {
-		return false, nil
-	}
-	for {
-		q.mu.Lock()
-		l := q.limits
-		slots := int64(0)
-		for _, i := range items {
-			slots += l.slots(len(i.Data))
-		}
-		disk := l.OverflowCapacity > 0
-		switch {
-		case q.closed:
-			q.mu.Unlock()
-			return false, ErrClosed
-		case disk && (q.overflowing || !l.fits(len(items), slots)):
-			q.mu.Unlock()
-			return false, nil
-		case !l.fits(len(items), slots):
-			q.mu.Unlock()
-			return false, fmt.Errorf("%w: %d items need %d memory slots, and spilling to disk is disabled (overflow_capacity is 0)", ErrTooLarge, len(items), slots)
-		case l.fits(len(q.memory)+len(items), q.slots+slots):
-			q.pushLocked(items)
-			q.mu.Unlock()
-			return true, nil
-		}
-		q.mu.Unlock()
-		if expires == nil {
-			expires = time.NewTimer(l.OverflowTimeout)
-		}
-		expired, err := await(ctx, q.freed, expires)
-		switch {
-		case err != nil:
-			return false, err
-		case expired && disk:
-			return false, nil
-		case expired:
-			return false, fmt.Errorf("%w in memory, and spilling to disk is disabled (overflow_capacity is 0)", ErrFull)
-		}
-	}
-}
-
-// toDisk writes the items. If there is no space, it waits up to OverflowTimeout and tries once more.
-func (q *Queue) toDisk(ctx context.Context, items []Item) error {
-	err := q.write(ctx, items)
-	if !errors.Is(err, ErrFull) {
-		return err
+		return false
 	}
 	q.mu.Lock()
-	timer := time.NewTimer(q.limits.OverflowTimeout)
-	q.mu.Unlock()
-	defer timer.Stop()
-	if _, err := await(ctx, q.freed, timer); err != nil {
-		return err
+	defer q.mu.Unlock()
+	slots := q.slots
+	for _, i := range items {
+		slots += q.limits.slots(len(i.Data))
 	}
-	return q.write(ctx, items)
+	if q.closed || q.overflowing || !q.limits.fits(len(q.memory)+len(items), slots) {
+		return false // toDisk reports a closed queue
+	}
+	q.memory, q.slots = append(q.memory, items...), slots
+	q.order.fresh += len(items)
+	q.largestMemory = max(q.largestMemory, len(q.memory))
+	return true
 }
 
-// write writes the items to disk, after first writing all items that are only in memory.
-func (q *Queue) write(ctx context.Context, items []Item) error {
+// toDisk writes the items to disk, after first writing all items that are only in memory.
+func (q *Queue) toDisk(ctx context.Context, items []Item) error {
 	if err := q.writeFresh(ctx); err != nil {
 		return err
 	}

@@ -1,12 +1,10 @@
 package queue
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -17,25 +15,23 @@ type Queue struct {
 	store     *Store
 	partition route.Partition
 	log       *log
+	limits    Limits
 
-	putting sync.Mutex    // serializes calls of Put.Commit; locked before mu
-	freed   chan struct{} // wakes a waiting Put.Commit: memory was freed, or the queue was closed
-	filled  chan struct{} // wakes a waiting Take.Next: items were added, or the queue was closed
+	putting sync.Mutex // serializes calls of Put.Commit; locked before mu
 
 	mu     sync.Mutex
-	limits Limits
 	order  order
 	memory []Item // the items that are in memory, oldest first
 	slots  int64  // size of the items in memory, in units of AvgItemSize
 
-	overflowing bool // new items go directly to disk
-	started     bool // true between the Started notice and the matching Drained notice
-	closed      bool
-	committed   route.Offset          // offset after the last item that Take.Commit removed
-	next        route.Offset          // offset after the last item
-	take        *Take                 // the open read transaction, or nil
-	lost        map[route.Offset]bool // corrupt ranges that were already counted, by first offset
-	count       counters
+	overflowing   bool // new items go directly to disk
+	started       bool // true between the Started notice and the matching Drained notice
+	closed        bool
+	committed     route.Offset          // offset after the last item that Take.Commit removed
+	next          route.Offset          // offset after the last item
+	take          *Take                 // the open read transaction, or nil
+	lost          map[route.Offset]bool // corrupt ranges that were already counted, by first offset
+	largestMemory int                   // the highest len(memory) so far
 }
 
 // order describes where the items are stored. The queue consists of three consecutive groups of items, and order holds
@@ -75,27 +71,18 @@ func (o *order) pop() (inMemory bool) {
 	}
 }
 
-type counters struct {
-	puts, putItems, putRollbacks, takes, takenItems, takeRollbacks, lost uint64
-	largestMemory                                                        int
-}
-
 // Stats is a snapshot of a queue.
 type Stats struct {
-	Items       int          // items in the queue, including those that were read but not yet removed
-	Memory      int          // items in memory
-	Overflow    int          // items on disk; some may also be in memory
-	Fresh       int          // items only in memory
-	DiskBytes   int64        // size of the queue's files
-	Overflowing bool         // new items go directly to disk
-	Committed   route.Offset // offset after the last item that Take.Commit removed
-	Next        route.Offset // offset after the last item
-	Safe        route.Offset // end offset of the data that is synced to disk; route.NoOffset if nothing is synced
-
-	Puts, PutItems, PutRollbacks     uint64 // committed transactions, their items, and rolled-back transactions
-	Takes, TakenItems, TakeRollbacks uint64
-	Lost                             uint64 // items that were corrupt on disk
-	LargestMemory                    int    // peak number of items in memory
+	Items         int          // items in the queue, including those that were read but not yet removed
+	Memory        int          // items in memory
+	Overflow      int          // items on disk; some may also be in memory
+	Fresh         int          // items only in memory
+	DiskBytes     int64        // size of the queue's files
+	Overflowing   bool         // new items go directly to disk
+	Committed     route.Offset // offset after the last item that Take.Commit removed
+	Next          route.Offset // offset after the last item
+	Safe          route.Offset // end offset of the data that is synced to disk; route.NoOffset if nothing is synced
+	LargestMemory int          // peak number of items in memory
 }
 
 // Stats returns a snapshot of the queue.
@@ -103,12 +90,10 @@ func (q *Queue) Stats() Stats {
 	_, bytes, safe := q.log.stats()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	c := q.count
 	return Stats{
 		Items: q.order.all(), Memory: len(q.memory), Overflow: q.order.cached + q.order.disk, Fresh: q.order.fresh, DiskBytes: bytes,
 		Overflowing: q.overflowing, Committed: q.committed, Next: q.next, Safe: safe,
-		Puts: c.puts, PutItems: c.putItems, PutRollbacks: c.putRollbacks, Takes: c.takes, TakenItems: c.takenItems, TakeRollbacks: c.takeRollbacks,
-		Lost: c.lost, LargestMemory: c.largestMemory,
+		LargestMemory: q.largestMemory,
 	}
 }
 
@@ -141,22 +126,6 @@ func (q *Queue) Last() (Item, error) {
 	return item, err
 }
 
-// Reconfigure changes the limits. Items that are already in the queue stay, even if they exceed the new limits.
-func (q *Queue) Reconfigure(l Limits) error {
-	if err := l.Validate(); err != nil {
-		return err
-	}
-	q.mu.Lock()
-	q.limits, q.slots = l, 0
-	for _, i := range q.memory {
-		q.slots += l.slots(len(i.Data))
-	}
-	q.maybeEndOverflowLocked()
-	q.mu.Unlock()
-	signal(q.freed)
-	return nil
-}
-
 // Trim deletes the files that contain only offsets before the given offset. The offset must be a committed checkpoint,
 // so that the partition does not need the deleted files after a crash.
 func (q *Queue) Trim(at route.Offset) error {
@@ -180,8 +149,6 @@ func (q *Queue) Close() error {
 	q.closed = true
 	t := q.take
 	q.mu.Unlock()
-	signal(q.freed)
-	signal(q.filled)
 	if t != nil {
 		t.Rollback()
 	}
@@ -218,16 +185,6 @@ func (q *Queue) drainedLocked() bool {
 	return true
 }
 
-// pushLocked appends items to memory.
-func (q *Queue) pushLocked(items []Item) {
-	for _, i := range items {
-		q.slots += q.limits.slots(len(i.Data))
-	}
-	q.memory = append(q.memory, items...)
-	q.order.fresh += len(items)
-	q.count.largestMemory = max(q.count.largestMemory, len(q.memory))
-}
-
 // dropLocked releases and removes n items of memory, starting at index i.
 func (q *Queue) dropLocked(i, n int) {
 	for _, item := range q.memory[i : i+n] {
@@ -244,32 +201,5 @@ func (q *Queue) dropLocked(i, n int) {
 }
 
 func (q *Queue) notify(kind Kind, first, next route.Offset, path, reason string) {
-	q.store.notify(Notice{Kind: kind, Partition: q.partition, First: first, Next: next, Path: path, Reason: reason})
-}
-
-// signal wakes the goroutine that waits on c, without blocking.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// await waits for a signal or for the timer. If ctx is done first, it returns the error of ctx.
-func await(ctx context.Context, c <-chan struct{}, t *time.Timer) (expired bool, err error) {
-	select {
-	case <-c:
-		return false, nil
-	case <-t.C:
-		return true, nil
-	case <-ctx.Done():
-		return false, ctx.Err()
-	}
-}
-
-// stop stops a timer that may never have been started.
-func stop(t *time.Timer) {
-	if t != nil {
-		t.Stop()
-	}
+	q.store.deps.Notify(Notice{Kind: kind, Partition: q.partition, First: first, Next: next, Path: path, Reason: reason})
 }

@@ -16,57 +16,39 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func TestPutWaitsForMemoryAndThenGoesToDisk(t *testing.T) {
+func TestPutGoesToDiskWhenMemoryIsFull(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		cfg := small(t.TempDir())
-		cfg.Limits.OverflowTimeout = 3 * time.Second
-		r := newRig(t, cfg, 10)
-		next := r.fill(10, 4)
-		require.Equal(t, Stats{
-			Items: 4, Memory: 4, Fresh: 4, Committed: 10, Next: next, Safe: route.NoOffset, Puts: 4, PutItems: 4, LargestMemory: 4,
-		}, r.queue.Stats())
-		started := time.Now()
-		next = r.fill(next, 1)
-		require.Equal(t, 3*time.Second, time.Since(started), "the put first waits for free memory")
-		s := r.queue.Stats()
-		require.True(t, s.Overflowing)
-		require.Equal(t, []int{5, 4, 5, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "the items in memory are now also on disk")
-		started = time.Now()
-		next = r.fill(next, 20)
-		require.Zero(t, time.Since(started), "puts do not wait during an overflow")
-		require.Equal(t, []route.Offset{10}, r.checkpoints, "the checkpoint was stored before the first write")
-		require.Equal(t, []Kind{Started}, r.kinds())
-		lost, at := r.take()
-		require.Empty(t, lost)
-		require.Equal(t, next, at)
-		require.Equal(t, []Kind{Started, Drained}, r.kinds())
-		require.Zero(t, r.queue.Stats().Items)
-	})
+	r := newRig(t, small(t.TempDir()), 10)
+	next := r.fill(10, 4)
+	require.Equal(t, Stats{Items: 4, Memory: 4, Fresh: 4, Committed: 10, Next: next, Safe: route.NoOffset, LargestMemory: 4}, r.queue.Stats())
+	next = r.fill(next, 1)
+	s := r.queue.Stats()
+	require.True(t, s.Overflowing)
+	require.Equal(t, []int{5, 4, 5, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "the items in memory are now also on disk")
+	next = r.fill(next, 20)
+	require.Equal(t, []route.Offset{10}, r.checkpoints, "the checkpoint was stored before the first write")
+	require.Equal(t, []Kind{Started}, r.kinds())
+	lost, at := r.take()
+	require.Empty(t, lost)
+	require.Equal(t, next, at)
+	require.Equal(t, []Kind{Started, Drained}, r.kinds())
+	require.Zero(t, r.queue.Stats().Items)
 }
 
-func TestPutContinuesWhenMemoryIsFreed(t *testing.T) {
+func TestCommittedItemsFreeMemory(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		cfg := small(t.TempDir())
-		cfg.Limits.OverflowTimeout = 3 * time.Second
-		r := newRig(t, cfg, 0)
-		next := r.fill(0, 4)
-		done := make(chan error)
-		go func() { done <- r.put(source{}.item(next)) }() // the test waits for this goroutine
-		time.Sleep(time.Second)
-		take, err := r.queue.Take()
-		require.NoError(t, err)
-		_, err = take.Next(0)
-		require.NoError(t, err)
-		require.Equal(t, 4, r.queue.Stats().Memory, "a taken item stays in memory until it is committed")
-		require.NoError(t, take.Commit(1))
-		require.NoError(t, <-done)
-		require.NoError(t, take.End())
-		s := r.queue.Stats()
-		require.False(t, s.Overflowing)
-		require.Equal(t, []int{4, 0}, []int{s.Memory, s.Overflow})
-	})
+	r := newRig(t, small(t.TempDir()), 0)
+	next := r.fill(0, 4)
+	take, err := r.queue.Take()
+	require.NoError(t, err)
+	_, err = take.Next()
+	require.NoError(t, err)
+	require.Equal(t, 4, r.queue.Stats().Memory, "a taken item stays in memory until it is committed")
+	require.NoError(t, commitAll(take))
+	r.fill(next, 1)
+	s := r.queue.Stats()
+	require.False(t, s.Overflowing)
+	require.Equal(t, []int{4, 0}, []int{s.Memory, s.Overflow})
 }
 
 func TestOverflowContinuesWhileItemsAreOnlyOnDisk(t *testing.T) {
@@ -76,10 +58,10 @@ func TestOverflowContinuesWhileItemsAreOnlyOnDisk(t *testing.T) {
 	take, err := r.queue.Take()
 	require.NoError(t, err)
 	for range 4 {
-		_, err := take.Next(0)
+		_, err := take.Next()
 		require.NoError(t, err)
 	}
-	require.NoError(t, take.End())
+	require.NoError(t, commitAll(take))
 	s := r.queue.Stats()
 	require.Equal(t, []int{4, 0, 4}, []int{s.Items, s.Memory, s.Overflow})
 	require.True(t, s.Overflowing, "the overflow must continue while items are only on disk, or a crash would lose new items")
@@ -111,10 +93,10 @@ func TestOverflowEndsWhenEnoughMemoryIsFree(t *testing.T) {
 		take, err := r.queue.Take()
 		require.NoError(t, err)
 		for range tc.taken {
-			_, err := take.Next(0)
+			_, err := take.Next()
 			require.NoError(t, err)
 		}
-		require.NoError(t, take.End())
+		require.NoError(t, commitAll(take))
 		require.Equal(t, tc.over, r.queue.Stats().Overflowing, "threshold %d, %d of 4 taken", tc.threshold, tc.taken)
 		if !tc.over {
 			next = r.fill(next, 1)
@@ -137,7 +119,6 @@ func TestCapacities(t *testing.T) {
 		memory, overflow, full int   // expected counts; full is the number of rejected puts
 	}{
 		{"disk only", func(c *Config) { c.Limits.MemoryCapacity = 0 }, []int{1, 1, 1}, 0, 3, 0},
-		{"memory only", func(c *Config) { c.Limits.OverflowCapacity = 0 }, []int{1, 1, 1, 1, 1, 1}, 4, 0, 2},
 		{"items on disk", func(c *Config) { c.Limits.OverflowCapacity = 6 }, []int{1, 1, 1, 1, 1, 1, 1, 1}, 4, 6, 2},
 		{"bytes, by slots", func(c *Config) { c.Limits.ByteCapacity, c.Limits.AvgItemSize = 500, 100 }, []int{100, 101, 1, 1}, 3, 4, 0},
 		{"the buffer is kept free", func(c *Config) {
@@ -167,52 +148,15 @@ func TestCapacities(t *testing.T) {
 			take, err := r.queue.Take()
 			require.NoError(t, err)
 			for i := range next {
-				item, err := take.Next(0)
+				item, err := take.Next()
 				require.NoError(t, err)
 				require.Equal(t, i, item.First)
 			}
-			require.NoError(t, take.End())
+			require.NoError(t, commitAll(take))
 			require.NoError(t, r.queue.Trim(next))
 			require.NoError(t, r.put(data(next, 100)), "space was freed")
 		})
 	}
-}
-
-func TestOversizedTransactionIsRejectedImmediately(t *testing.T) {
-	t.Parallel()
-	cfg := small(t.TempDir())
-	cfg.Limits.OverflowCapacity, cfg.Limits.OverflowTimeout = 0, forever
-	r := newRig(t, cfg, 0)
-	require.ErrorIs(t, r.put(source{}.items(0, 5)...), ErrTooLarge)
-	require.Zero(t, r.queue.Stats().Items)
-}
-
-func TestReconfigureLosesNothing(t *testing.T) {
-	t.Parallel()
-	cfg := small(t.TempDir())
-	r := newRig(t, cfg, 0)
-	next := r.fill(0, 4)
-	l := cfg.Limits
-	l.MemoryCapacity, l.ByteCapacity, l.AvgItemSize = 2, 1000, 10
-	require.NoError(t, r.queue.Reconfigure(l))
-	require.Equal(t, 4, r.queue.Stats().Memory, "existing items stay in memory")
-	next = r.fill(next, 2)
-	l.MemoryCapacity, l.ByteCapacity, l.OverflowCapacity = 10, 0, 0
-	require.NoError(t, r.queue.Reconfigure(l))
-	next = r.fill(next, 6)
-	s := r.queue.Stats()
-	require.Equal(t, []int{10, 6}, []int{s.Memory, s.Fresh})
-	require.ErrorIs(t, r.put(source{}.item(next)), ErrFull)
-	l.OverflowCapacity = 100
-	require.NoError(t, r.queue.Reconfigure(l))
-	next = r.fill(next, 3)
-	s = r.queue.Stats()
-	require.Equal(t, []int{15, 4, 15, 0}, []int{s.Items, s.Memory, s.Overflow, s.Fresh}, "fresh items after the disk-only items are written and not cached")
-	l.MemoryCapacity = -1
-	require.ErrorContains(t, r.queue.Reconfigure(l), `memory_capacity "-1": must not be negative`)
-	lost, at := r.take()
-	require.Empty(t, lost)
-	require.Equal(t, next, at)
 }
 
 func TestValidateReportsAllErrors(t *testing.T) {
@@ -242,85 +186,51 @@ func TestRolledBackTakesComeAgainInOrder(t *testing.T) {
 		_, err = r.queue.Take()
 		require.ErrorIs(t, err, ErrBusy)
 		for _, want := range (source{}).items(0, n) {
-			item, err := take.Next(0)
+			item, err := take.Next()
 			require.NoError(t, err)
 			require.Equal(t, want, item)
 		}
-		require.Equal(t, n, take.Taken())
+		require.Equal(t, n, taken(take))
 		take.Rollback()
 		take.Rollback()
 		require.ErrorIs(t, take.Commit(0), ErrEnded)
-		_, err = take.Next(0)
+		_, err = take.Next()
 		require.ErrorIs(t, err, ErrEnded)
 	}
-	require.Equal(t, uint64(13), r.queue.Stats().TakeRollbacks)
+	require.Equal(t, 13, count(r.store.metrics.takeRollbacks))
 	_, at := r.take()
 	require.Equal(t, next, at)
-	require.Equal(t, []uint64{1, 12}, []uint64{r.queue.Stats().Takes, r.queue.Stats().TakenItems})
+	require.Equal(t, 12, count(r.store.metrics.takenItems))
 }
 
-func TestTakeWaitsForAnItem(t *testing.T) {
+func TestClosedQueueRejectsTransactions(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, small(t.TempDir()), 0)
-		take, err := r.queue.Take()
-		require.NoError(t, err)
-		started := time.Now()
-		_, err = take.Next(time.Second)
-		require.ErrorIs(t, err, ErrEmpty)
-		require.Equal(t, time.Second, time.Since(started))
-		done := make(chan error)
-		go func() { // the test waits for this goroutine
-			_, err := take.Next(forever)
-			done <- errors.Join(err, take.End())
-		}()
-		synctest.Wait()
-		r.fill(0, 1)
-		require.NoError(t, <-done)
-		take, err = r.queue.Take()
-		require.NoError(t, err)
-		go func() { _, err := take.Next(forever); done <- err }() // the test waits for this goroutine
-		synctest.Wait()
-		require.NoError(t, r.queue.Close())
-		require.ErrorIs(t, <-done, ErrClosed)
-	})
+	r := newRig(t, small(t.TempDir()), 0)
+	next := r.fill(0, 2)
+	take, err := r.queue.Take()
+	require.NoError(t, err)
+	require.NoError(t, r.queue.Close())
+	require.ErrorIs(t, r.put(source{}.item(next)), ErrClosed)
+	_, err = take.Next()
+	require.ErrorIs(t, err, ErrClosed)
+	_, err = r.queue.Take()
+	require.ErrorIs(t, err, ErrClosed)
 }
 
-func TestCloseEndsAPutThatWaits(t *testing.T) {
+func TestFailedPutCanBeTriedAgain(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		cfg := small(t.TempDir())
-		cfg.Limits.OverflowTimeout = forever
-		r := newRig(t, cfg, 0)
-		next := r.fill(0, 4)
-		done := make(chan error)
-		go func() { done <- r.put(source{}.item(next)) }() // the test waits for this goroutine
-		synctest.Wait()
-		require.NoError(t, r.queue.Close())
-		require.ErrorIs(t, <-done, ErrClosed)
-		require.ErrorIs(t, r.put(source{}.item(next)), ErrClosed)
-		_, err := r.queue.Take()
-		require.ErrorIs(t, err, ErrClosed)
-	})
-}
-
-func TestCancelledPutCanBeTriedAgain(t *testing.T) {
-	t.Parallel()
-	cfg := small(t.TempDir())
-	cfg.Limits.OverflowTimeout = forever
-	r := newRig(t, cfg, 0)
+	r := newRig(t, small(t.TempDir()), 0)
 	next := r.fill(0, 4)
 	p := r.queue.Put()
 	p.Add(source{}.item(next))
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.ErrorIs(t, p.Commit(ctx), context.Canceled)
+	r.commitErr = context.Canceled
+	require.ErrorIs(t, p.Commit(t.Context()), context.Canceled)
 	_, at := r.take()
 	require.Equal(t, next, at)
 	require.NoError(t, p.Commit(t.Context()))
 	require.ErrorIs(t, p.Commit(t.Context()), ErrEnded)
 	p.Rollback()
-	require.Zero(t, r.queue.Stats().PutRollbacks)
+	require.Zero(t, count(r.store.metrics.putRollbacks))
 }
 
 func TestOffsetsMustBeContiguous(t *testing.T) {
@@ -335,7 +245,7 @@ func TestOffsetsMustBeContiguous(t *testing.T) {
 		require.ErrorIs(t, r.put(items...), ErrNotContiguous)
 	}
 	require.NoError(t, r.put())
-	require.Equal(t, uint64(4), r.queue.Stats().PutRollbacks)
+	require.Equal(t, 4, count(r.store.metrics.putRollbacks))
 	require.NoError(t, r.put(Item{First: 5, Next: 9}), "an item may be empty")
 }
 
@@ -377,7 +287,7 @@ func TestTrimDeletesOnlyCommittedSegments(t *testing.T) {
 	take, err := r.queue.Take()
 	require.NoError(t, err)
 	for range 20 {
-		_, err := take.Next(0)
+		_, err := take.Next()
 		require.NoError(t, err)
 	}
 	require.NoError(t, take.Commit(20))
@@ -389,7 +299,7 @@ func TestTrimDeletesOnlyCommittedSegments(t *testing.T) {
 	used, err := dirBytes(r.cfg.Dir)
 	require.NoError(t, err)
 	require.Equal(t, used, r.store.Bytes())
-	require.NoError(t, take.End())
+	require.NoError(t, commitAll(take))
 	_, at := r.take()
 	require.Equal(t, next, at)
 	require.NoError(t, r.queue.Trim(next))
@@ -493,11 +403,11 @@ func TestDroppedItemsStayTakenAndCanBeReadAgain(t *testing.T) {
 	take, err := r.queue.Take()
 	require.NoError(t, err)
 	for range 3 {
-		_, err = take.Next(0)
+		_, err = take.Next()
 		require.NoError(t, err)
 		take.Drop()
 	}
-	require.Equal(t, 3, take.Taken())
+	require.Equal(t, 3, taken(take))
 	require.NoError(t, take.Commit(1))
 	take.Rollback()
 	require.Equal(t, 7, r.queue.Stats().Items)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -15,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
-// Several goroutines put, take, commit, sync, trim and reconfigure concurrently, and released buffers are overwritten.
+// Several goroutines put, take, commit, sync and trim concurrently, and released buffers are overwritten.
 // All items must arrive in order, and all memory must be freed.
 func TestConcurrentOperations(t *testing.T) {
 	t.Parallel()
@@ -29,7 +30,7 @@ func TestConcurrentOperations(t *testing.T) {
 		return data, s
 	}
 	cfg := small(t.TempDir())
-	cfg.Limits.OverflowTimeout, cfg.SyncInterval = time.Millisecond, time.Millisecond
+	cfg.SyncInterval = time.Millisecond
 	s, err := Open(cfg, Deps{Alloc: alloc})
 	require.NoError(t, err)
 	s.disk.sync = func(*os.File) error { return nil }
@@ -40,9 +41,6 @@ func TestConcurrentOperations(t *testing.T) {
 	helpers.Go(func() { _ = s.Run(ctx) })
 	helpers.Go(func() {
 		for ctx.Err() == nil {
-			l := cfg.Limits
-			l.MemoryCapacity = rand.IntN(10)
-			_ = q.Reconfigure(l)
 			_ = q.Trim(q.Stats().Committed)
 			_, _ = s.Partitions()
 		}
@@ -52,7 +50,7 @@ func TestConcurrentOperations(t *testing.T) {
 	ends.Wait()
 	cancel()
 	helpers.Wait()
-	require.Equal(t, uint64(items), q.Stats().TakenItems)
+	require.Equal(t, items, count(s.metrics.takenItems))
 	require.NoError(t, s.Close())
 	require.Zero(t, budget.Used())
 }
@@ -84,7 +82,7 @@ func putAll(t *testing.T, q *Queue, alloc func(int) ([]byte, Holder), items int)
 // takeAll reads items in one goroutine and commits them in another, and sometimes rolls back.
 func takeAll(t *testing.T, q *Queue, items int) {
 	t.Helper()
-	for q.Stats().TakenItems < uint64(items) {
+	for count(q.store.metrics.takenItems) < items {
 		take, err := q.Take()
 		if err != nil {
 			t.Error(err)
@@ -100,8 +98,9 @@ func takeAll(t *testing.T, q *Queue, items int) {
 			}
 		})
 		for range 1 + rand.IntN(200) {
-			item, err := take.Next(time.Millisecond)
+			item, err := take.Next()
 			if errors.Is(err, ErrEmpty) {
+				runtime.Gosched()
 				continue
 			}
 			if err != nil {

@@ -9,8 +9,9 @@ import (
 	"os"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -65,11 +66,11 @@ var orders = route.Partition{Topic: "orders", Partition: 3}
 
 const origin = "cluster-1/AQAAAAAAAAAAAAAAAAAAAA"
 
-// small returns limits that tests can reach: 4 items in memory, plenty of disk, and no waiting.
+// small returns limits that tests can reach: 4 items in memory, and plenty of disk.
 func small(dir string) Config {
 	cfg := DefaultConfig()
 	cfg.Dir, cfg.MaxBytes, cfg.SegmentBytes = dir, 1<<30, 600
-	cfg.Limits.MemoryCapacity, cfg.Limits.OverflowTimeout, cfg.Limits.OverflowDeactivationThreshold = 4, 0, 50
+	cfg.Limits.MemoryCapacity, cfg.Limits.OverflowDeactivationThreshold = 4, 50
 	return cfg
 }
 
@@ -167,7 +168,7 @@ func (r *rig) take() (lost []Corruption, next route.Offset) {
 	require.NoError(r.t, err)
 	next = r.queue.Stats().Committed
 	for {
-		item, err := take.Next(0)
+		item, err := take.Next()
 		var c *Corruption
 		switch {
 		case errors.As(err, &c):
@@ -176,7 +177,7 @@ func (r *rig) take() (lost []Corruption, next route.Offset) {
 			lost = append(lost, *c)
 			next = c.Next
 		case errors.Is(err, ErrEmpty):
-			require.NoError(r.t, take.End())
+			require.NoError(r.t, commitAll(take))
 			return lost, next
 		default:
 			require.NoError(r.t, err)
@@ -187,4 +188,18 @@ func (r *rig) take() (lost []Corruption, next route.Offset) {
 	}
 }
 
-const forever = time.Hour
+// taken returns the number of items that a transaction has read but not committed.
+func taken(t *Take) int {
+	t.q.mu.Lock()
+	defer t.q.mu.Unlock()
+	return len(t.held)
+}
+
+// commitAll commits all taken items and ends the transaction.
+func commitAll(t *Take) error {
+	defer t.Rollback()
+	return t.Commit(taken(t))
+}
+
+// count returns the value of a counter.
+func count(c prometheus.Counter) int { return int(testutil.ToFloat64(c)) }

@@ -208,8 +208,7 @@ func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Que
 		return nil, fmt.Errorf("offset %d: must not be negative", from)
 	}
 	q := &Queue{
-		store: s, partition: p, limits: s.cfg.Limits, freed: make(chan struct{}, 1), filled: make(chan struct{}, 1),
-		committed: from, next: from, lost: map[route.Offset]bool{},
+		store: s, partition: p, limits: s.cfg.Limits, committed: from, next: from, lost: map[route.Offset]bool{},
 	}
 	s.mu.Lock()
 	if s.queues[p] != nil {
@@ -314,7 +313,7 @@ func (s *Store) SetAside(p route.Partition, reason string) error {
 	if err := s.disk.moveAside(s.dir(p)); err != nil {
 		return err
 	}
-	s.notify(Notice{Kind: SetAside, Partition: p, First: route.NoOffset, Next: route.NoOffset, Path: s.dir(p), Reason: reason})
+	s.deps.Notify(Notice{Kind: SetAside, Partition: p, First: route.NoOffset, Next: route.NoOffset, Path: s.dir(p), Reason: reason})
 	return nil
 }
 
@@ -350,8 +349,6 @@ func (s *Store) all() []*Queue {
 	}
 	return open
 }
-
-func (s *Store) notify(n Notice) { s.deps.Notify(n) }
 
 // Bytes returns the total size of all files, including those that were set aside.
 func (s *Store) Bytes() int64 { return s.disk.space.Used() }

@@ -4,13 +4,12 @@ import (
 	"errors"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Take is a transaction that removes items. It is not safe for concurrent use, except that Commit may be called while
-// Next is waiting.
+// Next is reading from disk.
 type Take struct {
 	q      *Queue
 	moving sync.Mutex // held while the read position changes; locked before q.mu
@@ -36,31 +35,12 @@ func (q *Queue) Take() (*Take, error) {
 	return q.take, nil
 }
 
-// Next returns the next item. If there is none, it waits up to the given duration. The caller may read the item's data
-// until the item is committed, rolled back or dropped.
+// Next returns the next item, and does not wait for one. The caller may read the item's data until the item is
+// committed, rolled back or dropped.
 //
 // It returns ErrEmpty, ErrClosed, ErrEnded, a *Corruption or an I/O error. After a *Corruption, the next call continues
 // after the corrupt range.
-func (t *Take) Next(wait time.Duration) (Item, error) {
-	var expires *time.Timer
-	defer func() { stop(expires) }()
-	for {
-		item, err := t.next()
-		if !errors.Is(err, ErrEmpty) || wait <= 0 {
-			return item, err
-		}
-		if expires == nil {
-			expires = time.NewTimer(wait)
-		}
-		select {
-		case <-t.q.filled:
-		case <-expires.C:
-			return t.next()
-		}
-	}
-}
-
-func (t *Take) next() (Item, error) {
+func (t *Take) Next() (Item, error) {
 	t.moving.Lock()
 	defer t.moving.Unlock()
 	q := t.q
@@ -131,7 +111,6 @@ func (t *Take) skipCorrupt(c *Corruption) {
 	if !known {
 		q.lost[c.First] = true
 		q.order.disk -= int(c.items)
-		q.count.lost += uint64(c.items)
 	}
 	q.mu.Unlock()
 	if !known {
@@ -164,13 +143,6 @@ func (t *Take) HasBuffered() bool {
 	return len(t.reader.items) > 0
 }
 
-// Taken returns the number of items that this transaction has read but not yet committed or rolled back.
-func (t *Take) Taken() int {
-	t.q.mu.Lock()
-	defer t.q.mu.Unlock()
-	return len(t.held)
-}
-
 // Commit removes the first n taken items from the queue and frees their memory. The transaction stays open. It returns
 // ErrEnded if the transaction has ended, and panics if fewer than n items are taken.
 func (t *Take) Commit(n int) error {
@@ -193,29 +165,13 @@ func (t *Take) Commit(n int) error {
 	}
 	clear(t.held[:n])
 	t.held = t.held[n:]
-	q.count.takenItems += uint64(n)
 	q.maybeEndOverflowLocked()
 	committed, drained := q.committed, q.drainedLocked()
 	q.mu.Unlock()
 	q.store.metrics.takenItems.Add(float64(n))
-	signal(q.freed)
 	if drained {
 		q.notify(Drained, route.NoOffset, committed, "", "")
 	}
-	return nil
-}
-
-// End commits all taken items and ends the transaction.
-func (t *Take) End() error {
-	t.moving.Lock()
-	defer t.moving.Unlock()
-	if err := t.Commit(t.Taken()); err != nil {
-		return err
-	}
-	t.close()
-	t.q.mu.Lock()
-	t.q.count.takes++
-	t.q.mu.Unlock()
 	return nil
 }
 
@@ -224,27 +180,15 @@ func (t *Take) End() error {
 func (t *Take) Rollback() {
 	t.moving.Lock()
 	defer t.moving.Unlock()
-	if !t.close() {
-		return
-	}
-	t.q.mu.Lock()
-	t.q.count.takeRollbacks++
-	t.q.mu.Unlock()
-	t.q.store.metrics.takeRollbacks.Inc()
-	signal(t.q.filled)
-}
-
-// close releases all taken items. It returns false if the transaction had already ended. The caller holds t.moving.
-func (t *Take) close() bool {
 	t.q.mu.Lock()
 	defer t.q.mu.Unlock()
 	if t.ended {
-		return false
+		return
 	}
 	t.reader.close()
 	for _, item := range t.held {
 		item.release()
 	}
 	t.held, t.ended, t.q.take = nil, true, nil
-	return true
+	t.q.store.metrics.takeRollbacks.Inc()
 }
