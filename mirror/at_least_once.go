@@ -1,10 +1,8 @@
 package mirror
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -31,15 +29,12 @@ func onWire(p batch.Producer) batch.Producer {
 	return p
 }
 
-// idempotent reports whether the lane's batches have a producer ID, so that several of them may be in flight.
-func (l *Lane) idempotent() bool { return l.lease == nil }
-
 // holdsLeaseLocked reports whether the lease allows the next batch. If not, it requests the commit that renews it.
 func (l *Lane) holdsLeaseLocked() bool {
-	if l.idempotent() || l.lease.MaySend(l.stream.now()) {
+	if l.out.idempotent() || l.out.lease.MaySend(l.stream.now()) {
 		return true
 	}
-	if l.pos.bump.Cause == 0 { // a lane that is about to be restarted needs no lease
+	if !l.pos.bumpRequested() { // a lane that is about to be restarted needs no lease
 		l.pos.dirty = true
 		l.activateLocked()
 		l.stream.renewLeases()
@@ -49,15 +44,9 @@ func (l *Lane) holdsLeaseLocked() bool {
 
 // ackedWithoutIDLocked processes the acknowledgement of entry e at target offset base, before the checkpoint moves.
 func (l *Lane) ackedWithoutIDLocked(e *entry, base route.Offset, now time.Time) {
-	c := &l.pos.checkpoint
-	if extra := base - c.TargetOffset; extra > 0 && c.TargetOffset >= 0 && l.pos.shifted && !l.plan.Shared {
-		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"records were sent again with at-least-once delivery, and the target has probably stored them twice").
-			Range(c.SourceOffset, c.SourceOffset).
-			Because(fmt.Sprintf("the target has %d unacknowledged records from target offset %d on", extra, c.TargetOffset)))
-	}
+	l.check.resentWithoutID(base)
 	l.pos.dirty = true
-	if l.lease.Acknowledged(now, len(e.batch)) {
+	if l.out.lease.Acknowledged(now, len(e.batch)) {
 		l.stream.renewLeases()
 	}
 	l.wake.Sink()
@@ -67,11 +56,11 @@ func (l *Lane) ackedWithoutIDLocked(e *entry, base route.Offset, now time.Time) 
 // stored checkpoint, because its queued batches are older than the records that the other owner has sent.
 func (l *Lane) leaseCommittedLocked(overtaken bool) {
 	if overtaken {
-		l.lease.Rejected()
-		l.bumpEpochLocked(EpochBump{Cause: Uncounted, Reason: "another worker has changed the partition's checkpoint"})
+		l.out.lease.Rejected()
+		l.pos.requestBump(EpochBump{Cause: Uncounted, Reason: "another worker has changed the partition's checkpoint"})
 		return
 	}
-	l.lease.Accepted()
+	l.out.lease.Accepted()
 	l.wake.Sink()
 }
 

@@ -16,7 +16,7 @@ func BenchmarkSendAndAcknowledge(b *testing.B) {
 	b.ReportAllocs()
 	for next := route.Offset(2); b.Loop(); next++ {
 		l.out.queue.push(entry{batch: data, first: next, next: next + 1, seq: int32(next), records: 1, sourceRecords: 1, fetched: r.clock})
-		l.in.held += int64(len(data))
+		l.mem.held += int64(len(data))
 		l.Next()
 		l.Take()
 		l.HandleResponse(next, nil)

@@ -5,7 +5,7 @@
 // The package guarantees the following:
 //   - A partition has one lane with one queue, and batches are sent only in the order of that queue.
 //   - A checkpoint is committed only when all earlier records are known to be replicated on the target, normally from
-//     an acks=all response (send_queue.go).
+//     an acks=all response (send.go).
 //   - After a failure, a lane sends nothing new until a takeover has found out which records the target has (package
 //     takeover).
 //   - No record is skipped without an event.

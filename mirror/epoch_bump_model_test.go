@@ -113,7 +113,7 @@ func (w *world) failIfDeleted(o *owner) bool {
 func (w *world) collectEvents(o *owner) {
 	// Check for false reports of another producer, except when the source deletes records. In that scenario a new
 	// worker can expect the wrong target offset.
-	if o.lane.pos.foreign && w.foreignWrites == 0 && !w.variant.truncates {
+	if o.lane.report.has(condForeign) && w.foreignWrites == 0 && !w.variant.truncates {
 		broken("foreign_writer was reported although there is no other writer")
 	}
 	if !w.variant.truncates {

@@ -113,7 +113,7 @@ func (s *smallWorld) movesOf(i int) (all []transition) {
 		add("query result reaches owner", false, func() { delete(s.results, o); o.respondToQuery(h, nil, s.target.leader) })
 	case o.lane.Next() < 0:
 		add("query from owner", false, func() { s.query(o, s.target.leader) })
-		if !o.lane.takeover.NeedsLog() {
+		if !o.lane.out.takeover.NeedsLog() {
 			add("stale result for a query from owner", true, func() { s.query(o, s.target.leader.lagging(1, s.clock)) })
 		}
 	case o.lane.Next() > 0:
@@ -171,7 +171,7 @@ func (s *smallWorld) verify(next []transition) {
 func (s *smallWorld) state() string {
 	var parts []string
 	for _, o := range s.owners {
-		out, m, at := &o.lane.out, &o.lane.takeover, &o.lane.pos.checkpoint
+		out, m, at := &o.lane.out, &o.lane.out.takeover, &o.lane.pos.checkpoint
 		head := out.queue.head
 		text := fmt.Sprintln(at.SourceOffset, at.Sequence, at.TargetOffset, at.ProducerID, at.Opened, m.State(), out.queue.len(), out.sent-head,
 			max(out.confirm, head)-head, out.inFlight.len(), out.incomplete, m.CanResend(), m.NeedsLog(), m.WantsQuery(), s.results[o],

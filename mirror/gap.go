@@ -5,7 +5,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -15,43 +14,30 @@ import (
 // therefore stops at a gap, and waits until all earlier records are acknowledged. The connector then restarts the
 // partition after the gap, in a new producer epoch (ADR 13).
 
-// CodeOutOfRange is Kafka's error code for a fetch offset outside the log.
-const CodeOutOfRange = "OFFSET_OUT_OF_RANGE"
-
-// codeDiverged is the fetcher's error code for a source log that has diverged from the records already read (KIP-320).
-const codeDiverged = "DIVERGING_EPOCH"
-
 // truncatedLocked handles records that the source deleted before they were fetched. It stops fetching, reports the
-// deleted offsets, and applies the route.on.truncated policy.
+// deleted offsets, and applies the route.on.truncated policy. With every policy, the records that were fetched before
+// the gap are still sent.
 func (l *Lane) truncatedLocked(x route.LogOffsets) {
-	first, last := l.in.position, x.Start-1
+	gap, r := span{l.in.position, x.Start}, &l.report
 	l.in.extent = x
-	src := l.plan.Source
 	if l.plan.On.Truncated == Halt {
-		l.haltAtGapLocked(x)
+		f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
+			"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; "+
+				"to skip them, run `causeway partitions reset --to earliest` for this partition", gap.from, gap.to-1, Halt)}
+		if !r.has(condHalted) {
+			r.truncated(gap)
+		}
+		l.in.fail(f)
+		r.halted(l.pos.checkpoint.SourceOffset, f)
 		return
 	}
-	l.in.gap = x.Start
+	l.in.gap = gap.to
 	// A repeated fetch can find the same deleted range. Report the range again only if it has grown.
-	if in := &l.in; x.Start > in.reportedGap.to || first < in.reportedGap.from {
-		in.reportedGap.from, in.reportedGap.to = first, x.Start
-		l.emit(events.Of(src, events.SourceTruncated, events.Error, "the source deleted records before they were copied").Range(first, last))
+	if gap.to > r.gap.to || gap.from < r.gap.from {
+		r.gap = gap
+		r.truncated(gap)
 	}
 	l.skipGapLocked()
-}
-
-// haltAtGapLocked halts the partition at a range of deleted source records, until an operator resets the offset.
-// Records that were fetched before that range are still sent.
-func (l *Lane) haltAtGapLocked(x route.LogOffsets) {
-	first, last := l.in.position, x.Start-1
-	f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
-		"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; "+
-			"to skip them, run `causeway partitions reset --to earliest` for this partition", first, last, Halt)}
-	if !l.pos.halted {
-		l.emit(events.Of(l.plan.Source, events.SourceTruncated, events.Error, "the source deleted records before they were copied").Range(first, last))
-	}
-	l.in.err = f
-	l.reportHaltLocked(f)
 }
 
 // skipGapLocked skips a range of records that the source has deleted. It does nothing until a query has shown which
@@ -62,55 +48,39 @@ func (l *Lane) haltAtGapLocked(x route.LogOffsets) {
 // source no longer has the records.
 func (l *Lane) skipGapLocked() {
 	o, c := &l.out, &l.pos.checkpoint
-	if l.in.gap == 0 || l.pos.bump.Cause != 0 || l.in.handled != l.in.position || o.inFlight.len() > 0 {
+	if l.in.gap == 0 || l.pos.bumpRequested() || !l.in.allPrepared() || o.busy() {
 		return
 	}
-	stored, lost := l.takeover.StoredFrom(o.ready), int64(l.in.gap-l.in.position)
+	stored, lost := o.surplus(), int64(l.in.gap-l.in.position)
 	var gap EpochBump
 	switch {
-	case l.takeover.State() == takeover.Reconciling && stored >= 0 && !l.requireLogLocked():
+	case o.allStored() && !l.requireLogLocked():
 		return
-	case l.takeover.State() == takeover.Reconciling && stored > lost:
+	case o.allStored() && stored > lost: // the previous owner copied the whole gap, and later records too
 		l.countOverGapLocked(lost)
 		return
-	case l.takeover.State() == takeover.Reconciling && stored >= 0: // the target has every record that the lane has read
-		l.reportGapLocked(stored)
-		gap = EpochBump{To: l.in.gap, LostOffsets: lost - stored, End: l.takeover.LastBatchEnd()}
-		l.counts.stored(l.takeover.StoredFrom(c.Sequence))
-		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.pos.shifted = l.in.position, l.in.epoch, o.ready, true
-		l.checkpointMovedLocked()
+	case o.allStored(): // the target has every record that the lane has read
+		l.report.gapSkipped(span{l.in.position, l.in.gap}, stored)
+		gap = EpochBump{To: l.in.gap, LostOffsets: lost - stored, End: l.out.takeover.LastBatchEnd()}
+		l.counts.stored(l.out.takeover.StoredFrom(c.Sequence))
+		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.check.shifted = l.in.position, l.in.epoch, o.ready, true
+		l.pos.moved()
 		l.resetLocked()
 		l.in.gap = gap.To // fetch nothing until the partition is restarted
-	case l.takeover.Producing() && !o.incomplete && o.queue.len() == 0 && c.SourceOffset == l.in.position:
-		l.reportGapLocked(0)
+	case l.out.takeover.Producing() && !o.incomplete && o.queue.len() == 0 && c.SourceOffset == l.in.position:
+		// The target has acknowledged every record before the gap, and has no record of the gap.
+		l.report.gapSkipped(span{l.in.position, l.in.gap}, 0)
 		gap = EpochBump{To: l.in.gap, LostOffsets: lost}
-	default:
+	default: // earlier records are not acknowledged yet, or the target's last sequence is unknown
 		return
 	}
 	gap.Cause, gap.At, gap.Reason = RecordsDeleted, c.SourceOffset, gapNote(c.SourceOffset, gap.To)
-	l.bumpEpochLocked(gap)
+	l.pos.requestBump(gap)
 }
 
 // gapNote returns the status reason of a partition that has skipped deleted source records.
 func gapNote(from, to route.Offset) string {
 	return fmt.Sprintf("offsets %d to %d were skipped: %s", from, to-1, events.SourceTruncated)
-}
-
-// reportGapLocked emits the events for skipping a range of deleted source records. The argument stored is the number of
-// records that were already copied to the target, counted from the start of the range.
-//
-// Call reportGapLocked only when the target has all records before the deleted range. Two workers can report different
-// ranges with the same end offset, and the latest event is then the valid one. For example, worker A may have fetched
-// some records just before the source deleted them, so it reports a smaller range. If worker B skips the whole range
-// before A has produced those records, they are lost too.
-func (l *Lane) reportGapLocked(stored int64) {
-	l.emit(events.Of(l.plan.Source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
-		Range(l.in.position, l.in.gap-1).Because(string(events.SourceTruncated)))
-	if stored > 0 {
-		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"the source deleted records that were in flight; if the deleted range had offset gaps, the target may store some later records twice").
-			Range(l.in.position, l.in.gap-1))
-	}
 }
 
 // countOverGapLocked skips a range of deleted source records without bumping the producer epoch. It is used when the
@@ -123,33 +93,14 @@ func (l *Lane) reportGapLocked(stored int64) {
 // has. That can cause duplicates, but no loss.
 func (l *Lane) countOverGapLocked(lost int64) {
 	o, c := &l.out, &l.pos.checkpoint
-	l.reportGapLocked(lost)
+	l.report.gapSkipped(span{l.in.position, l.in.gap}, lost)
 	next := offsets.Plus(o.ready, int32(lost))
 	l.counts.stored(offsets.Ahead(c.Sequence, next))
-	c.Sequence, l.pos.shifted = next, true
-	l.pos.note = gapNote(l.in.position, l.in.gap)
+	c.Sequence, l.check.shifted = next, true
+	l.report.note = gapNote(l.in.position, l.in.gap)
 	c.SourceOffset, c.LeaderEpoch, l.in.awaitCommit = l.in.gap, -1, l.in.gap
-	l.checkpointMovedLocked()
+	l.pos.moved()
 	l.resetLocked()
 	l.stream.urgent.Store(true)
 	l.stream.startTicking()
-}
-
-// checkEpochStartLocked warns about possible duplicates after an epoch bump. It emits an event if the first batch of
-// the new producer epoch got a higher target offset than expected. The records in between come from another producer,
-// or from a worker that still used the old epoch.
-//
-// The check for duplicates runs in two cases. In the first case, the producer epoch was bumped to skip deleted source
-// records; the checkpoint then has no leader epoch. In the second case, the previous producer epoch still had
-// unacknowledged records; the checkpoint's AckedAt is then zero.
-func (l *Lane) checkEpochStartLocked(e *entry, base route.Offset) {
-	c := &l.pos.checkpoint
-	if l.plan.Shared || l.plan.LoopFilter != nil || c.Opened || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {
-		return
-	}
-	if base > l.expectedOffsetLocked(e) {
-		l.emit(events.Of(l.plan.Source, events.DuplicatesPossible, events.Warning,
-			"unexpected records were found on the target before the first batch of a new producer epoch; if another worker copied them, some records are stored twice").
-			Range(c.SourceOffset, c.SourceOffset))
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
@@ -66,9 +65,13 @@ type Wakers struct {
 	Sink   func() // the result of Next or NextQuery has changed
 }
 
-// Lane buffers the batches of one partition between the source and the target. A batch passes through four stages:
-// fetched, prepared for sending, sent and acknowledged. Batches that are not prepared yet are in the fetch queue.
-// Prepared batches stay in the send queue until they are acknowledged.
+// Lane copies one partition. A batch passes through four stages: fetched, prepared for sending, sent and acknowledged.
+//
+//	fetcher                stream              producer              producer
+//	Append ─► fetchSide ─► handle ─► sendSide ─► Take ─► target ─► HandleResponse ─► progress
+//
+// Each of those parts has its own state and invariants, and the two sides do not know each other. Lane holds the lock,
+// makes the decisions that need several parts, and wakes the fetcher, the stream and the producer.
 //
 // Lane is safe for concurrent use. The callbacks that it makes while it holds its mutex, such as Wakers, must not block
 // or call the lane.
@@ -78,124 +81,86 @@ type Lane struct {
 	wake     Wakers
 	rewrites rewriteStats // used only by the stream's goroutine
 
-	mu  sync.Mutex // guards everything below
-	in  fetchQueue
-	out sendQueue
-	pos progress
-	// takeover decides when the lane may send.
-	takeover takeover.Machine
-	lease    *takeover.Lease // nil unless delivery is at least once; the pointer never changes
+	mu       sync.Mutex // guards everything below; the parts have no locks of their own
+	in       fetchSide
+	out      sendSide
+	pos      progress
+	mem      laneMemory
+	report   reporter
+	check    offsetChecker
 	meter    meter
 	merging  merging
 	counts   *counts
-	limiters []*limiter // the rate limits that apply to the lane
-	queued   bool       // the lane is waiting in its stream's work queue
+	limiters limiters // the rate limits that apply to the lane
+
+	phase   phase
+	drained chan struct{} // created when the lane leaves phaseRunning, and closed in phaseDrained
+	holds   hold
 	// active is true while the lane is in its stream's set of lanes that need periodic work, such as commits.
 	active bool
-	paused bool
-	// suspended is true while it is unknown whether this worker still owns the partition.
-	suspended bool
-	// closing is set when the lane must stop sending. drained is closed when no batch is in flight any more.
-	closing bool
-	drained chan struct{}
-	removed bool // the partition was removed; its memory is freed when no Produce request is in flight
 }
 
-// progress holds a partition's checkpoint, whether that checkpoint is committed, and which events have been emitted.
-type progress struct {
-	checkpoint       offsets.Checkpoint
-	offsets          mapTracker // the offset map, which takeCheckpoint adds to the checkpoint
-	dirty            bool
-	committed        route.Offset
-	uncommittedSince time.Time    // when the checkpoint first differed from the committed one; zero if they are equal
-	behindSince      time.Time    // when the partition began to lag behind the source's end offset
-	listed           route.Offset // the source's end offset from SetListedEnd; NoOffset if unknown
-	halted           bool         // partition_halted was emitted, and partition_recovered has not been emitted since
-	shifted          bool         // the checkpoint's target offset may be stale, so it cannot be used to detect other producers
-	stopped          bool         // topic_deleted was emitted, and no fetch has succeeded since
-	foreign          bool         // foreign_writer was emitted
-	changed          bool         // target_changed was emitted, and nothing has been acknowledged since
-	// reload is set if a response from the target or the checkpoint store suggests that another worker has stored a
-	// newer checkpoint.
-	reload bool
-	// warned is true once the duplicates_possible event has been emitted for target records that were deleted after the
-	// checkpoint.
-	warned    bool
-	lastError string
-	bump      EpochBump // why the lane cannot continue from its checkpoint
-	note      string    // status reason of a healthy partition, such as a skipped range
-}
+// phase is the stage of a lane's life. A lane fetches and sends only in phaseRunning, and never returns to it.
+//
+//	Running ── close ──► Draining ── no batch in flight ──► Drained
+//	                        │                                  ▲
+//	                        └── discard ──► Abandoned ─────────┘
+type phase int8
+
+const (
+	phaseRunning  phase = iota
+	phaseDraining       // the lane waits for the responses to its batches in flight
+	// phaseAbandoned means that the lane was removed before it had drained. A connection may still be reading the batches
+	// in flight, so their memory is freed only after the last response.
+	phaseAbandoned
+	phaseDrained // no batch is in flight
+)
+
+// hold is the set of reasons for which a running lane must not fetch, send or query. The lane still processes the
+// responses to its batches in flight. The reasons are independent, and the lane resumes when none is left.
+type hold uint8
+
+const (
+	holdPaused    hold = 1 << iota // an operator has paused the partition
+	holdSuspended                  // it is unknown whether this worker still owns the partition
+)
 
 // newLane creates a lane that starts at the given checkpoint. The checkpoint, with its producer ID and epoch, must be
 // stored before the first batch is sent. Otherwise, after a crash, the next worker would not know the producer ID and
 // could not find the records that were already copied.
 func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
-	l := &Lane{plan: plan, stream: s, wake: wake, active: true, merging: merging{maxBytes: plan.Merge}}
-	l.pos.checkpoint, l.pos.committed = at, at.SourceOffset
-	l.pos.offsets.adopt(&l.pos.checkpoint)
-	l.in.epochs = leaderEpochs{{at.LeaderEpoch, route.NoOffset}}
-	l.pos.shifted = true // another source partition may have written to the target partition since the checkpoint
-	l.seekToCheckpointLocked()
-	l.in.extent, l.pos.listed = unknownExtent(), route.NoOffset
-	l.out.ready = at.Sequence
-	if !at.Idempotent() {
-		l.lease = &takeover.Lease{}
-		plan.IDExpiration = 0
-		l.plan = plan
+	l := &Lane{
+		plan: plan, stream: s, wake: wake, active: true,
+		pos:     newProgress(s, plan.Source, at),
+		mem:     laneMemory{rewritten: s.budget()},
+		report:  reporter{source: plan.Source, log: s.deps.Events, note: plan.Skipped.note()},
+		merging: merging{maxBytes: plan.Merge, backlogs: s.backlogs},
 	}
-	l.takeover = newTakeover(s, &plan, &at)
+	l.in = newFetchSide(&l.mem, &at, s.cfg.ReadUncommitted)
+	l.out = newSendSide(&l.mem, s, &plan, &at)
+	// Another source partition may have written to the target partition since the checkpoint.
+	l.check = offsetChecker{plan: &l.plan, checkpoint: &l.pos.checkpoint, report: &l.report, shifted: true}
 	return l
 }
 
 // Source returns the partition that the lane reads from.
 func (l *Lane) Source() route.Partition { return l.plan.Source }
 
-func (l *Lane) emit(e events.Event) { l.stream.deps.Events.Emit(e) }
+// closingLocked reports whether the lane has been closed.
+func (l *Lane) closingLocked() bool { return l.phase != phaseRunning }
 
-// releaseLocked frees the memory of an entry.
-func (l *Lane) releaseLocked(e *entry) {
-	l.in.held -= int64(len(e.batch))
-	release(e, l.stream.budget())
-}
-
-// seekToCheckpointLocked sets the fetch position to the checkpoint.
-func (l *Lane) seekToCheckpointLocked() {
-	c := &l.pos.checkpoint
-	l.in.position, l.in.epoch = c.SourceOffset, c.LeaderEpoch
-	l.in.handled, l.in.handledEpoch = c.SourceOffset, c.LeaderEpoch
-	l.pos.offsets.seek(c.SourceOffset)
-	if l.in.rejected.endsBefore(c.SourceOffset) { // the source has deleted the rejected record in the meantime
-		l.in.rejected = rejectedRange{}
-	}
-}
-
-// checkpointMovedLocked marks the checkpoint for the next commit and calls Deps.Moved.
-func (l *Lane) checkpointMovedLocked() {
-	l.pos.dirty = true
-	if l.pos.uncommittedSince.IsZero() {
-		l.pos.uncommittedSince = l.stream.now()
-	}
-	l.stream.deps.Moved(l.plan.Source)
-}
+// stoppedLocked reports whether the lane must not fetch, send or query, because it is closed, paused or suspended.
+func (l *Lane) stoppedLocked() bool { return l.phase != phaseRunning || l.holds != 0 }
 
 // resetLocked discards all queued batches and fetches again from the checkpoint. No batch may be in flight.
+//
+// A reset is always safe, because the sequences follow from the checkpoint and the source log: the lane gives each
+// record the same sequence again.
 func (l *Lane) resetLocked() {
-	if l.out.inFlight.len() > 0 {
-		panic("BUG: lane reset with batches in flight")
-	}
-	for i := range l.in.entries {
-		l.releaseLocked(&l.in.entries[i])
-	}
-	l.in.entries = l.in.entries[:0]
-	q := &l.out.queue
-	for q.len() > 0 {
-		l.popLocked()
-	}
-	l.in.generation++
-	l.in.gap = 0
-	l.seekToCheckpointLocked()
-	l.out.ready, l.out.sent, l.out.confirm = l.pos.checkpoint.Sequence, q.head, q.head
-	l.out.incomplete = false
+	c := &l.pos.checkpoint
+	l.out.reset(c.Sequence)
+	l.in.reset(c)
+	l.pos.offsets.seek(c.SourceOffset)
 	l.wake.Source()
 }
 
@@ -203,104 +168,38 @@ func (l *Lane) resetLocked() {
 func (l *Lane) close() <-chan struct{} {
 	l.lock()
 	defer l.mu.Unlock()
-	if !l.closing {
-		l.closing, l.drained = true, make(chan struct{})
+	if l.phase == phaseRunning {
+		l.phase, l.drained = phaseDraining, make(chan struct{})
 		l.pos.dirty = true // the final commit stores the Clean flag
 		l.checkDrainedLocked()
 	}
 	return l.drained
 }
 
-// checkDrainedLocked closes the channel l.drained when a stopping partition has no batch in flight.
+// checkDrainedLocked enters phaseDrained if the lane is closed and has no batch in flight.
 func (l *Lane) checkDrainedLocked() {
-	if l.closing && l.out.inFlight.len() == 0 {
-		select {
-		case <-l.drained:
-		default:
-			close(l.drained)
-		}
+	if l.phase != phaseDraining && l.phase != phaseAbandoned || l.out.busy() {
+		return
 	}
+	if l.phase == phaseAbandoned {
+		l.resetLocked()
+	}
+	l.phase = phaseDrained
+	close(l.drained)
 }
 
-// discard frees the memory of a closed lane. If batches are in flight, a connection may still be reading them, so the
-// memory is freed after the last response.
+// discard closes the lane and frees its memory. If batches are in flight, the memory is freed after the last response.
 func (l *Lane) discard() {
+	l.close()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.setBacklogLocked(false)
-	l.releaseMapLocked()
-	if l.out.inFlight.len() > 0 {
-		l.removed = true
+	l.merging.setBacklog(false)
+	l.pos.releaseMap()
+	if l.out.busy() {
+		l.phase = phaseAbandoned
 		return
 	}
 	l.resetLocked()
-}
-
-// takeCheckpoint returns the checkpoint if it has changed since the last call. If the checkpoint is unchanged and the
-// partition is idle, takeCheckpoint also stops the periodic polling of the partition.
-func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.pos.dirty {
-		l.deactivateLocked()
-		return offsets.Checkpoint{}, false
-	}
-	l.pos.dirty = false
-	l.thinMapLocked(1)
-	c := l.pos.checkpoint.WithMap(&l.pos.offsets.placed)
-	if !l.idempotent() {
-		l.lease.BeginCommit(l.stream.now())
-	}
-	c.Writer = l.stream.deps.Worker
-	if l.plan.SourceMarks != nil {
-		c.SourceMarks = l.plan.SourceMarks()
-	}
-	c.Clean = l.closing && l.cleanLocked()
-	return c, true
-}
-
-// cleanLocked reports whether the target has none of this route's records after the checkpoint.
-func (l *Lane) cleanLocked() bool {
-	return l.inSyncLocked() && l.out.inFlight.len() == 0 && l.out.sent == l.out.queue.head
-}
-
-// InSyncWithTarget reports whether the lane knows the target's last sequence number. In that case, every record that
-// the target has after the checkpoint was sent by this lane.
-func (l *Lane) InSyncWithTarget() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.inSyncLocked()
-}
-
-func (l *Lane) inSyncLocked() bool {
-	m := &l.takeover
-	return m.State() == takeover.Replicating || m.State() == takeover.Confirming && m.StoredFrom(l.pos.checkpoint.Sequence) == 0
-}
-
-// handleCommitResult processes the result of committing checkpoint c. overtaken is true if the checkpoint store
-// rejected c because it conflicts with the stored checkpoint.
-func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err error) {
-	l.lock()
-	defer l.mu.Unlock()
-	if err != nil {
-		l.pos.dirty = true
-		return
-	}
-	if !l.idempotent() {
-		l.leaseCommittedLocked(overtaken)
-	}
-	if overtaken { // the stored checkpoint was written by another worker, or was deleted
-		l.pos.reload = true
-	} else {
-		l.pos.committed, l.pos.uncommittedSince = max(l.pos.committed, c.SourceOffset), time.Time{}
-		if l.pos.dirty { // the checkpoint moved during the commit
-			l.pos.uncommittedSince = l.stream.now()
-		}
-	}
-	if l.in.awaitCommit > 0 && c.SourceOffset >= l.in.awaitCommit {
-		l.in.awaitCommit = 0
-		l.wake.Source()
-	}
 }
 
 // errSuspended is the status reason of a suspended lane.
@@ -312,57 +211,36 @@ var errHeld = errors.New("the partition was paused or suspended, and another wor
 
 // Suspend stops the lane's fetches, sends and queries until Resume. Responses to batches in flight are still processed.
 // It is idempotent.
-func (l *Lane) Suspend() {
-	l.lock()
-	defer l.mu.Unlock()
-	l.suspended = true
-}
+func (l *Lane) Suspend() { l.setHold(holdSuspended, true) }
 
-// Resume undoes Suspend. Another worker may have produced in the meantime, so the target is queried for its last
-// sequence number before the next batch is sent.
-func (l *Lane) Resume() {
-	l.lock()
-	defer l.mu.Unlock()
-	if l.suspended {
-		l.suspended = false
-		l.resumeLocked()
-	}
-}
+// Resume undoes Suspend.
+func (l *Lane) Resume() { l.setHold(holdSuspended, false) }
 
 // Pause stops the lane's fetches, sends and queries at an operator's request, or resumes them if on is false. Responses
 // to batches in flight are still processed. It is idempotent.
-func (l *Lane) Pause(on bool) {
+func (l *Lane) Pause(on bool) { l.setHold(holdPaused, on) }
+
+// setHold adds or removes a hold.
+//
+// When the last hold is removed, the lane runs a takeover before it sends. Another worker may have produced in the
+// meantime, and the target may have expired the producer ID. The broker would then accept a batch with an outdated
+// sequence (KIP-360), and store its records twice.
+func (l *Lane) setHold(h hold, on bool) {
 	l.lock()
 	defer l.mu.Unlock()
-	if l.paused == on {
+	if on == (l.holds&h != 0) {
 		return
 	}
-	l.paused = on
-	if on {
+	l.holds ^= h
+	if on && h == holdPaused {
 		l.freeIfPausedLocked()
-	} else {
-		l.resumeLocked() // the target may have expired the producer ID in the meantime
 	}
-}
-
-// freeIfPausedLocked frees the batches of a paused lane once none is in flight, because a pause can last for days. The
-// lane fetches them again when it resumes.
-func (l *Lane) freeIfPausedLocked() {
-	if l.paused && l.in.held > 0 && l.out.inFlight.len() == 0 && l.in.gap == 0 {
-		l.setBacklogLocked(false)
-		l.resetLocked()
-	}
-}
-
-// resumeLocked resumes the partition, starting with a query for the target's last sequence number. It does nothing if
-// the partition is still paused or suspended.
-func (l *Lane) resumeLocked() {
-	if l.heldLocked() {
+	if l.holds != 0 {
 		return
 	}
-	switch l.takeover.State() {
+	switch l.out.state() {
 	case takeover.Replicating, takeover.Confirming, takeover.Reconciling:
-		if l.out.inFlight.len() > 0 {
+		if l.out.busy() { // a takeover cannot begin before the responses have arrived, which is what the state Failing is for
 			l.failedLocked(&route.PartitionError{Class: route.Moved, Code: "HELD", Err: errHeld})
 		} else {
 			l.restartTakeoverLocked()
@@ -374,11 +252,68 @@ func (l *Lane) resumeLocked() {
 	l.wake.Sink()
 }
 
-// heldLocked reports whether the lane is paused or suspended.
-func (l *Lane) heldLocked() bool { return l.paused || l.suspended }
+// freeIfPausedLocked frees the batches of a paused lane once none is in flight, because a pause can last for days. The
+// lane fetches them again when it resumes. The batches before a gap stay, because the source has deleted their records.
+func (l *Lane) freeIfPausedLocked() {
+	if l.holds&holdPaused != 0 && l.mem.held > 0 && !l.out.busy() && l.in.gap == 0 {
+		l.merging.setBacklog(false)
+		l.resetLocked()
+	}
+}
 
-// codeOtherTopic is Kafka's error code for a topic ID that differs from the requested one: the topic was recreated.
-const codeOtherTopic = "INCONSISTENT_TOPIC_ID"
+// haltLocked stops sending until Retry is called. It frees the queued batches, which are fetched again later.
+func (l *Lane) haltLocked(err *route.PartitionError) {
+	l.out.takeover.Halt(l.stream.now())
+	l.report.halted(l.pos.checkpoint.SourceOffset, err)
+	l.merging.setBacklog(false)
+	l.resetLocked()
+}
+
+// clearErrorLocked emits the partition_recovered event for a halted partition. It does so only if the partition is
+// replicating again or has nothing to send.
+func (l *Lane) clearErrorLocked() {
+	if l.report.has(condHalted) && (l.out.state() == takeover.Replicating || l.caughtUpLocked()) {
+		l.reportRecoveryLocked()
+	}
+}
+
+// reportRecoveryLocked emits the partition_recovered event if the partition was halted. After a source error, it does
+// nothing until a fetch has succeeded.
+func (l *Lane) reportRecoveryLocked() {
+	if l.in.state == fetchHealthy {
+		l.report.recovered()
+	}
+}
+
+// Retry retries a halted lane immediately, at an operator's request.
+func (l *Lane) Retry() { l.retry(true) }
+
+// retryOnTimer retries a halted lane, unless the retry is certain to fail. For example, a batch above the known size
+// limit is not sent again. The connector checks separately whether the limit has changed.
+func (l *Lane) retryOnTimer() { l.retry(false) }
+
+func (l *Lane) retry(byOperator bool) {
+	l.lock()
+	defer l.mu.Unlock()
+	if l.closingLocked() {
+		return
+	}
+	if l.in.retry() {
+		l.wake.Source()
+	}
+	// A lane that has requested a new producer epoch stays halted until the connector replaces it.
+	if l.out.state() == takeover.Halted && !l.pos.bumpRequested() && (byOperator || !l.out.needsOperator()) {
+		l.out.takeover.Retry()
+		l.wake.Sink()
+	}
+}
+
+// Halted reports whether the lane has reported a halt and has not yet reported a recovery.
+func (l *Lane) Halted() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.report.has(condHalted)
+}
 
 // PendingEpochBump returns why the lane cannot continue from its checkpoint and must be restarted in a new producer
 // epoch. The Cause is zero if no restart is needed.
@@ -389,52 +324,6 @@ func (l *Lane) PendingEpochBump() EpochBump {
 		return EpochBump{Cause: Recreated}
 	}
 	return l.pos.bump
-}
-
-// RejectedForSize reports whether the target has rejected a batch as too large. If the target's size limit has changed
-// since, the partition must be restarted. RejectedForSize also returns two sizes in bytes. The first (limit) is the
-// size at which batches are split, or 0 if they are not split. The second (size) is the size of the rejected batch, or
-// 0 if that batch is within the limit.
-func (l *Lane) RejectedForSize() (limit, size int, rejected bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.plan.MaxBatchBytes, l.out.excess, l.rejectedForSizeLocked()
-}
-
-func (l *Lane) rejectedForSizeLocked() bool {
-	f := l.takeover.Err()
-	return f != nil && (f.Code == codeTooLarge || f.Code == codeBeyondSegment)
-}
-
-// Halted reports whether the lane has reported a halt and has not yet reported a recovery.
-func (l *Lane) Halted() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.pos.halted
-}
-
-// TakeReloadRequest reports whether the checkpoint must be reloaded from the store. A reload is requested when a
-// response from the target or the store suggests that another worker has started a newer producer epoch. The call
-// clears the request, and also returns this worker's checkpoint. The partition keeps retrying in the meantime, because
-// the target's response may be out of date.
-func (l *Lane) TakeReloadRequest() (c offsets.Checkpoint, reload bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	reload, l.pos.reload = l.pos.reload, false
-	return l.pos.checkpoint, reload
-}
-
-// Forget unregisters a lane that could not be drained. Responses to its batches may still arrive, but they are not
-// committed. The partition's next owner finds those records when it queries the target.
-func (m *Mirror) Forget(l *Lane) {
-	s := l.stream
-	s.mu.Lock()
-	if s.lanes[l.plan.Source] == l {
-		delete(s.lanes, l.plan.Source)
-	}
-	delete(s.active, l)
-	s.mu.Unlock()
-	m.metrics.forget(l.plan.Source.Topic, m.Lanes)
 }
 
 // A worker may have ten thousand partitions, most of them idle for hours. Polling each of them several times per second
@@ -455,62 +344,13 @@ func (l *Lane) activateLocked() {
 	}
 }
 
-// deactivateLocked removes the lane from the active set if it has no pending work.
-func (l *Lane) deactivateLocked() {
-	if l.active && l.idleLocked() {
-		l.active = false
-		l.stream.removeActive(l)
-	}
-}
-
+// idleLocked reports whether the lane has no pending work, so that it can leave the active set.
 func (l *Lane) idleLocked() bool {
-	in, o := &l.in, &l.out
 	switch {
-	case l.closing, l.pos.dirty, l.pos.reload, l.merging.backlog:
+	case l.closingLocked(), l.pos.dirty, l.pos.reload, l.pos.bumpRequested(), l.merging.backlog:
 		return false
-	case in.err != nil, in.retried, len(in.entries) > 0, in.gap > 0, in.awaitCommit > 0, in.withheld && !l.heldLocked():
-		return false
-	case l.pos.bump.Cause != 0, in.rejected.err != nil, l.listedEndUnconfirmedLocked() && !l.heldLocked():
-		return false
-	case o.queue.len() > 0, o.inFlight.len() > 0, l.rejectedForSizeLocked():
+	case l.holds == 0 && (l.in.withheld || l.in.listedEndUnconfirmed()): // the source's end offset must be listed
 		return false
 	}
-	return l.takeover.Producing()
-}
-
-// ActiveLanes returns the lanes that may have pending work, in no particular order. Callers need to check only these
-// lanes with PendingEpochBump, RejectedForSize, TakeReloadRequest and SourceExhausted.
-func (m *Mirror) ActiveLanes() []*Lane {
-	var all []*Lane
-	for _, s := range m.streams {
-		all = append(all, s.listActive()...)
-	}
-	return all
-}
-
-// addActive adds a lane to the active set. It returns false if the lane has been removed from the stream.
-func (s *Stream) addActive(l *Lane) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.lanes[l.plan.Source] != l {
-		return false
-	}
-	s.active[l] = struct{}{}
-	return true
-}
-
-func (s *Stream) removeActive(l *Lane) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.active, l)
-}
-
-func (s *Stream) listActive() []*Lane {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := make([]*Lane, 0, len(s.active))
-	for l := range s.active {
-		all = append(all, l)
-	}
-	return all
+	return l.in.idle() && l.out.idle()
 }

@@ -360,7 +360,7 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	r.respond(lastSequence(4))
 	require.NotEqual(t, Halted, r.lane.Status().State, "two results an hour apart were treated as a persistent loss")
 	r.respond(lastSequence(9))
-	require.Equal(t, takeover.Confirming, r.lane.takeover.State())
+	require.Equal(t, takeover.Confirming, r.lane.out.takeover.State())
 }
 
 func TestIdleProducerIDIsQueriedAgain(t *testing.T) {
@@ -373,7 +373,7 @@ func TestIdleProducerIDIsQueriedAgain(t *testing.T) {
 	r.respond(h)
 	r.take(2, 2)
 	r.ok(2)
-	require.Equal(t, takeover.Replicating, r.lane.takeover.State())
+	require.Equal(t, takeover.Replicating, r.lane.out.takeover.State())
 }
 
 // Regression test: an expired producer ID must not be mistaken for data loss on the target after the clock is set back

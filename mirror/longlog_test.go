@@ -32,7 +32,7 @@ func TestLongLogReadDoesNotCountTowardsTheReadLimit(t *testing.T) {
 	r.after(time.Second)
 	require.Equal(t, offsets.QueryLog, queryKind(r))
 	r.lane.HandleQueryResult(unseen, nil)
-	require.NotEqual(t, takeover.Reconciling, r.lane.takeover.State(), "the lane trusted a batch that is not replicated")
+	require.NotEqual(t, takeover.Reconciling, r.lane.out.takeover.State(), "the lane trusted a batch that is not replicated")
 	require.Zero(t, max(r.lane.Next(), 0))
 	r.after(time.Second)
 	require.Equal(t, offsets.QueryLog, queryKind(r))

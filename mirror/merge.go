@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -72,35 +73,35 @@ type merging struct {
 	from     route.Offset // source offset after the last merged batch that the target rejected
 	// rejection is the error with which the target rejected that batch.
 	rejection *route.PartitionError
-	waiting   bool // the fetch queue was not scheduled, because awaitsMergeLocked returned true
-	backlog   bool // the lane is counted in Stream.backlogs
+	backlog   bool          // the lane is counted in backlogs
+	backlogs  *atomic.Int32 // see Stream.backlogs
 }
 
 // mergeRuleLocked returns the rule for the batches that are prepared now.
 func (l *Lane) mergeRuleLocked() mergeRule {
 	m := &l.merging
 	slow := l.plan.Replicated || l.meter.minAck >= distantLatency
-	l.setBacklogLocked(slow && m.maxBytes > 0 && l.in.held >= int64(m.maxBytes))
-	if m.backlog && !l.idempotent() {
+	l.merging.setBacklog(slow && m.maxBytes > 0 && l.mem.held >= int64(m.maxBytes))
+	if m.backlog && !l.out.idempotent() {
 		return mergeRule{small: smallUnpipelinedBytes, maxBytes: m.maxBytes, from: m.from}
 	}
 	backlogs := 0
 	if m.backlog {
-		backlogs = int(l.stream.backlogs.Load())
+		backlogs = int(m.backlogs.Load())
 	}
 	return mergeRule{small: smallBytes(backlogs), maxBytes: m.maxBytes, from: m.from}
 }
 
-// setBacklogLocked adds the lane to, or removes it from, the count of lanes that have a backlog and slow requests.
-func (l *Lane) setBacklogLocked(now bool) {
-	if now == l.merging.backlog {
+// setBacklog adds the lane to, or removes it from, the count of lanes that have a backlog and slow requests.
+func (m *merging) setBacklog(now bool) {
+	if now == m.backlog {
 		return
 	}
-	l.merging.backlog = now
+	m.backlog = now
 	if now {
-		l.stream.backlogs.Add(1)
+		m.backlogs.Add(1)
 	} else {
-		l.stream.backlogs.Add(-1)
+		m.backlogs.Add(-1)
 	}
 }
 
@@ -108,8 +109,8 @@ func (l *Lane) setBacklogLocked(now bool) {
 // fetches. They stay while the producer has not taken an earlier batch, so they could not be sent yet anyway. A batch
 // must also be in flight. Its response then guarantees another check, whatever state the lane is in by then.
 func (l *Lane) awaitsMergeLocked() bool {
-	o, es := &l.out, l.in.entries
-	if o.inFlight.len() == 0 || o.sent >= o.queue.tail || o.queue.at(o.sent).records == 0 || len(es) >= maxWaitingBatches {
+	es := l.in.entries
+	if !l.out.backlogged() || len(es) >= maxWaitingBatches {
 		return false
 	}
 	rule := l.mergeRuleLocked()
@@ -123,23 +124,21 @@ func (l *Lane) awaitsMergeLocked() bool {
 
 // resumeMergeLocked schedules the batches that wait to be merged, unless they can still wait.
 func (l *Lane) resumeMergeLocked() {
-	if l.merging.waiting {
+	if l.in.prepare == prepareAwaitingMerge {
 		l.scheduleLocked()
 	}
 }
 
-// unmergeLocked handles the failure of entry i if it is a merged batch that the target rejected for its size or its
-// contents. It reports whether that is the case. The lane then fetches the source batches again and sends them
-// unmerged, so that an error policy applies only to a batch that the target also rejects on its own.
-func (l *Lane) unmergeLocked(i uint64, f *route.PartitionError) bool {
-	q, m := &l.out.queue, &l.merging
-	_, kind := l.plan.On.forRejection(f.Code)
+// unmerge handles the failure of an entry if it is a merged batch that the target rejected for its size or its contents.
+// It reports whether that is the case. The lane then fetches the source batches again and sends them unmerged, so that
+// an error policy applies only to a batch that the target also rejects on its own. hasPolicy is true if there is an
+// error policy for the error's code.
+func (m *merging) unmerge(e *entry, f *route.PartitionError, hasPolicy bool) bool {
 	// Before Kafka 2.4 (KIP-467), a broker reports an invalid record as CORRUPT_MESSAGE.
-	contents := f.Class == route.Rejected && kind != "" || f.Class == route.Corrupt
-	if !contents || i < q.head || i >= q.tail || !q.at(i).merged {
+	contents := f.Class == route.Rejected && hasPolicy || f.Class == route.Corrupt
+	if !contents || !e.merged {
 		return false
 	}
-	e := q.at(i)
 	m.from, m.rejection = max(m.from, e.next), f
 	if f.Code == codeTooLarge || f.Code == codeBeyondSegment {
 		// The target's limit is unknown or was lowered, or the broker recompresses batches.

@@ -56,6 +56,14 @@ func (m *meter) acked(now time.Time, e *entry) {
 	}
 }
 
+// bytesPerRecord returns the mean size of the acknowledged records, or 0 if there are none.
+func (m *meter) bytesPerRecord() float64 {
+	if m.records == 0 {
+		return 0
+	}
+	return float64(m.bytes) / float64(m.records)
+}
+
 // meanAt returns the bytes per second of the last few seconds.
 func (m *meter) meanAt(now time.Time) float64 {
 	mean := m.mean * math.Exp(-max(0, now.Sub(m.lastAck).Seconds())/meanOver.Seconds())

@@ -269,7 +269,7 @@ func (w *world) listSourceEnd(o *owner) {
 		o.lane.HandleSourceEnd(w.source[w.visible-1].next)
 	}
 	if a := o.lane.PendingEpochBump(); !w.variant.restores && (a.Cause != 0 && !w.bumpExpected(a) || w.lostSource(o)) {
-		broken("the lane wrongly concluded that the source has lost stored records: %v, %v", a.Reason, o.lane.takeover.Err())
+		broken("the lane wrongly concluded that the source has lost stored records: %v, %v", a.Reason, o.lane.out.takeover.Err())
 	}
 }
 
@@ -280,13 +280,13 @@ func (*world) checkInactive(o *owner) {
 	}
 	_, _, rejected := o.lane.RejectedForSize()
 	_, reload := o.lane.TakeReloadRequest()
-	if o.lane.PendingEpochBump().Cause != 0 || rejected || reload || o.lane.SourceExhausted() || o.lane.pos.dirty || o.lane.in.err != nil || o.lane.takeover.State() == takeover.Halted {
+	if o.lane.PendingEpochBump().Cause != 0 || rejected || reload || o.lane.SourceExhausted() || o.lane.pos.dirty || o.lane.in.err != nil || o.lane.out.takeover.State() == takeover.Halted {
 		broken("a lane left the active set too early: %+v", o.lane.Status())
 	}
 }
 
 func (*world) lostSource(o *owner) bool {
-	f := o.lane.takeover.Err()
+	f := o.lane.out.takeover.Err()
 	return f != nil && f.Code == codeDiverged
 }
 
@@ -436,7 +436,7 @@ func (w *world) expire() {
 // broker has read the batch that confirms a takeover: the acknowledgement makes the worker send several batches at once.
 func (w *world) expireDuringTakeover() {
 	o := w.owners[0]
-	state := o.lane.takeover.State()
+	state := o.lane.out.takeover.State()
 	confirmed := state == takeover.Confirming && o.lane.out.inFlight.len() > 0 && o.conn != nil && len(o.conn.pending) == 0
 	if state == takeover.Replicating || confirmed || slices.ContainsFunc(w.conns, func(c *conn) bool { return len(c.pending) > 1 || c.busy && len(c.pending) > 0 }) {
 		return
@@ -517,7 +517,7 @@ func (w *world) drain() {
 	}
 	for _, o := range w.owners {
 		if s := o.lane.Status(); s.Acked < end {
-			broken("%w: %+v state %d, %d more records stored", errStuck, s, o.lane.takeover.State(), o.lane.takeover.StoredFrom(o.lane.out.ready))
+			broken("%w: %+v state %d, %d more records stored", errStuck, s, o.lane.out.takeover.State(), o.lane.out.takeover.StoredFrom(o.lane.out.ready))
 		}
 		if err := o.stream.commit(w.t.Context()); err != nil {
 			broken("commit: %v", err)

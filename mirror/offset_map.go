@@ -44,6 +44,14 @@ const (
 	mapSlack = 4
 )
 
+// newMapTracker continues from the map of a stored checkpoint.
+func newMapTracker(c *offsets.Checkpoint) mapTracker {
+	return mapTracker{
+		placed: c.MapBuilder(), next: c.SourceOffset, bumped: !c.Opened && c.ProducerEpoch > 0,
+		unlisted: unlistedRange{next: c.SourceOffset}, // the map ends before a checkpoint that has no target offset
+	}
+}
+
 // pass makes the records of an entry pending.
 func (t *mapTracker) pass(e *entry) {
 	if e.runs == nil && e.sourceRecords > 0 {
@@ -134,40 +142,4 @@ func (t *mapTracker) seek(to route.Offset) {
 		t.unlisted, t.runs = unlistedRange{next: to}, nil
 	}
 	t.next = to
-}
-
-// adopt continues from the map of a stored checkpoint. Pending records after that checkpoint stay pending.
-func (t *mapTracker) adopt(c *offsets.Checkpoint) {
-	t.placed, c.Map = c.MapBuilder(), offsets.Map{} // the lane needs only one copy of the map
-	t.bumped = !c.Opened && c.ProducerEpoch > 0
-	from := c.SourceOffset
-	t.runs = slices.DeleteFunc(t.runs, func(r batch.Run) bool { return r.Next() <= from })
-	if len(t.runs) > 0 && t.runs[0].First < from {
-		t.runs[0] = batch.Run{First: from, Records: int64(t.runs[0].Next() - from)}
-	}
-	// The map ends before a checkpoint that has no target offset.
-	t.unlisted, t.next = unlistedRange{next: max(t.unlisted.next, from)}, max(t.next, from)
-}
-
-// thinMapLocked reduces the lane's offset map to slack times its share of mapBudget.
-func (l *Lane) thinMapLocked(slack int) {
-	t := &l.pos.offsets
-	if t.placed.Size() <= offsets.MinMapBytes {
-		return
-	}
-	if !t.large && !l.closing {
-		t.large = true
-		l.stream.largeMaps.Add(1)
-	}
-	total := min(mapBudget, int(l.stream.deps.Pool.Budget().Guaranteed())) // less in a process with many routes
-	share := total / max(1, int(l.stream.largeMaps.Load()))
-	t.placed.Thin(slack * min(max(share, offsets.MinMapBytes), offsets.MaxMapBytes))
-}
-
-// releaseMapLocked returns the lane's share of mapBudget.
-func (l *Lane) releaseMapLocked() {
-	if t := &l.pos.offsets; t.large {
-		t.large = false
-		l.stream.largeMaps.Add(-1)
-	}
 }

@@ -267,11 +267,11 @@ func (o *owner) respondToQuery(h offsets.QueryResult, f *route.PartitionError, t
 	}
 	h.FromLogOnly = h.FromLogOnly && !o.v.ignoreExpiry
 	o.lane.HandleQueryResult(h, f)
-	if m := &o.lane.takeover; m.State() == takeover.Halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
+	if m := &o.lane.out.takeover; m.State() == takeover.Halted && m.Err() != nil && m.Err().Code == takeover.CodeTargetLost {
 		broken("data loss was reported although all elections were clean: %v", m.Err())
 	}
-	if l := o.lane; o.v.openAtOnce && l.takeover.State() == takeover.Confirming {
-		l.takeover.Acknowledged(o.stream.now(), o.stream.now().UnixMilli())
+	if l := o.lane; o.v.openAtOnce && l.out.takeover.State() == takeover.Confirming {
+		l.out.takeover.Acknowledged(o.stream.now(), o.stream.now().UnixMilli())
 	}
 }
 
@@ -317,7 +317,7 @@ func (s *store) Save(_ context.Context, cs []offsets.Checkpoint) error {
 // number. Normally the worker verifies that number by resending a batch. It cannot resend in two cases: the target has
 // expired the producer ID, or the target's last batch starts before the checkpoint.
 func (o *owner) waits() bool {
-	m := &o.lane.takeover
+	m := &o.lane.out.takeover
 	start := m.LastBatchStart()
 	return m.State() == takeover.Reconciling && !m.CanResend() && (start < 0 || offsets.Ahead(o.lane.pos.checkpoint.Sequence, start) < 0)
 }

@@ -35,21 +35,31 @@ type preparer struct {
 // fetch can bring thousands of tiny batches.
 const freeEntries = 64
 
+// scheduleLocked adds the lane to its stream's work queue if fetched batches are waiting to be prepared for sending.
+func (l *Lane) scheduleLocked() {
+	switch in := &l.in; {
+	case in.prepare == prepareScheduled:
+	case len(in.entries) == 0:
+		in.prepare = prepareIdle
+	case l.awaitsMergeLocked():
+		in.prepare = prepareAwaitingMerge
+	default:
+		in.prepare = prepareScheduled
+		l.stream.notify(l)
+	}
+}
+
 // handle prepares the lane's fetched batches and appends them to its send queue. It does the expensive work without the
 // lane's lock. The order is preserved because only one goroutine handles a lane, and it takes all fetched batches at
 // once.
 func (l *Lane) handle(h *preparer) {
 	l.lock()
-	l.queued = false
-	if h.in, l.in.entries = l.in.entries, h.in[:0]; cap(l.in.entries) > freeEntries {
-		l.in.entries = nil
-	}
+	h.in = l.in.take(h.in)
 	generation, merge := l.in.generation, l.mergeRuleLocked()
-	c := &l.pos.checkpoint
 	h.plan, h.stats, h.from, h.rejected = &l.plan, &l.rewrites, l.in.handled, l.in.rejected
-	h.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.in.splitBytes)
-	h.producer = batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch, Sequence: l.out.ready}
-	held := l.in.held + int64(l.out.queue.len())*batch.PieceOverhead
+	h.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.out.splitBytes)
+	h.producer = l.pos.producer(l.out.ready)
+	held := l.mem.held + int64(l.out.queue.len())*batch.PieceOverhead
 	l.mu.Unlock()
 
 	before := total(h.in)
@@ -59,17 +69,15 @@ func (l *Lane) handle(h *preparer) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.in.held += total(h.out) + total(rest) - before
+	l.mem.held += total(h.out) + total(rest) - before
 	if generation != l.in.generation {
-		for i := range rest {
-			l.releaseLocked(&rest[i])
-		}
-		for i := range h.out {
-			l.releaseLocked(&h.out[i])
-		}
+		// The fetch position moved back while the lock was not held, so these records will be fetched again. Queueing
+		// them too would give each record two sequences.
+		l.mem.releaseAll(rest)
+		l.mem.releaseAll(h.out)
 		return
 	}
-	if l.waitsLocked() {
+	if l.out.slow() {
 		detach(h.out)
 	}
 	for i := range h.out {
@@ -77,11 +85,31 @@ func (l *Lane) handle(h *preparer) {
 		l.in.handled, l.in.handledEpoch = h.out[i].next, h.out[i].epoch
 	}
 	l.out.ready = h.producer.Sequence
-	l.postponeLocked(rest)
-	if decodeErr != nil {
-		l.corruptLocked(decodeErr)
+	if len(rest) > 0 { // these batches wait for memory, before any batches that were fetched in the meantime
+		detach(rest)
+		l.in.entries = slices.Insert(l.in.entries, 0, rest...)
+		l.activateLocked()
+		l.stream.postponed.Store(true)
+		l.stream.startTicking()
 	}
-	l.readyLocked()
+	if decodeErr != nil { // the earlier batches are still sent, and the next retry fetches this batch again
+		l.in.reread()
+		l.in.fail(decodeErr)
+		l.report.halted(l.pos.checkpoint.SourceOffset, decodeErr)
+	}
+	l.preparedLocked()
+}
+
+// preparedLocked runs after entries were added to the send queue.
+func (l *Lane) preparedLocked() {
+	if l.out.state() == takeover.Reconciling {
+		l.reconcileLocked()
+	}
+	l.skipUnsentLocked()
+	if l.out.takeover.Producing() || l.out.state() == takeover.Querying {
+		l.wake.Sink()
+	}
+	l.wakeFetcherLocked(l.stream.now())
 }
 
 // clearBatches drops the preparer's references to batches that are now in the partition's send queue. A leftover
@@ -97,38 +125,6 @@ func total(es []entry) (bytes int64) {
 		bytes += int64(len(es[i].batch))
 	}
 	return bytes
-}
-
-// readyLocked runs after entries were added to the send queue.
-func (l *Lane) readyLocked() {
-	if l.takeover.State() == takeover.Reconciling {
-		l.reconcileLocked()
-	}
-	l.trimLocked()
-	l.skipGapLocked()
-	l.skipRejectedLocked()
-	if l.takeover.Producing() || l.takeover.State() == takeover.Querying {
-		l.wake.Sink()
-	}
-	l.wakeFetcherLocked(l.stream.now())
-}
-
-// corruptLocked stops fetching at a batch that cannot be decoded. The next retry fetches the batch again.
-func (l *Lane) corruptLocked(f *route.PartitionError) {
-	l.rereadLocked()
-	l.in.err = f
-	l.reportHaltLocked(f)
-}
-
-// rereadLocked discards the fetched batches that have not been prepared for sending yet, so that they are fetched
-// again.
-func (l *Lane) rereadLocked() {
-	for i := range l.in.entries {
-		l.releaseLocked(&l.in.entries[i])
-	}
-	l.in.entries = l.in.entries[:0]
-	l.in.position, l.in.epoch, l.in.gap = l.in.handled, l.in.handledEpoch, 0
-	l.in.generation++
 }
 
 // run prepares the batches in h.in for sending: it sets their producer ID, epoch and sequence, and appends them to
@@ -335,23 +331,11 @@ func (o outputBudget) allowance(laneBytes int64) int {
 // errPostponed means that re-encoding stopped for lack of memory before all fetched batches were processed.
 var errPostponed = errors.New("waiting for the target to acknowledge earlier rewritten batches before rewriting more")
 
-// postponeLocked puts batches that could not be prepared yet back at the front of the fetch queue.
-func (l *Lane) postponeLocked(rest []entry) {
-	if len(rest) == 0 {
-		return
-	}
-	detach(rest)
-	l.in.entries = slices.Insert(l.in.entries, 0, rest...)
-	l.activateLocked()
-	l.stream.postponed.Store(true)
-	l.stream.startTicking()
-}
-
 // resumeRewrite schedules the batches whose re-encoding was postponed for lack of memory.
 func (l *Lane) resumeRewrite() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.closing {
+	if !l.closingLocked() {
 		l.scheduleLocked()
 	}
 }

@@ -50,6 +50,24 @@ func release(e *entry, budget *slab.Budget) {
 	e.batch, e.slab, e.charged = nil, nil, 0
 }
 
+// laneMemory counts the memory of one lane's batches. The fetch side and the send side share it.
+type laneMemory struct {
+	held      int64        // bytes of all batches that were fetched and are not freed yet
+	rewritten *slab.Budget // the budget to which re-encoded batches are charged
+}
+
+// release frees the memory of an entry.
+func (m *laneMemory) release(e *entry) {
+	m.held -= int64(len(e.batch))
+	release(e, m.rewritten)
+}
+
+func (m *laneMemory) releaseAll(es []entry) {
+	for i := range es {
+		m.release(&es[i])
+	}
+}
+
 // detach copies entries out of their shared fetch buffers. One fetch response of many megabytes can hold a little data
 // for each of a hundred lanes, and a single waiting lane would keep the whole response in memory. None of the entries
 // may be in flight.

@@ -32,10 +32,10 @@ func newLimits() *limits {
 }
 
 // of returns the limiters that apply to a partition.
-func (l *limits) of(p route.Partition) []*limiter {
+func (l *limits) of(p route.Partition) limiters {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := []*limiter{l.worker}
+	all := limiters{l.worker}
 	if t := l.topics[p.Topic]; t != nil {
 		all = append(all, t)
 	}
@@ -193,23 +193,29 @@ func (l *Lane) updateLimiters(limits *limits) {
 	l.recheckCapacity()
 }
 
-// rateAllowsLocked reports whether the rate limits allow a fetch, and returns its maximum size in bytes.
-func (l *Lane) rateAllowsLocked(now time.Time) (due bool, most int64) {
-	bytesPerRecord := 0.0 // until the average record size is known, a limit on records per second allows only the minimum fetch size
-	if l.meter.records > 0 {
-		bytesPerRecord = float64(l.meter.bytes) / float64(l.meter.records)
-	}
+// limiters are all limiters that apply to one partition.
+type limiters []*limiter
+
+// allow reports whether the rate limits allow a fetch, and returns its maximum size in bytes. bytesPerRecord is 0 until
+// the mean record size is known. A limit on records per second then allows only the minimum fetch size.
+func (ls limiters) allow(now time.Time, bytesPerRecord float64) (due bool, most int64) {
 	due, chunk := true, float64(math.MaxInt32)
-	for _, p := range l.limiters {
+	for _, p := range ls {
 		open, most := p.allow(now, bytesPerRecord)
 		due, chunk = due && open, min(chunk, most)
 	}
 	return due, max(int64(chunk), minFetch)
 }
 
-// throttleReasonLocked returns the status reason of a throttled lane, or "" if the lane is not throttled.
-func (l *Lane) throttleReasonLocked(now time.Time) string {
-	for _, p := range l.limiters {
+func (ls limiters) charge(records, bytes int64) {
+	for _, p := range ls {
+		p.charge(records, bytes)
+	}
+}
+
+// throttleReason returns the status reason of a throttled lane, or "" if the lane is not throttled.
+func (ls limiters) throttleReason(now time.Time) string {
+	for _, p := range ls {
 		if rate := p.exceeded(now); rate != "" {
 			return "throttled by the " + p.scope + "'s limit of " + rate
 		}
@@ -217,10 +223,25 @@ func (l *Lane) throttleReasonLocked(now time.Time) string {
 	return ""
 }
 
-// recheckCapacity wakes the fetcher if a throttled lane may fetch again.
-func (l *Lane) recheckCapacity() {
-	now := l.stream.now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.wakeFetcherLocked(now)
+// RateLimiter applies the rate limits of one partition, even while the partition is only being fetched to disk.
+type RateLimiter struct {
+	partition route.Partition
+	limits    *limits
+	now       func() time.Time
 }
+
+// RateLimiter returns the rate limiter of a partition.
+func (m *Mirror) RateLimiter(p route.Partition) RateLimiter {
+	return RateLimiter{partition: p, limits: m.limits, now: m.streams[0].now}
+}
+
+// Due reports whether the rate limits allow another fetch.
+func (p RateLimiter) Due() bool {
+	due, _ := p.limits.of(p.partition).allow(p.now(), 0)
+	return due
+}
+
+// Charge counts records and bytes against the rate limits. It is for data that bypasses the lane, such as data that is
+// spilled to disk. Negative values undo an earlier charge, so that the data is not counted twice when the lane receives
+// it.
+func (p RateLimiter) Charge(records, bytes int64) { p.limits.of(p.partition).charge(records, bytes) }

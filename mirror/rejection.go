@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strconv"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -79,39 +81,62 @@ func (a *rejectedRange) configureRewrite(e *entry, o *batch.Options) {
 	}
 }
 
-// noteRejectedLocked remembers that the target has rejected the batch at queue index i. It does so only if the error
-// policy is to skip rejected records.
-func (l *Lane) noteRejectedLocked(i uint64, f *route.PartitionError) {
+// Kafka's error codes for a batch that the target rejects because of its contents.
+const (
+	codeTooLarge         = "MESSAGE_TOO_LARGE"     // above the topic's max.message.bytes
+	codeBeyondSegment    = "RECORD_LIST_TOO_LARGE" // above the topic's segment.bytes
+	codeInvalidTimestamp = "INVALID_TIMESTAMP"
+	codeInvalidRecord    = "INVALID_RECORD"
+)
+
+// classifyFailureLocked processes the first error in a series of responses, which belongs to entry i. It prepares the
+// lane to send the records in other batches if that can help, and returns the error that the takeover must handle.
+func (l *Lane) classifyFailureLocked(i uint64, f *route.PartitionError) *route.PartitionError {
 	o := &l.out
-	policy, kind := l.plan.On.forRejection(f.Code)
-	if policy != Skip && policy != DeadLetter || l.takeover.State() == takeover.Failing || i < o.queue.head {
-		return
-	}
 	e := o.queue.at(i)
-	if l.takeover.State() == takeover.Confirming && l.takeover.StoredFrom(e.seq) > 0 {
-		return // the target already has the record and has rejected only the resent copy
+	policy, kind := l.plan.On.forRejection(f.Code)
+	if l.merging.unmerge(e, f, kind != "") {
+		return f
 	}
-	l.in.rejected = rejectedRange{first: e.first, next: e.next, single: e.single, epoch: e.epoch, kind: kind, err: f}
-	if policy == DeadLetter && e.single {
-		l.in.rejected.record = bytes.Clone(e.batch)
+	if f = l.splitLocked(e, f); i < o.queue.head {
+		return f // splitLocked has discarded the queue
 	}
+	if kind == "" {
+		return explainTargetLimits(f, o.idempotent())
+	}
+	if f.Code == codeTooLarge || f.Code == codeBeyondSegment {
+		if o.excess = 0; l.plan.MaxBatchBytes > 0 && len(e.batch) > l.plan.MaxBatchBytes {
+			o.excess = len(e.batch)
+		}
+	}
+	f = explainRejection(&l.plan, e, f)
+	// If the batch was resent to confirm a takeover, the target already has its records and has rejected only the copy.
+	// For example, the topic's limit may have been lowered since. Those records must not be reported as skipped.
+	resent := o.state() == takeover.Confirming && o.takeover.StoredFrom(e.seq) > 0
+	if (policy == Skip || policy == DeadLetter) && !resent {
+		l.in.rejected = rejectedRange{first: e.first, next: e.next, single: e.single, epoch: e.epoch, kind: kind, err: f}
+		if policy == DeadLetter && e.single {
+			l.in.rejected.record = bytes.Clone(e.batch)
+		}
+	}
+	return f
 }
 
 // skipRejectedLocked requests an epoch bump after a rejected record, once all earlier records are acknowledged.
 func (l *Lane) skipRejectedLocked() {
 	a, o, c := &l.in.rejected, &l.out, &l.pos.checkpoint
 	switch {
-	case a.err == nil || o.inFlight.len() > 0 || l.pos.bump.Cause != 0:
+	case a.err == nil || o.busy() || l.pos.bumpRequested():
 	case !a.single:
 		if a.endsBefore(c.SourceOffset) { // the batch was rejected as a whole, but the target has accepted each of its records separately
 			*a = rejectedRange{}
 		}
 	case l.in.handled < a.first:
-	case l.takeover.State() == takeover.Reconciling && l.takeover.StoredFrom(o.ready) > 0: // the target has accepted the rejected record from another worker
+	case l.out.state() == takeover.Reconciling && o.surplus() > 0: // the target has accepted the rejected record from another worker
 		*a = rejectedRange{}
 		l.resetLocked()
-	case c.SourceOffset == a.first && o.queue.len() == 0 && l.inSyncLocked():
-		l.bumpEpochLocked(EpochBump{Cause: RecordSkipped, At: a.first, LeaderEpoch: a.epoch, Kind: a.kind, Record: a.record, Reason: a.err.Error()})
+	case c.SourceOffset == a.first && o.queue.len() == 0 && l.out.inSync(l.pos.checkpoint.Sequence):
+		l.pos.requestBump(EpochBump{Cause: RecordSkipped, At: a.first, LeaderEpoch: a.epoch, Kind: a.kind, Record: a.record, Reason: a.err.Error()})
 	}
 }
 
@@ -122,27 +147,26 @@ type requestTooLargeError interface {
 	MaxBatchBytes() int
 }
 
-// splitLocked handles the failure of entry i if the batch was too large for a Produce request. If the batch can be
+// splitLocked handles the failure of an entry if the batch was too large for a Produce request. If the batch can be
 // split, the lane lowers its batch size and the returned error is retriable. Otherwise the returned error halts the
 // partition.
 //
 // The records are fetched again from the checkpoint, and are grouped into different batches. That is safe, because each
 // record keeps its sequence number. Merging also changes batch boundaries, so the recovery code already handles this
 // case.
-func (l *Lane) splitLocked(i uint64, f *route.PartitionError) *route.PartitionError {
+func (l *Lane) splitLocked(e *entry, f *route.PartitionError) *route.PartitionError {
 	tooLarge, ok := errors.AsType[requestTooLargeError](f.Err)
-	q := &l.out.queue
-	if !ok || f.Class != route.Rejected || i < q.head || i >= q.tail {
+	if !ok || f.Class != route.Rejected {
 		return f
 	}
-	e, limit, result := q.at(i), tooLarge.MaxBatchBytes(), *f
-	if e.records == 1 || limit <= 0 || smallerLimit(l.in.splitBytes, limit) == l.in.splitBytes {
+	limit, result := tooLarge.MaxBatchBytes(), *f
+	if e.records == 1 || limit <= 0 || smallerLimit(l.out.splitBytes, limit) == l.out.splitBytes {
 		result.Err = fmt.Errorf("cannot send the batch at offset %d of source partition %s: %w", e.first, l.plan.Source, f.Err)
 		return &result
 	}
 	result.Class = route.Busy
-	if l.out.inFlight.len() == 0 { // if other batches are in flight, do not split yet; the batch is split when its retry fails
-		l.in.splitBytes = limit
+	if !l.out.busy() { // if other batches are in flight, do not split yet; the batch is split when its retry fails
+		l.out.splitBytes = limit
 		l.resetLocked()
 	}
 	return &result
@@ -154,4 +178,77 @@ func smallerLimit(a, b int) int {
 		return max(a, b)
 	}
 	return min(a, b)
+}
+
+// RejectedForSize reports whether the target has rejected a batch as too large. If the target's size limit has changed
+// since, the partition must be restarted. RejectedForSize also returns two sizes in bytes. The first (limit) is the
+// size at which batches are split, or 0 if they are not split. The second (size) is the size of the rejected batch, or
+// 0 if that batch is within the limit.
+func (l *Lane) RejectedForSize() (limit, size int, rejected bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.plan.MaxBatchBytes, l.out.excess, l.out.rejectedForSize()
+}
+
+// explainRejection makes an error about the contents of a batch actionable. It adds the partitions, the source offset,
+// the size, the limit, and the setting to change.
+func explainRejection(plan *Plan, e *entry, f *route.PartitionError) *route.PartitionError {
+	var cause, fix string
+	switch f.Code {
+	case codeTooLarge, codeBeyondSegment:
+		cause, fix = explainSize(f.Code, len(e.batch), plan.MaxBatchBytes)
+	case codeInvalidTimestamp:
+		cause = "a timestamp is outside the range that the topic allows (the newest in the batch is " +
+			time.UnixMilli(e.batch.MaxTimestamp()).UTC().Format(time.RFC3339) + ")"
+		fix = "raise message.timestamp.before.max.ms or message.timestamp.after.max.ms " +
+			"(message.timestamp.difference.max.ms before Kafka 3.6) on the target topic"
+	default:
+		cause = "a record failed the broker's validation, usually because it has no key and the topic is compacted"
+		fix = "check cleanup.policy of the target topic"
+	}
+	records := "the record"
+	if e.records > 1 {
+		records = fmt.Sprintf("the batch of %d records", e.records)
+	}
+	text := fmt.Sprintf("target partition %s rejected %s at offset %d of source partition %s (%d bytes): %s",
+		plan.Target, records, e.first, plan.Source, len(e.batch), cause)
+	if policy, kind := plan.On.forRejection(f.Code); policy != Skip && policy != DeadLetter {
+		text += "; " + fix + ", or set route.on." + kind + " to skip or dead-letter"
+	}
+	explained := *f
+	explained.Err = errors.New(text) //nolint:err113 // only displayed
+	return &explained
+}
+
+// explainSize returns which size limit a rejected batch exceeds, and how to raise it.
+func explainSize(code string, size, maxBytes int) (cause, fix string) {
+	limit := strconv.Itoa(maxBytes)
+	fix = "raise max.message.bytes on the target topic"
+	switch {
+	case code == codeBeyondSegment:
+		return "its size exceeds the topic's segment.bytes", "raise segment.bytes on the target topic"
+	case maxBytes == 0:
+		return "its size exceeds the topic's max.message.bytes, whose value is unknown", fix
+	case size <= maxBytes: // the limit was lowered, or the broker recompressed the batch
+		return "the broker reports that the batch exceeds the topic's max.message.bytes, which was " + limit + " when last read", fix
+	}
+	return "the topic's max.message.bytes is " + limit, fix
+}
+
+// explainTargetLimits names the setting for a target that rejects idempotent producers or a codec. It returns other
+// errors unchanged.
+func explainTargetLimits(f *route.PartitionError, idempotent bool) *route.PartitionError {
+	explained := *f
+	switch {
+	case f.Code == "UNSUPPORTED_COMPRESSION_TYPE", f.Code == "UNSUPPORTED_FOR_MESSAGE_FORMAT" && !idempotent:
+		explained.Err = fmt.Errorf("%w; list the codecs that the target accepts in route.target_codecs", f.Err)
+	case f.Code == "UNSUPPORTED_FOR_MESSAGE_FORMAT":
+		explained.Err = fmt.Errorf("%w; an idempotent producer needs message.format.version 0.11.0 or later on the target topic; %s",
+			f.Err, route.AtLeastOnceHint)
+	case f.Code == "CLUSTER_AUTHORIZATION_FAILED" && idempotent:
+		explained.Err = fmt.Errorf("%w; %s", f.Err, route.AtLeastOnceHint)
+	default:
+		return f
+	}
+	return &explained
 }

@@ -125,13 +125,13 @@ func (m *restoreModel) runWorker(steps int) (done bool) {
 	cfg.Streams = 1
 	o := newOwner(m.world, cfg, m.plan, m.store.now)
 	o.broker, m.owners, m.visible = m.target.leader, []*owner{o}, len(m.source)
-	for i := 0; i < steps && o.lane.takeover.State() != takeover.Halted && m.store.now.SourceOffset < m.end(); i++ {
+	for i := 0; i < steps && o.lane.out.takeover.State() != takeover.Halted && m.store.now.SourceOffset < m.end(); i++ {
 		m.clock = m.clock.Add(100 * time.Millisecond)
 		m.work(o)
 		m.serve()
 		m.target.stabilize()
 	}
-	stopped := o.lane.takeover.State() == takeover.Halted
+	stopped := o.lane.out.takeover.State() == takeover.Halted
 	for _, e := range o.events.Since(0) {
 		m.reported = m.reported || e.Type == events.DuplicatesPossible
 	}

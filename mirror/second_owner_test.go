@@ -99,7 +99,7 @@ func TestUnreachableTargetCausesNoRepeatedFetches(t *testing.T) {
 		r.after(5 * time.Millisecond)
 		r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Unreachable, "UNREACHABLE"))
 	}
-	require.Less(t, r.lane.in.held, int64(minFetch), "the lane holds too much memory")
+	require.Less(t, r.lane.mem.held, int64(minFetch), "the lane holds too much memory")
 	require.LessOrEqual(t, fetches, 64, "the lane fetched records twice")
 }
 

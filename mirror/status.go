@@ -1,8 +1,6 @@
 package mirror
 
 import (
-	"context"
-	"fmt"
 	"strconv"
 	"time"
 
@@ -56,21 +54,21 @@ func (l *Lane) Status() Status {
 	defer l.mu.Unlock()
 	c := &l.pos.checkpoint
 	s := Status{
-		Source: l.plan.Source, Target: l.plan.Target, SourceTopicID: c.SourceTopicID, Extent: l.reportedOffsetsLocked(), Position: l.in.position, Acked: c.SourceOffset,
-		Committed: l.pos.committed, TargetEnd: c.TargetOffset, LagRecords: -1, LastError: l.pos.lastError,
+		Source: l.plan.Source, Target: l.plan.Target, SourceTopicID: c.SourceTopicID, Extent: l.in.reportedOffsets(), Position: l.in.position, Acked: c.SourceOffset,
+		Committed: l.pos.committed, TargetEnd: c.TargetOffset, LagRecords: -1, LastError: l.report.lastError,
 		Records: l.meter.records, Bytes: l.meter.bytes, Raw: l.meter.lastRaw || l.meter.bytes == 0,
 	}
 	s.State, s.Reason = l.stateLocked()
-	s.TargetSuspect = l.targetSuspectLocked()
+	s.TargetSuspect = l.out.targetSuspect()
 	s.BytesPerSecond = l.meter.meanAt(now)
-	if end := l.reportedEndLocked(); end >= 0 {
+	if end := l.in.reportedEnd(); end >= 0 {
 		s.LagRecords = max(int64(end-c.SourceOffset), 0)
 	}
 	if s.State == Mirroring && s.Reason == "" && s.LagRecords > 0 {
-		s.Reason = l.throttleReasonLocked(now)
+		s.Reason = l.limiters.throttleReason(now)
 	}
 	s.LagBytes, s.OldestQueued = lagBytes(s), l.oldestQueuedLocked()
-	l.updateLagLocked(now)
+	l.pos.updateLag(now, l.in.reportedEnd())
 	if s.LagRecords > 0 && !l.pos.behindSince.IsZero() {
 		s.LagSeconds = now.Sub(l.pos.behindSince).Seconds()
 	}
@@ -93,25 +91,6 @@ func lagBytes(s Status) int64 {
 	}
 }
 
-// endLocked returns the source's end offset. That is the last stable offset, because later records may still be
-// aborted, or the high watermark with ReadUncommitted.
-func (l *Lane) endLocked() route.Offset {
-	if l.in.extent.LastStable >= 0 && !l.stream.cfg.ReadUncommitted {
-		return l.in.extent.LastStable
-	}
-	return l.in.extent.End
-}
-
-// updateLagLocked records the time at which the lane began to lag.
-func (l *Lane) updateLagLocked(now time.Time) {
-	switch behind := l.reportedEndLocked() > l.pos.checkpoint.SourceOffset; {
-	case !behind:
-		l.pos.behindSince = time.Time{}
-	case l.pos.behindSince.IsZero():
-		l.pos.behindSince = now
-	}
-}
-
 // State returns the State and Reason fields of Status, without computing the rest.
 func (l *Lane) State() (State, string) {
 	l.mu.Lock()
@@ -125,76 +104,68 @@ func (l *Lane) State() (State, string) {
 func (l *Lane) Failing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f := l.takeover.Err()
-	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != takeover.CodeLogLong && l.takeover.State() != takeover.Reconciling || l.loopLookupTimedOutLocked()
-}
-
-func (l *Lane) loopLookupTimedOutLocked() bool {
-	return !l.in.lookupSince.IsZero() && l.stream.now().Sub(l.in.lookupSince) > loopLookupTimeout
+	f := l.out.takeover.Err()
+	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != takeover.CodeLogLong && l.out.state() != takeover.Reconciling || l.in.lookupTimedOut(l.stream.now())
 }
 
 func (l *Lane) stateLocked() (State, string) {
 	switch {
-	case l.closing:
+	case l.closingLocked():
 		return Draining, ""
-	case l.suspended:
+	case l.holds&holdSuspended != 0:
 		return Suspended, errSuspended.Error()
-	case l.paused:
+	case l.holds&holdPaused != 0:
 		return Paused, "by an operator"
-	case l.pos.stopped:
+	case l.report.has(condDeleted):
 		return Stopped, ReasonDeleted
-	case l.in.err != nil:
+	case l.in.state == fetchFailed:
 		return Halted, l.in.err.Error()
-	case l.in.retried: // still halted until the source responds
-		return Halted, l.pos.lastError
+	case l.in.state == fetchRetrying: // still halted until the source responds
+		return Halted, l.report.lastError
 	}
-	why := l.pos.lastError
-	if l.loopLookupTimedOutLocked() && l.takeover.State() != takeover.Halted {
+	why := l.report.lastError
+	if l.in.lookupTimedOut(l.stream.now()) && l.out.state() != takeover.Halted {
 		return Degraded, "cannot read the loop markers on the source cluster; waiting, because the next records may have been copied by another route"
 	}
-	if !l.idempotent() && l.takeover.Producing() && l.lease.Stalled(l.stream.now()) {
+	if !l.out.idempotent() && l.out.takeover.Producing() && l.out.lease.Stalled(l.stream.now()) {
 		return Degraded, reasonLeaseStalled
 	}
-	if why == "" && l.takeover.AwaitsLateWrites(l.stream.now(), &l.pos.checkpoint) {
+	if why == "" && l.out.takeover.AwaitsLateWrites(l.stream.now(), &l.pos.checkpoint) {
 		why = reasonLateWrites
 	}
-	switch l.takeover.State() {
+	switch l.out.state() {
 	case takeover.Replicating:
-		return Mirroring, l.pos.note
+		return Mirroring, l.report.note
 	case takeover.Confirming:
 		if l.caughtUpLocked() {
-			return Mirroring, l.pos.note
+			return Mirroring, l.report.note
 		}
 	case takeover.Halted:
 		return Halted, why
 	case takeover.Reconciling:
-		if !l.takeover.CanResend() {
+		if !l.out.takeover.CanResend() {
 			return Starting, "unconfirmed: the target's last batch cannot be resent to verify the sequence number; waiting for the next source record"
 		}
 		if n := l.shortfallLocked(); n > 0 {
 			return Starting, "the target has " + strconv.FormatInt(n, 10) + " records after the checkpoint that were not found on the source; retrying"
 		}
 	case takeover.Querying, takeover.Failing:
-		if l.takeover.Routine() {
-			return Mirroring, l.pos.note
+		if l.out.takeover.Routine() {
+			return Mirroring, l.report.note
 		}
 	}
-	if l.meter.records > 0 || l.takeover.Failures() > 2 {
+	if l.meter.records > 0 || l.out.takeover.Failures() > 2 {
 		return Degraded, why
 	}
 	return Starting, why
 }
 
-// loopLookupTimeout is how long a producer ID lookup for replication loop detection may take before the partition is
-// reported as degraded.
-const loopLookupTimeout = 10 * time.Second
-
 // caughtUpLocked reports whether the target's last sequence is known, the source's end offset is known, and there is
 // nothing to send. An empty queue alone is not enough, because a failing partition frees its batches between retries.
 func (l *Lane) caughtUpLocked() bool {
 	o := &l.out
-	end := l.endLocked()
-	return l.takeover.State() == takeover.Confirming && o.confirm >= o.queue.tail && end >= 0 && (l.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
+	end := l.in.end()
+	return l.out.state() == takeover.Confirming && o.confirm >= o.queue.tail && end >= 0 && (l.out.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
 }
 
 func itoa(n int32) string { return strconv.Itoa(int(n)) }
@@ -291,72 +262,27 @@ func (l *Lane) Flow() Flow {
 	c := &l.pos.checkpoint
 	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
 	f := Flow{
-		Acked: route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch}, Stored: l.pos.committed, Held: l.heldLocked() || l.closing,
-		Faulted: l.in.err != nil, Found: c.SourceOffset, Free: int(max(0, 100-100*l.in.held/limit)),
+		Acked: route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch}, Stored: l.pos.committed, Held: l.stoppedLocked(),
+		Faulted: l.in.state == fetchFailed, Found: c.SourceOffset, Free: int(max(0, 100-100*l.mem.held/limit)),
 	}
-	if l.takeover.State() == takeover.Reconciling && l.takeover.StoredFrom(l.out.ready) >= 0 {
+	if l.out.allStored() {
 		f.Found = l.in.handled
 	}
 	capacity := l.capacityLocked(now)
-	if capacity == 0 || l.in.held > 0 {
+	if capacity == 0 || l.mem.held > 0 {
 		l.in.idleSince = time.Time{}
 	} else if l.in.idleSince.IsZero() {
 		l.in.idleSince = now
 	}
-	due, _ := l.rateAllowsLocked(now)
+	due, _ := l.limiters.allow(now, l.meter.bytesPerRecord())
 	switch {
-	case f.Held, !due, l.in.err != nil, l.takeover.State() == takeover.Halted, l.in.gap > 0, l.in.awaitCommit > 0, l.in.rejected.blocks(l.in.position):
+	case f.Held, !due, l.in.blocked(), l.out.state() == takeover.Halted:
 		l.in.stalledSince = time.Time{} // fetching has stopped for a reason other than the target
-	case capacity > 0 && (l.takeover.Failures() == 0 || !l.in.idleSince.IsZero() && now.Sub(l.in.idleSince) > idleResetAfter):
+	case capacity > 0 && (l.out.takeover.Failures() == 0 || !l.in.idleSince.IsZero() && now.Sub(l.in.idleSince) > idleResetAfter):
 		l.in.stalledSince = time.Time{}
 	case capacity == 0 && l.in.stalledSince.IsZero():
 		l.in.stalledSince = now
 	}
 	f.Stalled = l.in.stalledSince
 	return f
-}
-
-// CommitThrough commits the partition's checkpoint now, and checks that the committed source offset has reached the
-// given offset. The target must already have acknowledged all records before the given offset. CommitThrough returns an
-// error if the commit fails. It also returns an error if the committed offset is still lower, because another worker's
-// checkpoint took precedence.
-func (l *Lane) CommitThrough(ctx context.Context, at route.Offset) error {
-	if err := l.stream.commitLane(ctx, l); err != nil {
-		return err
-	}
-	if stored := l.Flow().Stored; stored < at {
-		return fmt.Errorf("the committed offset is still %d, not %d, because another owner has stored a newer checkpoint", stored, at) //nolint:err113 // only displayed
-	}
-	return nil
-}
-
-// RateLimiter applies the rate limits of one partition, even while the partition is only being fetched to disk.
-type RateLimiter struct {
-	partition route.Partition
-	limits    *limits
-	now       func() time.Time
-}
-
-// RateLimiter returns the rate limiter of a partition.
-func (m *Mirror) RateLimiter(p route.Partition) RateLimiter {
-	return RateLimiter{partition: p, limits: m.limits, now: m.streams[0].now}
-}
-
-// Due reports whether the rate limits allow another fetch.
-func (p RateLimiter) Due() bool {
-	now, due := p.now(), true
-	for _, limit := range p.limits.of(p.partition) {
-		open, _ := limit.allow(now, 0)
-		due = due && open
-	}
-	return due
-}
-
-// Charge counts records and bytes against the rate limits. It is for data that bypasses the lane, such as data that is
-// spilled to disk. Negative values undo an earlier charge, so that the data is not counted twice when the lane receives
-// it.
-func (p RateLimiter) Charge(records, bytes int64) {
-	for _, limit := range p.limits.of(p.partition) {
-		limit.charge(records, bytes)
-	}
 }

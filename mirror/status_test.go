@@ -14,6 +14,7 @@ func TestOpenTransactionsCountAsLagWithReadUncommitted(t *testing.T) {
 	for uncommitted, lag := range map[bool]int64{false: 0, true: 7} {
 		r := newRig(t, firstAt(0), Plan{})
 		r.lane.stream.cfg.ReadUncommitted = uncommitted
+		r.lane = r.mirror.Add(r.lane.plan, firstAt(0), r.lane.wake) // a lane reads the setting when it starts
 		r.confirmFirst()
 		r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 2, End: 9})
 		require.Equal(t, lag, r.lane.Status().LagRecords)

@@ -92,7 +92,6 @@ func (m *Mirror) Run(ctx context.Context) error {
 func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	s := m.stream(plan.Source)
 	l := newLane(s, plan, at, wake)
-	l.pos.note = plan.Skipped.note()
 	m.metrics.register(plan.Source.Topic, func(c *counts) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -143,6 +142,29 @@ func (m *Mirror) Remove(l *Lane) {
 	l.discard()
 }
 
+// Forget unregisters a lane that could not be drained. Responses to its batches may still arrive, but they are not
+// committed. The partition's next owner finds those records when it queries the target.
+func (m *Mirror) Forget(l *Lane) {
+	s := l.stream
+	s.mu.Lock()
+	if s.lanes[l.plan.Source] == l {
+		delete(s.lanes, l.plan.Source)
+	}
+	delete(s.active, l)
+	s.mu.Unlock()
+	m.metrics.forget(l.plan.Source.Topic, m.Lanes)
+}
+
+// ActiveLanes returns the lanes that may have pending work, in no particular order. Callers need to check only these
+// lanes with PendingEpochBump, RejectedForSize, TakeReloadRequest and SourceExhausted.
+func (m *Mirror) ActiveLanes() []*Lane {
+	var all []*Lane
+	for _, s := range m.streams {
+		all = append(all, s.listActive()...)
+	}
+	return all
+}
+
 // Commit stores every changed checkpoint now.
 func (m *Mirror) Commit(ctx context.Context) error {
 	var errs []error
@@ -150,6 +172,26 @@ func (m *Mirror) Commit(ctx context.Context) error {
 		errs = append(errs, s.commit(ctx))
 	}
 	return errors.Join(errs...)
+}
+
+// CommitCheckpoints makes every stream commit its changed checkpoints now, and waits until the attempts have finished
+// or ctx ends. The streams' own goroutines do the commits, so ctx never interrupts a write to the store.
+func (m *Mirror) CommitCheckpoints(ctx context.Context) {
+	attempted := make(chan struct{}, len(m.streams))
+	for _, s := range m.streams {
+		select {
+		case s.commitNow <- attempted:
+		case <-ctx.Done():
+			return
+		}
+	}
+	for range m.streams {
+		select {
+		case <-attempted:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Len returns the number of lanes.
@@ -350,6 +392,33 @@ func (s *Stream) list() []*Lane {
 	return all
 }
 
+// addActive adds a lane to the active set. It returns false if the lane has been removed from the stream.
+func (s *Stream) addActive(l *Lane) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lanes[l.plan.Source] != l {
+		return false
+	}
+	s.active[l] = struct{}{}
+	return true
+}
+
+func (s *Stream) removeActive(l *Lane) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.active, l)
+}
+
+func (s *Stream) listActive() []*Lane {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]*Lane, 0, len(s.active))
+	for l := range s.active {
+		all = append(all, l)
+	}
+	return all
+}
+
 // commitLane returns when the lane's checkpoint is stored. Lanes that stop at the same time share commits: while one
 // commit is in progress the other callers wait, and the next commit stores the checkpoints of all waiting lanes.
 func (s *Stream) commitLane(ctx context.Context, l *Lane) error {
@@ -402,24 +471,4 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 		s.deps.Log.Warn("checkpoints not committed because another owner has stored newer ones", "error", conflict)
 	}
 	return err
-}
-
-// CommitCheckpoints makes every stream commit its changed checkpoints now, and waits until the attempts have finished
-// or ctx ends. The streams' own goroutines do the commits, so ctx never interrupts a write to the store.
-func (m *Mirror) CommitCheckpoints(ctx context.Context) {
-	attempted := make(chan struct{}, len(m.streams))
-	for _, s := range m.streams {
-		select {
-		case s.commitNow <- attempted:
-		case <-ctx.Done():
-			return
-		}
-	}
-	for range m.streams {
-		select {
-		case <-attempted:
-		case <-ctx.Done():
-			return
-		}
-	}
 }

@@ -8,6 +8,19 @@ import (
 )
 
 // State is a state of the state machine that decides when a partition may produce.
+//
+//	                 the target has no records after the checkpoint
+//	               ┌─────────────────────────────────┐
+//	               │                                 ▼
+//	start ──► Querying ──► Reconciling ────────► Confirming ── acknowledged ──► Replicating
+//	           ▲   ▲                                 │                              │
+//	           │   └─ retriable ── Failing ◄─────────┴──────── a batch failed ──────┘
+//	           │                      │ not retriable
+//	           └─ retry ── Halted ◄───┘
+//
+// The diagram omits two kinds of transitions. Reconciling, Confirming and Replicating return to Querying when the
+// target's last sequence may have changed, for example after a pause. Querying and Reconciling enter Halted when the
+// target contradicts the checkpoint or the source.
 type State int8
 
 // The states. A lane produces only in Confirming and Replicating.

@@ -176,7 +176,7 @@ func TestLossIsReportedOnlyAfterTheWholeGracePeriod(t *testing.T) {
 func TestDeniedLogReadHaltsOnlyIfTheLogIsNeeded(t *testing.T) {
 	t.Parallel()
 	r, denied := newRig(t, nil), failure(route.Rejected, "TOPIC_AUTHORIZATION_FAILED")
-	r.ReadLog(r.now)
+	r.ScheduleLogRead(r.now)
 	require.Equal(t, Wait, r.respond(offsets.QueryResult{}, denied).Action)
 	require.False(t, r.NeedsLog())
 	r.respond(offsets.QueryResult{}, nil)

@@ -54,6 +54,8 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 	if m.errs.failures == 0 {
 		m.failedAt = now
 	}
+	// The failure may mean that the query result was wrong, so records that were freed because of that result must be
+	// fetched again. A lane that has been failing for long frees its batches for other partitions.
 	d := Decision{Refetch: v.Incomplete || m.Stuck(now)}
 	m.errs.failures++
 	m.enter(now, Querying)
@@ -65,8 +67,10 @@ func (m *Machine) Drained(now time.Time, v View, skipping bool) Decision {
 		d.Refetch = true
 		m.backOff(now, 3, 20*time.Millisecond)
 	case route.Order:
+		// Another owner has produced since the query, or the query result was stale. A new query usually resolves that,
+		// so the first retries are immediate.
 		m.backOff(now, 3, 20*time.Millisecond)
-	case route.Busy:
+	case route.Busy: // for example NOT_ENOUGH_REPLICAS, which an immediate retry would get again
 		m.backOff(now, 0, 200*time.Millisecond)
 	case route.Moved, route.Ambiguous, route.SourceChanged, route.Unreachable:
 		m.backOff(now, 1, 20*time.Millisecond)
@@ -96,6 +100,9 @@ func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.T
 		m.queryAt = m.lateUntil
 		m.Restart(now)
 	case m.silentSince(now, m.contact), m.MayExpire(now, m.timestamp) && elapsed(now, m.contact) > ExpiryCheckAfter:
+		// Suppose that this worker was frozen, and another worker copied the queued records in the meantime. While the
+		// broker knows the producer ID, it rejects this batch as out of order. After the ID has expired, the broker
+		// would store the batch again.
 		m.Restart(now)
 	case idle > 0 && !incomplete && fetched.Sub(m.contact) > idle && fetched.Sub(m.entered) > idle:
 		// Measure the idle time only until the batch was fetched, and ignore the batch's time in the queue. A batch

@@ -108,6 +108,8 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 	return Decision{Reason: err.Error()}
 }
 
+// querySucceeded compares the target's producer state with the checkpoint. The cases that can show data loss come first,
+// because the sequence alone can look right on a target that has lost records (see storedBeforeCheckpoint).
 func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult) Decision {
 	c, fromLog := &v.Checkpoint, m.readLog
 	m.readLog, m.contact = false, m.queryStarted
@@ -147,7 +149,10 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 		m.expected = c.Sequence
 		return m.BeginConfirm(now)
 	}
-	m.readLog = true // the broker's producer state may have expired while the log still has the batches
+	// DescribeProducers (KIP-664) shows only the broker's producer state, which can expire while the log still has the
+	// batches. If the lane concluded that nothing was stored after the checkpoint, it would send those batches again, and
+	// the broker would accept them (KIP-360). Only the log can show what was stored.
+	m.readLog = true
 	return Decision{}
 }
 
@@ -169,9 +174,11 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d", next, c.Sequence))
 	}
 	m.errs.lossSince = time.Time{}
-	if next != m.expected {
+	if next != m.expected { // the target has another last batch, so the attempts with the previous one no longer count
 		m.expected, m.noResend, m.errs.logReads = next, false, 0
 	}
+	// If only the log shows the producer ID, the broker has no state for it and cannot recognize a duplicate. Resending the
+	// last batch would then store it twice. The same is true if the ID may expire before the resent batch arrives.
 	m.last = lastBatch{
 		result: *r, trimmed: r.Start > max(c.TargetOffset, 0), dropped: offsets.Run{From: r.Stored.From},
 		expired: r.FromLogOnly || r.After > 0 && m.MayExpire(now, r.Timestamp),
@@ -217,9 +224,12 @@ func (m *Machine) sequenceNotFound(now time.Time, c *offsets.Checkpoint, r *offs
 	case r.End < c.TargetOffset:
 		return m.endsTooEarly(now, c, r)
 	case c.Opened && r.Replaced:
+		// The log is long enough, but another producer's records have taken the place of the lost records.
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target's record at offset %d differs from the record that was acknowledged at that offset", c.TargetOffset-1))
 	case c.TargetOffset < 0 && m.knownToAllReplicas(now, c):
+		// The checkpoint has no target offset to check. But a recent batch was replicated, so every replica that a clean
+		// election can choose must know the producer ID.
 		return m.suspectLoss(now, CodeTargetLost, "the target no longer knows the producer ID")
 	}
 	m.expected = c.Sequence

@@ -63,18 +63,27 @@ const (
 // Reconcile chooses the next action while the worker skips already copied records. The argument last is the newest
 // queued batch that is completely on the target, or nil. hasNext is true if the queue has a record that is not on the
 // target yet. The caller must call BeginConfirm after every result except KeepReading.
+//
+// The checkpoint may move past the skipped records only when they are known to be replicated, and a query result does
+// not show that. The cases below are the ways to get that proof, the cheapest first.
 func (m *Machine) Reconcile(last *Batch, hasNext bool) Step {
 	atEnd := last != nil && last.End == m.expected
 	replicated := m.last.expired && m.LastBatchEnd() > 0
 	switch {
 	case atEnd && replicated && m.needsNewEpoch():
+		// A broker before KIP-360 has forgotten the producer ID and would reject the next batch. Accept the log, so that
+		// the new producer epoch starts after the stored records instead of copying them again.
 	case hasNext:
+		// The broker appends this batch only directly after the skipped records, so its acknowledgement covers them.
 		return SendNext
 	case !atEnd:
 		return KeepReading
 	case !m.noResend || last.First == m.LastBatchStart():
+		// There is no new record, and an idle partition may not get one for days. The broker recognizes the resent batch,
+		// appends nothing, and responds when the original is replicated.
 		return ResendLast
 	case m.LastBatchStart() >= 0:
+		// The broker has rejected the resent batch, and the log shows that the original has other boundaries.
 		return RebuildLast
 	case !replicated:
 		return KeepReading // nothing can be resent safely, so wait for a new source record
@@ -91,13 +100,14 @@ func (m *Machine) RequireLog(now time.Time, c *offsets.Checkpoint) Decision {
 	case m.logDenied, m.last.visible():
 		return Decision{}
 	case !m.last.result.Read:
-		return m.ReadLog(now)
+		return m.ScheduleLogRead(now)
 	}
 	return m.awaitLastBatch(now, c)
 }
 
-// ReadLog returns to Querying to read the target's log.
-func (m *Machine) ReadLog(now time.Time) Decision {
+// ScheduleLogRead enters the state Querying, and makes the next query a read of the target's log. The producer does the
+// read when the lane calls NextQuery.
+func (m *Machine) ScheduleLogRead(now time.Time) Decision {
 	m.readLog = true
 	m.enter(now, Querying)
 	return Decision{Action: Query}
@@ -137,7 +147,7 @@ func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision 
 	}
 	t.failures++
 	m.backOff(now, 0, 20*time.Millisecond)
-	d := m.ReadLog(now)
+	d := m.ScheduleLogRead(now)
 	d.Reason = "the target's last batch is not replicated yet"
 	return d
 }

@@ -1,0 +1,209 @@
+package mirror
+
+import (
+	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// condition is a set of problems that a lane has reported. A lane meets the same problem again at each retry, and the
+// set prevents a new event each time.
+type condition uint8
+
+// The conditions. Each comment names the event that begins the condition, and what ends the condition.
+const (
+	condHalted     condition = 1 << iota // partition_halted; ends with partition_recovered
+	condDeleted                          // topic_deleted with the policy Stop; ends when the source responds differently
+	condForeign                          // foreign_writer; never ends
+	condTargetLost                       // target_changed; ends with the next acknowledgement
+	condDuplicates                       // duplicates_possible for deleted target records; ends with the next acknowledgement
+)
+
+// reporter emits the events of a lane, and keeps the texts that the lane's status shows.
+type reporter struct {
+	source route.Partition
+	log    *events.Log
+
+	conditions condition
+	gap        span // the range of deleted source offsets in the latest source_truncated event
+	lastError  string
+	note       string // status reason of a healthy partition, such as a skipped range
+}
+
+// span is the half-open range of source offsets [from, to).
+type span struct{ from, to route.Offset }
+
+func (r *reporter) has(c condition) bool { return r.conditions&c != 0 }
+
+// begin adds a condition, and reports whether the condition is new.
+func (r *reporter) begin(c condition) bool {
+	isNew := !r.has(c)
+	r.conditions |= c
+	return isNew
+}
+
+// end removes a condition, and reports whether the lane had it.
+func (r *reporter) end(c condition) bool {
+	had := r.has(c)
+	r.conditions &^= c
+	return had
+}
+
+// halted stores the error and emits the partition_halted event, unless the partition is already halted. at is the source
+// offset of the checkpoint.
+func (r *reporter) halted(at route.Offset, f *route.PartitionError) {
+	r.lastError = f.Error()
+	if r.begin(condHalted) {
+		r.log.Emit(events.Of(r.source, events.PartitionHalted, events.Error, "partition halted").Range(at, at).Because(f.Error()))
+	}
+}
+
+// recovered clears the error, and emits the partition_recovered event if the partition was halted.
+func (r *reporter) recovered() {
+	if r.end(condHalted) {
+		r.log.Emit(events.Of(r.source, events.PartitionRecovered, events.Info, "partition recovered"))
+	}
+	r.lastError = ""
+}
+
+// ReasonDeleted is the status reason of a partition in the state Stopped.
+const ReasonDeleted = "the source topic or partition no longer exists"
+
+// topicDeleted emits the topic_deleted event once, and applies the route.on.deleted policy.
+func (r *reporter) topicDeleted(policy Policy, at route.Offset, f *route.PartitionError) {
+	if policy == Stop {
+		if r.begin(condDeleted) {
+			r.log.Emit(events.Of(r.source, events.TopicDeleted, events.Warning, ReasonDeleted).Because(f.Error()))
+		}
+		return
+	}
+	if !r.has(condHalted) {
+		r.log.Emit(events.Of(r.source, events.TopicDeleted, events.Error, ReasonDeleted).Because(f.Error()))
+	}
+	r.halted(at, f)
+}
+
+// diverged emits the source_diverged event for an offset, unless the partition is already halted.
+func (r *reporter) diverged(at route.Offset, f *route.PartitionError) {
+	if !r.has(condHalted) {
+		r.log.Emit(events.Of(r.source, events.SourceDiverged, events.Error,
+			"the source log has diverged: it no longer has records that were already read").Range(at, at).Because(f.Error()))
+	}
+}
+
+// truncated emits the source_truncated event for a range of deleted source offsets.
+func (r *reporter) truncated(gap span) {
+	r.log.Emit(events.Of(r.source, events.SourceTruncated, events.Error,
+		"the source deleted records before they were copied").Range(gap.from, gap.to-1))
+}
+
+// gapSkipped emits the events for skipping a range of deleted source records. The argument stored is the number of
+// records that were already copied to the target, counted from the start of the range.
+//
+// Call gapSkipped only when the target has all records before the deleted range. Two workers can report different
+// ranges with the same end offset, and the latest event is then the valid one. For example, worker A may have fetched
+// some records just before the source deleted them, so it reports a smaller range. If worker B skips the whole range
+// before A has produced those records, they are lost too.
+func (r *reporter) gapSkipped(gap span, stored int64) {
+	r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
+		Range(gap.from, gap.to-1).Because(string(events.SourceTruncated)))
+	if stored > 0 {
+		r.duplicatesPossible(gap.from, gap.to-1,
+			"the source deleted records that were in flight; if the deleted range had offset gaps, the target may store some later records twice", "")
+	}
+}
+
+// duplicatesPossible emits the duplicates_possible event for the source offsets from first to last.
+func (r *reporter) duplicatesPossible(first, last route.Offset, message, reason string) {
+	r.log.Emit(events.Of(r.source, events.DuplicatesPossible, events.Warning, message).Range(first, last).Because(reason))
+}
+
+// targetChanged emits the target_changed event for the source offsets from first to last.
+func (r *reporter) targetChanged(first, last route.Offset, message, reason string) {
+	r.log.Emit(events.Of(r.source, events.TargetChanged, events.Error, message).Range(first, last).Because(reason))
+}
+
+// codeForeign is Causeway's error code for a target partition to which another producer writes.
+const codeForeign = "FOREIGN_WRITER"
+
+// offsetChecker compares the target offset in each Produce response with the offset that the checkpoint predicts. A
+// broker returns no error for a missing batch, a duplicate in another producer epoch, or another producer's records, so
+// an unexpected offset is the only sign of them. Call the checks before the checkpoint moves past the batch.
+type offsetChecker struct {
+	plan       *Plan
+	checkpoint *offsets.Checkpoint
+	report     *reporter
+	// shifted is true while the checkpoint's target offset may be stale, so that a higher offset does not prove that
+	// there is another producer. The next acknowledgement clears it.
+	shifted bool
+}
+
+// expected returns the target offset at which a batch should be stored. It assumes that the target has stored every
+// record sent since the checkpoint, and that no other producer has written to the partition.
+func (k *offsetChecker) expected(e *entry) route.Offset {
+	return k.checkpoint.TargetOffset + route.Offset(offsets.Ahead(k.checkpoint.Sequence, e.seq))
+}
+
+// othersExpected reports whether the lane is not meant to be the only producer of the target partition.
+func (k *offsetChecker) othersExpected() bool { return k.plan.Shared || k.plan.LoopFilter != nil }
+
+// foreignWriter detects another producer on the target partition: the batch was stored at a higher offset than expected.
+// It emits the foreign_writer event once per lane. It does not check the first batch of a producer epoch, because this
+// route may have written the extra records itself in an earlier epoch.
+func (k *offsetChecker) foreignWriter(e *entry, base route.Offset) *route.PartitionError {
+	c, expected := k.checkpoint, k.expected(e)
+	if base <= expected || k.othersExpected() || k.shifted || !c.Opened || c.TargetOffset < 0 {
+		return nil
+	}
+	f := &route.PartitionError{Class: route.Rejected, Code: codeForeign, Err: fmt.Errorf( //nolint:err113 // only displayed
+		"a batch was stored at target offset %d instead of %d, so another producer is writing to %s", base, expected, k.plan.Target)}
+	if r := k.report; r.begin(condForeign) {
+		r.log.Emit(events.Of(r.source, events.ForeignWriter, events.Warning, "another producer is writing to the target partition").
+			Range(c.SourceOffset, c.SourceOffset).Because(f.Error()))
+	}
+	return f
+}
+
+const messageMissingRecords = "records are missing on the target, although later records were stored"
+
+// missingRecords emits an event if a batch was stored at a lower target offset than expected, which means that earlier
+// records are missing. That happens when a broker rejects a batch, expires the producer ID, and then accepts the next
+// batch in flight (ADR 10). The order cannot be restored any more, so the lane continues.
+func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
+	c := k.checkpoint
+	if lack := k.expected(e) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
+		k.report.targetChanged(c.SourceOffset, e.next-1, messageMissingRecords, fmt.Sprintf(
+			"records were copied to the target starting at target offset %d, but %d of these records are now missing on the target", c.TargetOffset, lack))
+	}
+}
+
+// epochStart warns about possible duplicates after an epoch bump. It emits an event if the first batch of the new
+// producer epoch got a higher target offset than expected. The records in between come from another producer, or from a
+// worker that still used the old epoch: the broker fences the old epoch only once it has stored a batch of the new one.
+//
+// The check for duplicates runs in two cases. In the first case, the producer epoch was bumped to skip deleted source
+// records; the checkpoint then has no leader epoch. In the second case, the previous producer epoch still had
+// unacknowledged records; the checkpoint's AckedAt is then zero.
+func (k *offsetChecker) epochStart(e *entry, base route.Offset) {
+	c := k.checkpoint
+	if c.Opened || k.othersExpected() || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {
+		return
+	}
+	if base > k.expected(e) {
+		k.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
+			"unexpected records were found on the target before the first batch of a new producer epoch; if another worker copied them, some records are stored twice", "")
+	}
+}
+
+// resentWithoutID warns about duplicates with at-least-once delivery. After a start or a failed batch, extra records on
+// the target are probably the first copies of the records that the lane has just sent again.
+func (k *offsetChecker) resentWithoutID(base route.Offset) {
+	c := k.checkpoint
+	if extra := base - c.TargetOffset; extra > 0 && c.TargetOffset >= 0 && k.shifted && !k.plan.Shared {
+		k.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
+			"records were sent again with at-least-once delivery, and the target has probably stored them twice",
+			fmt.Sprintf("the target has %d unacknowledged records from target offset %d on", extra, c.TargetOffset))
+	}
+}
