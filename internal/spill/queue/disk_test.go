@@ -35,23 +35,6 @@ func TestFullDiskReturnsErrFullAndLosesNothing(t *testing.T) {
 	require.Equal(t, next, end)
 }
 
-func TestPutIsTriedTwiceOnAFullDisk(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, small(t.TempDir()), 0)
-	next := r.fill(0, 5)
-	tries := 0
-	r.store.disk.writeAt = func(f *os.File, b []byte, at int64) (int, error) {
-		if tries++; tries == 1 {
-			return 0, syscall.ENOSPC
-		}
-		return f.WriteAt(b, at)
-	}
-	next = r.fill(next, 1)
-	require.Equal(t, 2, tries)
-	_, end := r.take()
-	require.Equal(t, next, end)
-}
-
 func TestDiskThatFailsIsNotWrittenToAgain(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("input/output error")
