@@ -1,6 +1,8 @@
 package connector
 
 import (
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -23,7 +25,12 @@ func (c *Connector) registerMetrics() {
 	fillers := scrapedGauge{values: c.countRemainingFillers, desc: prometheus.NewDesc("causeway_padding_remaining_offsets",
 		"Offsets that are still to be padded on the target before the partition is copied.", []string{"topic", "partition"}, labels)}
 	c.deps.Registerer.MustRegister(buffers, bufferLimit, atRisk, heldBack, aligned, fillers)
-	c.registerThrottleMetrics()
+	for role, client := range map[string]*wire.Client{cluster.RoleSource: c.source, cluster.RoleTarget: c.target} {
+		c.deps.Registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "causeway_throttle_seconds_total", Help: "Sum of the throttle times that brokers reported because of a quota.",
+			ConstLabels: prometheus.Labels{"route": c.deps.Route.String(), "side": role},
+		}, func() float64 { return client.ThrottleTime().Seconds() }))
+	}
 }
 
 // scrapedGauge is a gauge with two labels that is computed at each scrape, so that a series disappears when its problem

@@ -4,7 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Searching a log can take minutes. Searches therefore run in the background, where they do not delay the start of other
@@ -134,4 +140,182 @@ func (a *attempt) awaitSearch(ctx context.Context, s *search) (searchResult, err
 		return searchResult{}, fmt.Errorf("compare the target partition with the source: %w", s.err)
 	}
 	return s.result, s.err
+}
+
+// These constants limit how many bytes a log search reads. A search for previously copied records runs whenever a new
+// partition has a target that is not empty.
+const (
+	producerSearchBytes  = 64 << 20
+	timestampSearchBytes = 4 << 20 // the search starts at the record's timestamp
+	contentSearchBytes   = 64 << 20
+)
+
+// targetSearcher compares the end of one target partition with its source partition.
+type targetSearcher struct {
+	from, to route.Partition
+	source   *logscan.Source
+	// target and committed are two views of the target log. target includes the records after an open transaction.
+	// committed ends at the last stable offset and omits aborted records; it is searched for the records of another
+	// mirroring tool, which may have used transactions.
+	target, committed logscan.Log
+	// ours holds the producer IDs that this route may have used for this source partition. others holds the producer
+	// IDs of the other source partitions that share this target partition.
+	ours, others map[int64]bool
+	// producerLimit is how many bytes of the target log are searched for batches with this route's producer IDs.
+	producerLimit int64
+	// twoWay is set if another route copies the target's records to the source (loops: drop). A record that is on both
+	// clusters then does not prove that this route copied it.
+	twoWay bool
+}
+
+// searchResult is what a targetSearcher has found.
+type searchResult struct {
+	tail      logscan.Tail
+	ours      bool   // the record that was found has a producer ID of this route
+	evidence  string // the evidence that the source partition was copied before; empty if there is none
+	resume    route.Offset
+	targetEnd route.Offset
+}
+
+// newSearcher opens both logs and collects the route's producer IDs. It runs concurrently with Resolve, so it uses only
+// the fields of the attempt that do not change.
+func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSearcher, error) {
+	producers, err := a.producers()
+	if err != nil {
+		return nil, err
+	}
+	s := &targetSearcher{
+		from: p, to: a.pair.TargetOf(p), ours: map[int64]bool{}, producerLimit: producerSearchBytes, twoWay: a.cfg.DropLoops,
+	}
+	if a.pair.SharesTarget(p) {
+		s.others = producers.stored
+	} else {
+		maps.Copy(s.ours, producers.stored)
+	}
+	for _, id := range producers.lost { // checkpoints were certainly lost, so search the whole target log
+		s.ours[id], s.producerLimit = true, logscan.Unlimited
+	}
+	if s.source, err = a.openSource(ctx, p); err != nil {
+		return nil, err
+	}
+	if s.committed, err = logscan.Open(ctx, a.deps.Target, s.to, true); err == nil {
+		s.target, err = logscan.Open(ctx, a.deps.Target, s.to, false)
+	}
+	return s, wrap("target", err)
+}
+
+// knownProducers are the producer IDs with which a route writes one topic.
+type knownProducers struct {
+	lost   []int64        // IDs that are in the route's loop marker on the target, but not in the store
+	stored map[int64]bool // IDs in the store: the route's own ID and the IDs in the topic's checkpoints
+	// predatesStore is set if the loop marker has a producer ID that is older than the current checkpoints. This shows
+	// that earlier checkpoints were lost. Recovering another partition's checkpoint can remove the ID from the field
+	// lost, but predatesStore stays set. A recovered checkpoint reuses the old producer ID, and is recognized by its
+	// producer epoch, which is never 0.
+	predatesStore bool
+}
+
+func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
+	// Read the loop marker before the checkpoints, because workers write a producer ID to a checkpoint first and to the
+	// loop marker afterwards. The loop marker may not exist. By the time a new partition starts, loop detection has
+	// either read the loop markers or reported an error.
+	marked := a.deps.MarkedProducers(a.pair.Mapping.Source)
+	r, err := a.deps.Store.Route(ctx)
+	if err != nil {
+		return knownProducers{}, fmt.Errorf("load route: %w", err)
+	}
+	checkpoints, err := a.deps.Store.Load(ctx, a.allSourcePartitions())
+	if err != nil && !errors.Is(err, offsets.ErrCorrupt) { // a corrupt or missing checkpoint is reported by its own partition
+		return knownProducers{}, fmt.Errorf("load checkpoints: %w", err)
+	}
+	stored, allocated := map[int64]bool{r.ProducerID: true}, map[int64]bool{r.ProducerID: true}
+	for _, at := range checkpoints {
+		stored[at.ProducerID] = true
+		allocated[at.ProducerID] = allocated[at.ProducerID] || at.ProducerEpoch == 0
+	}
+	delete(stored, -1)
+	predatesStore := slices.ContainsFunc(marked, func(id int64) bool { return !allocated[id] })
+	lost := slices.DeleteFunc(slices.Clone(marked), func(id int64) bool { return stored[id] })
+	return knownProducers{lost: lost, stored: stored, predatesStore: predatesStore}, nil
+}
+
+// last finds the last record that this route wrote to the target partition. If there is none, it finds the last record
+// from any other producer, unless the topic is mirrored in both directions.
+func (s *targetSearcher) last(ctx context.Context) (result searchResult, err error) {
+	result.targetEnd = s.target.End
+	if len(s.ours) > 0 {
+		result.tail, err = s.target.Tail(ctx, func(id int64) bool { return s.ours[id] }, s.producerLimit)
+		result.ours = result.tail.Found
+	}
+	if err == nil && !result.ours && !s.twoWay {
+		result.tail, err = s.committed.Tail(ctx, func(id int64) bool { return !s.others[id] }, producerSearchBytes)
+	}
+	return result, wrap("target", err)
+}
+
+// evidence searches the target for records that this route wrote. The loop marker that lists the route's producer IDs
+// can expire or be unreadable, and the route may have been renamed. If byContent is true, the function therefore also
+// searches the source for the target's last record. A match counts as evidence of an earlier copy.
+func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchResult, error) {
+	result, err := s.last(ctx)
+	if err != nil || !result.tail.Found {
+		return result, err
+	}
+	if result.ours {
+		result.evidence = fmt.Sprintf("target partition %s has records that this route wrote, up to offset %d (producer ID %d)",
+			s.to, result.tail.Offset, result.tail.ProducerID)
+		return result, nil
+	}
+	if !byContent {
+		return result, nil
+	}
+	limit := int64(timestampSearchBytes)
+	if !result.tail.IdentifiedByTimestamp() {
+		limit = contentSearchBytes
+	}
+	match, err := s.source.Locate(ctx, result.tail, limit)
+	if err != nil {
+		return result, fmt.Errorf("source: %w", err)
+	}
+	if match.Confirmed {
+		result.evidence = fmt.Sprintf("target partition %s already has copied records: the record at target offset %d equals the record at source offset %d",
+			s.to, result.tail.Offset, match.After-1)
+	}
+	return result, nil
+}
+
+// resumePosition finds the source record that matches the target's last record, and returns the following source
+// offset.
+func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, error) {
+	result, err := s.last(ctx)
+	if err != nil {
+		return result, err
+	}
+	noMatch := func(format string, args ...any) error {
+		return &NoMatchError{Source: s.from, Target: s.to, Reason: fmt.Sprintf(format, args...)}
+	}
+	// If retention has emptied both logs of an idle partition, there is nothing to match and only one place to resume.
+	if s.target.End == 0 || s.target.Start == s.target.End && s.source.Start == s.source.End {
+		result.resume = s.source.Start
+		return result, nil
+	}
+	if !result.tail.Found {
+		return result, noMatch("the target partition (log end offset %d) has no record that could be a copy of a source record", s.target.End)
+	}
+	match, err := s.source.Locate(ctx, result.tail, logscan.Unlimited)
+	switch {
+	case err != nil:
+		return result, fmt.Errorf("source: %w", err)
+	case match.Count == 0:
+		return result, noMatch("no source record equals the record at target offset %d; the source may have deleted the original, or another producer wrote the target record",
+			result.tail.Offset)
+	case match.Count > 1:
+		return result, noMatch("the match is ambiguous, because several source records equal the record at target offset %d; the first is at source offset %d",
+			result.tail.Offset, match.After-1)
+	case !match.Confirmed:
+		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, but the records before them differ",
+			match.After-1, result.tail.Offset)
+	}
+	result.resume = match.After
+	return result, nil
 }

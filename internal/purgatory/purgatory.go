@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
 // Outcome describes how an operation ended.
@@ -278,4 +279,75 @@ func (p *Purgatory[K]) watching(key K) (found []*entry[K]) {
 		found = append(found, w.entry)
 	}
 	return found
+}
+
+// watchList lists the operations that watch one key, in arrival order. It exists only while it is not empty.
+type watchList[K comparable] struct {
+	key         K
+	first, last *watch[K]
+	len         int
+	fired       bool // the key is in Purgatory.fired
+}
+
+// watch is an operation's node in the watch list of one key.
+type watch[K comparable] struct {
+	entry      *entry[K]
+	list       *watchList[K]
+	prev, next *watch[K]
+}
+
+// push appends an operation, using the node w that the operation owns.
+func (l *watchList[K]) push(w *watch[K], e *entry[K]) {
+	w.entry, w.list, w.prev = e, l, l.last
+	if l.last == nil {
+		l.first = w
+	} else {
+		l.last.next = w
+	}
+	l.last = w
+	l.len++
+}
+
+func (l *watchList[K]) remove(w *watch[K]) {
+	if w.prev == nil {
+		l.first = w.next
+	} else {
+		w.prev.next = w.next
+	}
+	if w.next == nil {
+		l.last = w.prev
+	} else {
+		w.next.prev = w.prev
+	}
+	l.len--
+}
+
+type metrics struct {
+	completed, expired, cancelled prometheus.Counter
+}
+
+func newMetrics(name, route string, reg prometheus.Registerer, pending func() float64) *metrics {
+	labels := prometheus.Labels{"route": route, "purgatory": name}
+	auto := promauto.With(reg)
+	auto.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "causeway_purgatory_operations", Help: "Delayed operations that are waiting for an event or a timeout.", ConstLabels: labels,
+	}, pending)
+	ended := auto.NewCounterVec(prometheus.CounterOpts{
+		Name: "causeway_purgatory_ended_total", Help: "Operations that have ended, by outcome: completed, expired or cancelled.", ConstLabels: labels,
+	}, []string{"outcome"})
+	return &metrics{
+		completed: ended.WithLabelValues(string(Completed)), expired: ended.WithLabelValues(string(Expired)),
+		cancelled: ended.WithLabelValues(string(Cancelled)),
+	}
+}
+
+func (m *metrics) count(o Outcome) {
+	switch o {
+	case Completed:
+		m.completed.Inc()
+	case Expired:
+		m.expired.Inc()
+	case Cancelled:
+		m.cancelled.Inc()
+	}
 }

@@ -23,3 +23,12 @@ func Policies() map[string][]string {
 func CopyAgainHint(topic string) string {
 	return "to copy the missing records again, run `causeway partitions reset --topic " + topic + " --to target`"
 }
+
+// The values of route.delivery.
+const (
+	ExactlyOnce = "exactly-once"
+	AtLeastOnce = "at-least-once"
+)
+
+// AtLeastOnceHint is the advice for a target on which exactly-once delivery is impossible.
+const AtLeastOnceHint = "if the target cannot provide this, use --delivery at-least-once (route.delivery), which can store records twice"

@@ -1,8 +1,12 @@
 package selection
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/events"
 )
 
 // Entry is one item of a topic list.
@@ -185,4 +189,94 @@ func (c *checker) setting(e Entry) {
 	} else if reason := c.SkipReason(e.Text); reason != "" {
 		c.add(Problem{Entry: e, Reason: "has no effect because the topic is not mirrored: " + reason}, nil)
 	}
+}
+
+// HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.
+type HiddenTopics func(ctx context.Context, topics ...string) (map[string]error, error)
+
+// ExplainHidden checks whether configured topics only appear to be missing, and corrects the reported reason if so.
+// Brokers omit a topic from their topic list if the principal lacks the Describe ACL. If the ACL check fails, the
+// problems stay unchanged.
+func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics) {
+	var missing []string
+	for _, p := range problems {
+		if p.Reason == ReasonMissing {
+			missing = append(missing, p.Text)
+		}
+	}
+	if len(missing) == 0 {
+		return
+	}
+	denied, _ := hidden(ctx, missing...) // after an error, the next topic discovery retries
+	for i := range problems {
+		if p := &problems[i]; p.Reason == ReasonMissing && denied[p.Text] != nil {
+			p.Reason, p.Hint = "cannot be described: "+denied[p.Text].Error(), ""
+		}
+	}
+}
+
+// Ignored returns the problems for include patterns that another process of the deployment has and the leader lacks.
+// Each topic in unselected that such a pattern matches is a blocking problem.
+func Ignored(patterns, unselected []string) (problems []Problem) {
+	const key, hint = "route.topics.include (--topics) of another process", "give all processes the same patterns"
+	for _, pattern := range patterns {
+		topics := matching(pattern, unselected)
+		if len(topics) == 0 {
+			problems = append(problems, Problem{
+				Entry: Entry{Key: key, Text: pattern}, Reason: "is ignored, because the leader does not have this pattern", Hint: hint,
+			})
+		}
+		for _, topic := range topics {
+			problems = append(problems, Problem{
+				Entry: Entry{Key: key, Text: topic}, Hint: hint, Blocking: true,
+				Reason: `is not mirrored, because the leader does not have the pattern "` + pattern + `"`,
+			})
+		}
+	}
+	return problems
+}
+
+// maxEvents limits the number of events that one update emits. Otherwise a large mapping file could push other events
+// out of the event history.
+const maxEvents = 100
+
+// Reporter keeps the result of the latest check. The zero value is ready to use.
+type Reporter struct {
+	mu       sync.Mutex
+	problems []Problem
+}
+
+// Update replaces the stored problems. It emits and logs an event for each configuration entry that had no problem
+// before.
+func (r *Reporter) Update(log *events.Log, problems []Problem) {
+	r.mu.Lock()
+	before := r.problems
+	r.problems = problems
+	r.mu.Unlock()
+	known := make(map[Entry]bool, len(before))
+	for _, p := range before {
+		known[p.Entry] = true
+	}
+	emitted := 0
+	for _, p := range problems {
+		if known[p.Entry] || emitted == maxEvents {
+			continue
+		}
+		emitted++
+		e := events.Event{
+			Type: events.PatternMatchesNothing, Severity: events.Warning,
+			Message: "a topic or pattern is ignored or matches nothing", Reason: p.String(),
+		}
+		if p.Blocking {
+			e.Topic = p.Text
+		}
+		log.Emit(e)
+	}
+}
+
+// Problems returns the latest problems. The caller must not change them.
+func (r *Reporter) Problems() []Problem {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.problems
 }
