@@ -21,22 +21,23 @@ const (
 	Modulo = "modulo"
 )
 
-// Config is the part of route.topics that maps topics, and filters and transforms records.
+// Config is the part of route.topics that maps topics, and filters and transforms records. Package config
+// describes the struct tags.
 type Config struct {
 	// Rename is the pattern for target topic names. It must contain {topic}, and may contain the cluster names {source}
 	// and {target}. Empty means "{topic}".
-	Rename string `yaml:"rename"`
+	Rename string `yaml:"rename" flag:"rename TEMPLATE" help:"TEMPLATE for target topic names; can contain {source}, {target} and {topic}"`
 	// Mapping maps source topics to target topics. It takes precedence over MappingFile, which takes precedence over
 	// Rename.
-	Mapping map[string]string `yaml:"mapping"`
+	Mapping map[string]string `yaml:"mapping" reload:"route worker controller"`
 	// MappingFile is a Java properties file with source=target lines, in uReplicator's format. Blank targets are
 	// ignored. The file is read at startup and on SIGHUP.
-	MappingFile string `yaml:"mapping_file"`
+	MappingFile string `yaml:"mapping_file" reload:"route worker controller"`
 	// PartitionMismatch is the policy for a target topic with fewer partitions than its source: "halt" (also when
 	// empty) or "modulo".
 	PartitionMismatch string `yaml:"partition_mismatch"`
 	// Overrides holds per-topic settings. Each key is the exact name of a source topic.
-	Overrides map[string]TopicConfig `yaml:"overrides"`
+	Overrides map[string]TopicConfig `yaml:"overrides" reload:"route worker controller"`
 }
 
 // TopicConfig holds the settings of one source topic. The filter is applied before the transform.

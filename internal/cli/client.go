@@ -25,7 +25,6 @@ type apiFlags struct {
 	cmd                            *cobra.Command
 	url, config, tokenFile, caFile string
 	route                          string
-	log                            config.Log
 }
 
 // registerConnection registers the flags that say how to reach the API.
@@ -43,10 +42,8 @@ func (f *apiFlags) register(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.config, "config", "", "the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
 	set.StringVar(&f.route, "route", "", "`NAME` of the route; optional if there is only one route")
-	d := config.Default().Log
-	set.StringVar(&f.log.Level, "log-level", d.Level, "log `LEVEL`: trace, debug, info, warn, error or off; debug logs each HTTP request")
-	set.StringVar(&f.log.Format, "log-format", d.Format, "log `FORMAT`: text or json")
-	logChoices(cmd)
+	addKeyFlags(cmd, "log-level", "log-format")
+	cmd.Flag("log-level").Usage += "; debug logs each HTTP request"
 }
 
 // withClient makes cmd a command that calls the API: it registers the API flags and sets RunE.
@@ -81,12 +78,13 @@ func (f *apiFlags) open() (*client.Client, error) {
 			f.caFile = s.Server.TLS.CAFile
 		}
 	}
-	s.Log = f.log
+	s.Log = config.Default().Log // the log section of the file is for the mirror
+	logErr := errors.Join(applyKeyFlags(f.cmd.Flags(), &s, "log-level", "log-format"), s.ValidateLog())
 	roots, caErr := network.ReadCertPool(f.caFile)
 	if caErr != nil {
 		caErr = config.Unreadable("--api-ca", f.caFile, caErr)
 	}
-	if err = errors.Join(err, caErr, s.ValidateLog()); err != nil {
+	if err = errors.Join(err, caErr, logErr); err != nil {
 		return nil, err
 	}
 	token := func() (string, error) { return config.ReadToken("--token-file", f.tokenFile) }
@@ -112,7 +110,7 @@ func (f *apiFlags) address() (string, error) {
 func localAPI(s *config.File) (string, error) {
 	host, port, err := net.SplitHostPort(s.Server.Listen)
 	if err != nil {
-		return "", config.InvalidValue("server.listen (--listen)", s.Server.Listen, "must be HOST:PORT or :PORT")
+		return "", config.InvalidValue("server.listen", s.Server.Listen, "must be HOST:PORT or :PORT")
 	}
 	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
 		host = "127.0.0.1"

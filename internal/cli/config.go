@@ -69,17 +69,3 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 	out.flag(cmd)
 	return cmd
 }
-
-// registerAll registers all flags of the commands standalone and run on cmd.
-func (f *settingFlags) registerAll(cmd *cobra.Command) {
-	f.standaloneFlags(cmd)
-	f.deploymentFlags(cmd)
-}
-
-// standaloneFlags registers all flags of the standalone command on cmd.
-func (f *settingFlags) standaloneFlags(cmd *cobra.Command) {
-	f.clusterFlags(cmd)
-	f.mirrorFlags(cmd)
-	f.logFlags(cmd)
-	cmd.Flags().StringVar(&f.state, "state", standaloneDefaults().Offsets.Dir, "state directory `DIR`, where checkpoints are stored")
-}

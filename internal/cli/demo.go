@@ -43,13 +43,12 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		}),
 	}
 	set := cmd.Flags()
-	flags.set = set
 	set.StringVar(&listen, "listen", "127.0.0.1:8080", "`HOST:PORT` to serve the API, metrics and web UI on")
 	set.IntVar(&cfg.Rate, "rate", 2000, "records to generate per second")
 	set.DurationVar(&cfg.Duration, "for", 0, "stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
 	set.StringVar(&cfg.Dir, "dir", "", "directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
 	set.BoolVar(&cfg.Failover, "failover", false, "kill the source after --for (default 5s), fail over, and exit with 0 if a consumer group has missed no mirrored record")
-	flags.logFlags(cmd)
+	flags.register(cmd, "log-level", "log-format")
 	return cmd
 }
 
@@ -62,7 +61,6 @@ func demoSettings(listen string, flags *settingFlags) config.File {
 	}
 	s.Route.Topics.DiscoverInterval, s.Worker.CommitInterval = conf.Duration(5*time.Second), conf.Duration(time.Second)
 	s.Server.Listen, s.Log.Level = listen, "warn"
-	override(flags, "log-level", flags.logLevel, &s.Log.Level)
-	override(flags, "log-format", flags.logFormat, &s.Log.Format)
+	_ = applyKeyFlags(flags.set, &s, flags.keyFlags...) // only sizes can fail
 	return s
 }

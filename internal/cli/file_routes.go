@@ -20,7 +20,6 @@ import (
 type routeSelector struct{ api apiFlags }
 
 func (r *routeSelector) register(cmd *cobra.Command) {
-	r.api.log = config.Default().Log
 	r.api.registerConnection(cmd)
 	cmd.Flags().StringVar(&r.api.route, "route", "", "`NAME` of one route (default: all routes of the file); a route that was added at run time is read from --api")
 }

@@ -23,8 +23,7 @@ import (
 type gatewayCommand struct {
 	settingFlags // only --config and the log flags are registered
 
-	cfg                      gatewayConfig
-	upstream, upstreamConfig string
+	cfg gatewayConfig
 }
 
 func newGateway(stdout, stderr io.Writer) *cobra.Command {
@@ -35,14 +34,13 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
   causeway gateway --upstream kafka-1:9092 --listen :9093 --advertise kafka.lan --broker-names 'b{id}.kafka.lan' --tls-cert g.pem --tls-key g.key`,
 	}
 	cmd.RunE = action(func(ctx context.Context) error {
-		err := c.run(ctx, stdout, stderr) // this call may set logFormat from the configuration file
-		return program.WithLogFormat(c.logFormat, err)
+		err := c.run(ctx, stdout, stderr) // this call may set --log-format from the configuration file
+		return program.WithLogFormat(c.text("log-format"), err)
 	})
 	set := cmd.Flags()
-	c.set = set
 	set.StringVar(&c.config, "config", "", "YAML configuration `FILE`; keys are the flag names with _ instead of -, and flags override it")
-	set.StringVar(&c.upstream, "upstream", "", "bootstrap servers of the upstream cluster, as `HOST:PORT,...`")
-	set.StringVar(&c.upstreamConfig, "upstream-config", "", "Kafka client properties `FILE` for TLS to the upstream brokers (clients do their own SASL)")
+	set.String("upstream", "", "bootstrap servers of the upstream cluster, as `HOST:PORT,...`")
+	set.String("upstream-config", "", "Kafka client properties `FILE` for TLS to the upstream brokers (clients do their own SASL)")
 	set.StringVar(&c.cfg.Listen, "listen", c.cfg.Listen, "`HOST:PORT` of the bootstrap listener for clients")
 	set.StringVar(&c.cfg.Proxy.Advertise, "advertise", "", "`HOST` name that is advertised to clients")
 	set.StringVar(&c.cfg.PortRange, "port-range", "", "ports for the brokers, as `FIRST-LAST` (default: the 100 ports after the --listen port)")
@@ -59,7 +57,7 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	set.DurationVar(&c.cfg.Proxy.IdleTimeout, "idle-timeout", c.cfg.Proxy.IdleTimeout, "close a connection after it has been idle for this long")
 	set.DurationVar(&c.cfg.Proxy.DrainTimeout, "drain-timeout", c.cfg.Proxy.DrainTimeout, "how long to wait for in-flight requests at shutdown")
 	set.StringVar(&c.cfg.Metrics, "metrics", "", "`HOST:PORT` to serve /metrics and /healthz on (default: disabled)")
-	c.logFlags(cmd)
+	c.register(cmd, "log-level", "log-format")
 	return cmd
 }
 
@@ -69,13 +67,13 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 			return err
 		}
 	}
-	f := config.File{Log: config.Log{Level: c.logLevel, Format: c.logFormat}}
+	f := config.File{Log: config.Log{Level: c.text("log-level"), Format: c.text("log-format")}}
 	c.cfg.Proxy.Upstream.Name = "upstream"
-	upstreamErr := c.applyCluster(&c.cfg.Proxy.Upstream, "upstream", c.upstream, c.upstreamConfig)
+	upstreamErr := c.applyCluster(&c.cfg.Proxy.Upstream, "upstream")
 	if err := errors.Join(upstreamErr, c.cfg.Validate(), f.ValidateLog()); err != nil {
 		return err
 	}
-	screen, logs, finish := openConsole(c.logFormat, stdout, stderr)
+	screen, logs, finish := openConsole(c.text("log-format"), stdout, stderr)
 	defer finish()
 	return serveGateway(ctx, c.cfg, f.Logger("causeway", logs), screen.printf)
 }

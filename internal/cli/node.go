@@ -37,10 +37,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 			return program.WithLogFormat(s.Log.Format, err)
 		}),
 	}
-	f.clusterFlags(cmd)
-	f.mirrorFlags(cmd)
-	f.deploymentFlags(cmd)
-	f.logFlags(cmd)
+	f.registerAll(cmd, "state")
 	cmd.Flags().Lookup("listen").Usage += "; without this flag, a free port is used if the same deployment uses the default port"
 	return cmd
 }

@@ -42,9 +42,17 @@ func validateRun(s *config.File) error {
 }
 
 // validateAny is like validateStandalone, but also accepts a configuration file for the workers and controllers of
-// cluster mode.
+// cluster mode. Such a file need not list topics, because operators can add them through the API.
 func validateAny(s *config.File) error {
-	modeErr := errors.Join(requireTopics(s), requireLocal(s))
+	if s.Clustered() {
+		return validateMode(s)
+	}
+	return errors.Join(validateMode(s), requireTopics(s))
+}
+
+// validateMode is like validateAny, but does not require topics.
+func validateMode(s *config.File) error {
+	modeErr := requireLocal(s)
 	if s.Clustered() {
 		modeErr = s.ValidateCoordination()
 	}

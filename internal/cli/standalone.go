@@ -38,7 +38,7 @@ func newStandalone(stdout, stderr io.Writer) *cobra.Command {
 			return program.WithLogFormat(s.Log.Format, runStandalone(ctx, &s, reload, stdout, stderr))
 		}),
 	}
-	f.standaloneFlags(cmd)
+	f.registerAll(cmd, "name", "id")
 	return cmd
 }
 

@@ -27,6 +27,9 @@ import (
 // exitIncomparable is the exit code of verify when the clusters could not be compared.
 const exitIncomparable = 2
 
+// selectionFlags apply to each route that verify compares, also if the route is an entry of the list routes.
+var selectionFlags = []string{"topics", "exclude", "preserve-offsets"}
+
 type verifyCommand struct {
 	flags   settingFlags
 	routes  routeSelector
@@ -39,20 +42,22 @@ type verifyCommand struct {
 }
 
 func newVerify(stdout, stderr io.Writer) *cobra.Command {
-	v := &verifyCommand{flags: settingFlags{selectsPerRoute: true}, stdout: stdout, stderr: stderr}
+	v := &verifyCommand{stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
 		Use: "verify", Short: "Compare both clusters record by record (exit code 0: equal, 1: different, 2: could not compare)", Args: argsFromUsage,
 		Example: `  causeway verify --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'`,
 		RunE:    action(v.run),
 	}
 	v.flags.clusterFlags(cmd)
+	v.flags.register(cmd, "rename", "state")
+	addKeyFlags(cmd, selectionFlags...)
+	cmd.Flag("state").Usage = "state directory `DIR` of the mirror, for --from checkpoint"
+	cmd.Flag("preserve-offsets").Usage = "also require every record to have the same offset on both clusters"
 	v.routes.register(cmd)
 	v.out.flag(cmd)
-	cmd.Flags().StringVar(&v.flags.state, "state", standaloneDefaults().Offsets.Dir, "state directory `DIR` of the standalone mirror, for --from checkpoint")
 	cmd.Flags().StringVar(&v.from, "from", "earliest", "start `POSITION` of the comparison: earliest or checkpoint")
 	cmd.Flags().Float64Var(&v.sample, "sample", 1, "fraction of each topic's partitions to compare; at least one partition is compared")
 	cmd.Flags().DurationVar(&v.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
-	cmd.Flags().BoolVar(&v.flags.preserveOffsets, "preserve-offsets", false, "also require every record to have the same offset on both clusters")
 	choices(cmd, "from", "earliest", "checkpoint")
 	return cmd
 }
@@ -62,7 +67,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, err}
 	}
-	if routes[0].Clustered() && len(v.flags.topics) == 0 {
+	if routes[0].Clustered() && !v.flags.isSet("topics") {
 		fmt.Fprintln(v.stderr, "only topics that match route.topics.include are compared; use --topics to compare topics that were added manually")
 	}
 	if len(routes) > 1 {
@@ -130,7 +135,7 @@ func verifyExit(results ...routeResult) error {
 
 // settings validates the flags of verify, and returns the configuration of each route to compare.
 func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
-	s, err := v.flags.loadAny()
+	s, err := v.flags.loadWith(validateMode)
 	errs := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
@@ -138,7 +143,7 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	if s.Clustered() && v.from == "checkpoint" {
 		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper or Kafka; use --from earliest"))
 	}
-	if s.Clustered() && v.routes.api.route == "" && !v.flags.isSet("topics") { // a file for cluster mode may list no topics
+	if v.routes.api.route == "" && !v.flags.isSet("topics") {
 		errs = append(errs, requireTopics(&s))
 	}
 	if err = errors.Join(errs...); err != nil {
@@ -153,8 +158,8 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	}
 	v.routes.noteScope(ctx, v.stderr, &s, v.flags.config)
 	for _, f := range routes {
-		v.flags.applySelection(f)
-		if err = requireTopics(f); err != nil { // the route of --route may list no topics
+		// Validate again, because the flags can be invalid, and the route of --route may list no topics.
+		if err = errors.Join(applyKeyFlags(v.flags.set, f, selectionFlags...), f.ValidateRoute(), requireTopics(f)); err != nil {
 			return nil, err
 		}
 	}

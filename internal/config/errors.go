@@ -7,7 +7,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/config/conf"
@@ -23,8 +22,8 @@ type ValueError struct {
 // Error returns the key, the value and the reason as one line.
 func (f *ValueError) Error() string { return fmt.Sprintf("%s %q: %s", f.Key, f.Value, f.Reason) }
 
-// InvalidValue returns a *ValueError.
-func InvalidValue(key, value, reason string) error { return &ValueError{key, value, reason} }
+// InvalidValue returns a *ValueError. If key is a configuration key that has a flag, the error names the flag too.
+func InvalidValue(key, value, reason string) error { return &ValueError{withFlag(key), value, reason} }
 
 // JoinFileErrors combines the parse errors and the validation errors of a configuration file into one error. It is for
 // programs without command-line flags, so it removes flag names from the messages. It also removes the "missing value"
@@ -82,15 +81,16 @@ func OneOf(key, value string, allowed ...string) error {
 	if slices.Contains(allowed, value) {
 		return nil
 	}
-	return InvalidValue(key, value, "must be "+strings.Join(allowed, " or "))
+	return InvalidValue(key, value, "must be "+alternatives(allowed))
 }
 
-// AtLeastOne returns an error if n is less than 1.
-func AtLeastOne(key string, n int) error {
-	if n >= 1 {
-		return nil
+// alternatives joins words as in "a, b or c".
+func alternatives(words []string) string {
+	last := len(words) - 1
+	if last < 1 {
+		return strings.Join(words, "")
 	}
-	return InvalidValue(key, strconv.Itoa(n), "must be at least 1")
+	return strings.Join(words[:last], ", ") + " or " + words[last]
 }
 
 // Positive returns an error if d is zero or negative.
@@ -99,13 +99,6 @@ func Positive(key string, d conf.Duration) error {
 		return nil
 	}
 	return InvalidValue(key, d.String(), "must be more than 0s")
-}
-
-func notNegative(key string, d conf.Duration) error {
-	if d >= 0 {
-		return nil
-	}
-	return InvalidValue(key, d.String(), "must be 0s or more")
 }
 
 // StripFlagNames removes flag names such as " (--listen)" from each error that is joined in err. It is for programs

@@ -6,13 +6,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -27,7 +28,7 @@ type File struct {
 	// The named clusters of a deployment with [several routes](routes.md). Each has the same keys as route.source.
 	Clusters map[string]cluster.Config `yaml:"clusters,omitempty"`
 	// The routes between the named clusters. Each also has all other keys of the section route.
-	Routes       []NamedRoute `yaml:"routes,omitempty"`
+	Routes       []NamedRoute `yaml:"routes,omitempty" reload:"process"`
 	Worker       Worker       `yaml:"worker"`
 	Coordination Coordination `yaml:"coordination"`
 	Offsets      Offsets      `yaml:"offsets"`
@@ -40,9 +41,9 @@ type File struct {
 
 // Route defines the source cluster, the target cluster and the topics to mirror.
 type Route struct {
-	ID     string         `yaml:"id"`     // distinguishes several routes between the same two clusters
-	Source cluster.Config `yaml:"source"` // the cluster to read from
-	Target cluster.Config `yaml:"target"` // the cluster to write to
+	ID     string         `yaml:"id" default:"1"` // distinguishes several routes between the same two clusters
+	Source cluster.Config `yaml:"source"`         // the cluster to read from
+	Target cluster.Config `yaml:"target"`         // the cluster to write to
 
 	RouteSettings `yaml:",inline"`
 }
@@ -54,27 +55,31 @@ type RouteSettings struct {
 	// The start position of the topics that are found at the first start: earliest, latest, a time (RFC 3339) or a
 	// duration ago, such as 24h. With `target`, every partition without a checkpoint resumes after the last record of
 	// its target partition.
-	Start      string            `yaml:"start"`
-	Isolation  string            `yaml:"isolation"` // read_committed, or read_uncommitted to also copy open and aborted transactions
-	Delivery   string            `yaml:"delivery"`  // exactly-once, or [at-least-once](restricted-targets.md) for a target that has no idempotent producers or denies Read
-	On         map[string]string `yaml:"on"`        // the policy for each kind of failure
+	Start string `yaml:"start" default:"earliest" suggest:"earliest latest" flag:"start POSITION" help:"start POSITION of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); \"target\" resumes every partition that has no checkpoint after the last record of its target partition"`
+	// The isolation level for reading the source. With `read_uncommitted`, open and aborted transactions are copied too.
+	Isolation string `yaml:"isolation" default:"read_committed" oneof:"read_committed read_uncommitted" flag:"isolation LEVEL" help:"isolation LEVEL for reading the source: read_committed or read_uncommitted"`
+	// The delivery guarantee. Use [at-least-once](restricted-targets.md) for a target that has no idempotent producers
+	// or denies Read.
+	Delivery string `yaml:"delivery" default:"exactly-once" oneof:"exactly-once at-least-once" flag:"delivery GUARANTEE" help:"delivery GUARANTEE: exactly-once, or at-least-once for a target that has no idempotent producers or denies Read"`
+	// The policy for each kind of failure.
+	On         map[string]string `yaml:"on"`
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
 	// The compression codecs that the target accepts: none, gzip, snappy, lz4 or zstd. Other batches are recompressed
 	// with the first codec in the list. An empty list accepts all codecs.
-	TargetCodecs []string `yaml:"target_codecs"`
+	TargetCodecs []string `yaml:"target_codecs" flag:"target-codecs CODEC,..." help:"compression codecs that the target accepts, as CODEC,...; other batches are recompressed with the first one"`
 	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` skips the records that the
-	// opposite route wrote.
-	Loops  string `yaml:"loops"`
+	// opposite route wrote. `drop` is **experimental**.
+	Loops  string `yaml:"loops" default:"refuse" oneof:"refuse drop"`
 	Limits Limits `yaml:"limits"`
 
 	// Give records the [same offsets](preserve-offsets.md) on the target as on the source, by padding each empty target
 	// partition before its first record.
-	PreserveOffsets bool `yaml:"preserve_offsets"`
+	PreserveOffsets bool `yaml:"preserve_offsets" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source, by padding empty target partitions"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
-	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout"`
+	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s"`
 	// A consumer group on the source to which the mirror [commits its progress](lag.md#show-the-lag-in-kafkas-tools), so
 	// that Kafka's tools show its lag. No consumer may use the group. Empty disables the commits.
-	ProgressGroup string `yaml:"progress_group"`
+	ProgressGroup string `yaml:"progress_group" flag:"progress-group GROUP" help:"commit the mirror's progress to this consumer GROUP on the source, so that Kafka's tools show its lag"`
 }
 
 // Sync defines what the route copies in addition to records.
@@ -86,14 +91,18 @@ type Sync struct {
 
 // ACLSync configures [ACL sync](acl-sync.md).
 type ACLSync struct {
-	Enabled bool `yaml:"enabled"` // whether to copy the ACLs of mirrored topics and of consumer groups to the target
+	// Whether to copy the ACLs of mirrored topics and of consumer groups to the target.
+	Enabled bool `yaml:"enabled" flag:"sync-acls" help:"copy topic and group ACLs to the target; write permissions are withheld"`
 }
 
 // GroupSync selects the consumer groups whose [offsets are synced](consumer-groups.md) to the target.
 type GroupSync struct {
-	Include  []string      `yaml:"include"`  // patterns (RE2) of the groups to sync; a pattern must match the whole name; if empty, group sync is off
-	Exclude  []string      `yaml:"exclude"`  // patterns of groups that are not synced, even if they are included
-	Interval conf.Duration `yaml:"interval"` // how often the offsets are synced; at least 100ms
+	// Patterns (RE2) of the groups to sync; a pattern must match the whole name; if empty, group sync is off.
+	Include []string `yaml:"include" flag:"groups REGEX,..." help:"consumer groups whose offsets are synced to the target, as REGEX,... (RE2; must match the whole name)"`
+	// Patterns of groups that are not synced, even if they are included.
+	Exclude []string `yaml:"exclude"`
+	// How often the offsets are synced. The minimum keeps a typo from overloading the group coordinators.
+	Interval conf.Duration `yaml:"interval" default:"5s" min:"100ms" flag:"sync-interval" help:"how often the offsets of consumer groups are synced"`
 }
 
 // DeadLetter defines where rejected records are written if a policy in route.on is dead-letter.
@@ -103,80 +112,118 @@ type DeadLetter struct {
 
 // Limits sets the maximum rate at which each worker reads from the source. 0 means no limit.
 type Limits struct {
-	RecordsPerSecond float64    `yaml:"records_per_second"` // records per second, for all partitions of a worker together
-	BytesPerSecond   conf.Bytes `yaml:"bytes_per_second"`   // bytes per second, for all partitions of a worker together
+	// The rate in records, for all partitions of a worker together.
+	RecordsPerSecond float64 `yaml:"records_per_second" min:"0" reload:"worker"`
+	// The rate in bytes, for all partitions of a worker together.
+	BytesPerSecond conf.Bytes `yaml:"bytes_per_second" reload:"worker"`
 }
 
 // Topics selects the topics to mirror and defines their names on the target.
 type Topics struct {
 	// Patterns (RE2) of the topics to mirror. A pattern must match the whole name. A topic that starts with __ must be
 	// listed by its literal name.
-	Include          []string      `yaml:"include"`
-	Exclude          []string      `yaml:"exclude"`           // patterns of topics that are not mirrored, even if they are included
-	Create           bool          `yaml:"create"`            // whether to create missing topics on the target
-	DiscoverInterval conf.Duration `yaml:"discover_interval"` // how often to check the source for new topics and partitions
+	Include []string `yaml:"include" reload:"process worker controller" flag:"topics REGEX,..." help:"topics to mirror, as REGEX,... (RE2; must match the whole name)"`
+	// Patterns of topics that are not mirrored, even if they are included.
+	Exclude []string `yaml:"exclude" reload:"worker controller" flag:"exclude REGEX,..." help:"topics to exclude, as REGEX,... (RE2; must match the whole name)"`
+	// Whether to create missing topics on the target.
+	Create bool `yaml:"create" default:"true" flag:"create-topics" help:"create missing topics on the target"`
+	// How often to check the source for new topics and partitions.
+	DiscoverInterval conf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
 
-	ReplicationFactor int `yaml:"replication_factor"` // replication factor of created topics; 0 uses the target's default.replication.factor
+	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor.
+	ReplicationFactor int `yaml:"replication_factor" min:"-1" max:"32767"`
 
 	handler.Config `yaml:",inline"`
 }
 
 // Worker configures the process that copies records.
 type Worker struct {
-	ID              string        `yaml:"id"`       // the worker's ID; defaults to the host name, plus a random suffix with the kafka backend
-	Streams         int           `yaml:"streams"`  // number of streams that mirror partitions in parallel
-	Fetchers        int           `yaml:"fetchers"` // number of fetchers per source broker
-	Memory          conf.Bytes    `yaml:"memory"`   // memory limit for the process; at least 64MiB, and 4MiB for each route
-	Spill           Spill         `yaml:"spill"`
-	InFlight        string        `yaml:"in_flight"`        // maximum in-flight bytes per target broker, or auto to tune it automatically
-	MaxRequestSize  conf.Bytes    `yaml:"max_request_size"` // maximum size of a Produce request, including all headers; larger batches are split; 0 uses only the broker's limit
-	MergeBatches    bool          `yaml:"merge_batches"`    // merge consecutive small batches; false keeps the batch boundaries of the source
-	Linger          conf.Duration `yaml:"linger"`           // how long records may wait to share a request; higher values cost latency and save CPU; at most 500ms
-	CommitInterval  conf.Duration `yaml:"commit_interval"`  // how often checkpoints are committed
-	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout"` // how long to wait for in-flight batches at shutdown
+	// The name of the worker; defaults to the host name, plus a random suffix with the kafka backend.
+	ID string `yaml:"id" flag:"id ID" help:"ID of the process in its deployment (default: the host name and a random suffix)"`
+	// Number of streams that mirror partitions in parallel.
+	Streams int `yaml:"streams" default:"4" min:"1" flag:"streams" help:"number of streams that mirror partitions in parallel"`
+	// Number of fetchers per source broker.
+	Fetchers int `yaml:"fetchers" default:"4" min:"1" flag:"fetchers" help:"number of fetchers per source broker"`
+	// The memory limit for the process. One large batch needs the minimum, and each route needs 4MiB.
+	Memory conf.Bytes `yaml:"memory" default:"256MiB" min:"64MiB" flag:"memory SIZE" help:"memory limit for the process, as a SIZE such as 512MiB"`
+	Spill  Spill      `yaml:"spill"`
+	// Maximum in-flight bytes per target broker, or auto to tune it automatically.
+	InFlight string `yaml:"in_flight" default:"auto"`
+	// Maximum size of a Produce request, including all headers; larger batches are split; 0 uses only the broker's
+	// limit.
+	MaxRequestSize conf.Bytes `yaml:"max_request_size" min:"16KiB" max:"64MiB" flag:"max-request-size SIZE" help:"maximum SIZE of a Produce request, including all headers; 0 uses only the broker's limit"`
+	// Whether to merge consecutive small batches; false keeps the batch boundaries of the source.
+	MergeBatches bool `yaml:"merge_batches" default:"true" flag:"merge-batches" help:"merge consecutive small batches; false keeps the batch boundaries of the source"`
+	// How long records may wait to share a request; higher values cost latency and save CPU.
+	Linger conf.Duration `yaml:"linger" default:"20ms" min:"0" max:"500ms" flag:"linger" help:"how long records may wait to share a request; 0 gives the lowest latency"`
+	// How often checkpoints are committed.
+	CommitInterval conf.Duration `yaml:"commit_interval" default:"5s" min:"10ms" flag:"commit-interval" help:"how often checkpoints are committed"`
+	// How long to wait for in-flight batches at shutdown.
+	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout" default:"30s" above:"0s"`
 }
 
 // Spill configures the buffering of batches on disk while the target is unavailable.
 type Spill struct {
-	Dir      string     `yaml:"dir"`       // the spill directory; with offsets.store file, it defaults to the subdirectory spill of offsets.dir
-	MaxBytes conf.Bytes `yaml:"max_bytes"` // maximum total size of the spill files of all routes, at least 64MiB; 0 disables spilling
+	// The spill directory; with offsets.store file, it defaults to the subdirectory spill of offsets.dir.
+	Dir string `yaml:"dir"`
+	// Maximum total size of the spill files of all routes; 0 disables spilling.
+	MaxBytes conf.Bytes `yaml:"max_bytes" min:"64MiB" flag:"spill-max SIZE" help:"maximum SIZE of the data buffered on disk while the target is unavailable; 0 disables spilling"`
 
-	MemoryFirst                   bool          `yaml:"memory_first"`                    // a stalled partition refills memory_capacity before it writes to disk; a restart refetches those batches
-	MemoryCapacity                int           `yaml:"memory_capacity"`                 // maximum batches in memory per partition; 0 sends every batch through the disk
-	ByteCapacity                  conf.Bytes    `yaml:"byte_capacity"`                   // maximum bytes in memory per partition; 0 is limited only by worker.memory
-	ByteCapacityBufferPercentage  int           `yaml:"byte_capacity_buffer_percentage"` // percentage of byte_capacity that is kept free
-	AvgItemSize                   conf.Bytes    `yaml:"avg_item_size"`                   // assumed batch size; at most byte_capacity / avg_item_size batches stay in memory
-	OverflowCapacity              int64         `yaml:"overflow_capacity"`               // maximum batches on disk per partition; 0 disables spilling
-	OverflowTimeout               conf.Duration `yaml:"overflow_timeout"`                // how long the target must accept no data before its partitions spill
-	OverflowDeactivationThreshold int           `yaml:"overflow_deactivation_threshold"` // a partition stops spilling when this percentage of its memory is free
+	// A stalled partition refills memory_capacity before it writes to disk; a restart refetches those batches.
+	MemoryFirst bool `yaml:"memory_first"`
+	// Maximum batches in memory per partition; 0 sends every batch through the disk.
+	MemoryCapacity int `yaml:"memory_capacity" advanced:"true"`
+	// Maximum bytes in memory per partition; 0 is limited only by worker.memory.
+	ByteCapacity conf.Bytes `yaml:"byte_capacity" advanced:"true"`
+	// Percentage of byte_capacity that is kept free.
+	ByteCapacityBufferPercentage int `yaml:"byte_capacity_buffer_percentage" advanced:"true"`
+	// Assumed batch size; at most byte_capacity / avg_item_size batches stay in memory.
+	AvgItemSize conf.Bytes `yaml:"avg_item_size" advanced:"true"`
+	// Maximum batches on disk per partition; 0 disables spilling.
+	OverflowCapacity int64 `yaml:"overflow_capacity" advanced:"true"`
+	// How long the target must accept no data before its partitions spill.
+	OverflowTimeout conf.Duration `yaml:"overflow_timeout" advanced:"true"`
+	// A partition stops spilling when this percentage of its memory is free.
+	OverflowDeactivationThreshold int `yaml:"overflow_deactivation_threshold" advanced:"true"`
 }
 
 // Coordination configures how workers and controllers coordinate.
 type Coordination struct {
 	// [kafka](run.md), zookeeper or local. If empty, it is kafka for `causeway run`, local for `causeway standalone`,
 	// and zookeeper for the other programs.
-	Backend        string        `yaml:"backend"`
-	Name           string        `yaml:"name"` // the name of the deployment with the kafka backend; each deployment needs its own
-	Kafka          KafkaBackend  `yaml:"kafka"`
-	ZooKeeper      string        `yaml:"zookeeper"`       // the connection string, HOST:PORT,... with an optional /chroot; required with the zookeeper backend
-	Cluster        string        `yaml:"cluster"`         // the name of the Helix cluster; each deployment needs its own; a named route uses CLUSTER-NAME
-	SessionTimeout conf.Duration `yaml:"session_timeout"` // the time after which a silent worker or leader is considered lost; defaults to 10s with the kafka backend
+	Backend string `yaml:"backend"`
+	// The name of the deployment with the kafka backend; each deployment needs its own.
+	Name  string       `yaml:"name" default:"causeway" flag:"name NAME" help:"NAME of the deployment of \"causeway run\"; processes with the same name share the work and the state topic"`
+	Kafka KafkaBackend `yaml:"kafka"`
+	// The connection string, HOST:PORT,... with an optional /chroot; required with the zookeeper backend.
+	ZooKeeper string `yaml:"zookeeper"`
+	// The name of the Helix cluster; each deployment needs its own; a named route uses CLUSTER-NAME.
+	Cluster string `yaml:"cluster" default:"causeway"`
+	// The time after which a silent worker or leader is considered lost; defaults to 10s with the kafka backend.
+	SessionTimeout conf.Duration `yaml:"session_timeout" default:"30s" min:"1s"`
 
 	ZooKeeperSecurity `yaml:",inline"`
 }
 
 // KafkaBackend configures the state topic of the kafka backend.
 type KafkaBackend struct {
-	Cluster           string `yaml:"cluster"`            // the cluster that holds the state topic and the group: the name of a cluster, or source or target for a cluster of the section route
-	ReplicationFactor int    `yaml:"replication_factor"` // replication factor of a new state topic; 0 uses 3, or the number of brokers if that is lower
+	// The cluster that holds the state topic and the group: the name of a cluster, or source or target for a cluster of
+	// the section route.
+	Cluster string `yaml:"cluster" default:"target"`
+	// Replication factor of a new state topic; 0 uses 3, or the number of brokers if that is lower.
+	ReplicationFactor int `yaml:"replication_factor" min:"0" max:"32767"`
 }
 
 // Offsets defines where checkpoints are stored.
 type Offsets struct {
-	Store     string `yaml:"store"`     // zookeeper or file; causeway standalone always uses file, and the kafka backend always uses kafka
-	ZooKeeper string `yaml:"zookeeper"` // the connection string for checkpoints; defaults to coordination.zookeeper
-	Group     string `yaml:"group"`     // the consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names
-	Dir       string `yaml:"dir"`       // the state directory, if the store is file
+	// zookeeper or file; causeway standalone always uses file, and the kafka backend always uses kafka.
+	Store string `yaml:"store" default:"zookeeper"`
+	// The connection string for checkpoints; defaults to coordination.zookeeper.
+	ZooKeeper string `yaml:"zookeeper"`
+	// The consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names.
+	Group string `yaml:"group"`
+	// The state directory, if the store is file.
+	Dir string `yaml:"dir" default:"./causeway-state" flag:"state DIR" help:"state directory DIR, where checkpoints are stored"`
 	// The connection string for checkpoints by the name of the source cluster, as in
 	// [federated uReplicator](migrate-federated.md). It overrides offsets.zookeeper for the routes from that cluster.
 	BySource map[string]string `yaml:"zookeeper_by_source,omitempty"`
@@ -186,27 +233,37 @@ type Offsets struct {
 
 // Controller configures how partitions are assigned to workers.
 type Controller struct {
-	ID               string        `yaml:"id"` // the controller's ID; defaults to the host name
-	Rebalance        Rebalance     `yaml:"rebalance"`
-	ValidateInterval conf.Duration `yaml:"validate_interval"` // how often to compare the Helix ideal states with the states that workers report
-	LagInterval      conf.Duration `yaml:"lag_interval"`      // how often to measure the lag
-	StandbyWorkers   int           `yaml:"standby_workers"`   // number of spare workers, which get partitions only when another worker is lost
-	Stuck            Stuck         `yaml:"stuck"`
-	Backup           Backup        `yaml:"backup"`
+	// The name of the controller; defaults to the host name.
+	ID        string    `yaml:"id"`
+	Rebalance Rebalance `yaml:"rebalance"`
+	// How often to compare the Helix ideal states with the states that workers report.
+	ValidateInterval conf.Duration `yaml:"validate_interval" default:"1m" above:"0s"`
+	// How often to measure the lag.
+	LagInterval conf.Duration `yaml:"lag_interval" default:"10s" above:"0s"`
+	// Number of spare workers, which get partitions only when another worker is lost.
+	StandbyWorkers int    `yaml:"standby_workers" min:"0"`
+	Stuck          Stuck  `yaml:"stuck"`
+	Backup         Backup `yaml:"backup"`
 }
 
 // Rebalance defines when partitions move between workers.
 type Rebalance struct {
-	Delay       conf.Duration `yaml:"delay"`        // how long to wait before reassigning partitions after a worker is lost or joins
-	SettleTime  conf.Duration `yaml:"settle_time"`  // how long balancing waits for the next worker during a rolling restart; defaults to 0s with the kafka backend
-	MinInterval conf.Duration `yaml:"min_interval"` // minimum time between two moves that balance the load
-	Threshold   float64       `yaml:"threshold"`    // maximum ratio of a worker's load to its fair share; at least 1
+	// How long to wait before reassigning partitions after a worker is lost or joins.
+	Delay conf.Duration `yaml:"delay" min:"0s"`
+	// How long balancing waits for the next worker during a rolling restart; defaults to 0s with the kafka backend.
+	SettleTime conf.Duration `yaml:"settle_time" default:"30s" min:"0s"`
+	// Minimum time between two moves that balance the load.
+	MinInterval conf.Duration `yaml:"min_interval" default:"10s" min:"0s"`
+	// Maximum ratio of a worker's load to its fair share.
+	Threshold float64 `yaml:"threshold" default:"1.2" min:"1"`
 }
 
 // Stuck defines how partitions that make no progress are handled.
 type Stuck struct {
-	After    conf.Duration `yaml:"after"`     // how long a partition may make no progress before it moves to another worker
-	MaxMoves int           `yaml:"max_moves"` // maximum number of such moves; 0 disables them
+	// How long a partition may make no progress before it moves to another worker.
+	After conf.Duration `yaml:"after" default:"20m" min:"0s"`
+	// Maximum number of such moves; 0 disables them.
+	MaxMoves int `yaml:"max_moves" default:"3" min:"0"`
 }
 
 // Backup defines where the controller saves copies of the assignments.
@@ -216,54 +273,34 @@ type Backup struct {
 
 // Log sets the log level and format.
 type Log struct {
-	Level  string `yaml:"level"`  // trace, debug, info, warn, error or off
-	Format string `yaml:"format"` // text or json
+	// The lowest level that is logged: trace, debug, info, warn, error or off.
+	Level string `yaml:"level" default:"info" suggest:"trace debug info warn error off" reload:"process" flag:"log-level LEVEL" help:"log LEVEL: trace, debug, info, warn, error or off"`
+	// The format of log lines.
+	Format string `yaml:"format" default:"text" oneof:"text json" flag:"log-format FORMAT" help:"log FORMAT: text or json"`
 }
 
 // Default returns the default configuration.
 func Default() File {
-	return File{
-		Route: Route{
-			ID:     "1",
-			Source: cluster.Config{Name: "source"},
-			Target: cluster.Config{Name: "target"},
-
-			RouteSettings: defaultRouteSettings(),
-		},
-		Worker: Worker{
-			Streams: 4, Fetchers: 4, Memory: 256 << 20, InFlight: "auto",
-			MergeBatches: true, Linger: conf.Duration(20 * time.Millisecond),
-			CommitInterval: seconds(5), ShutdownTimeout: seconds(30), Spill: defaultSpill(),
-		},
-		Coordination: Coordination{Name: "causeway", Kafka: KafkaBackend{Cluster: cluster.RoleTarget}, Cluster: "causeway", SessionTimeout: seconds(30)},
-		Offsets:      Offsets{Store: StoreZooKeeper, Dir: "./causeway-state"},
-		Controller: Controller{
-			Rebalance:        Rebalance{SettleTime: seconds(30), MinInterval: seconds(10), Threshold: 1.2},
-			ValidateInterval: seconds(60), LagInterval: seconds(10), Stuck: Stuck{After: seconds(20 * 60), MaxMoves: 3},
-		},
-		Server: defaultServer(),
-		Log:    Log{Level: "info", Format: "text"},
-	}
+	var f File
+	setDefaults(&f)
+	f.Route.Source.Name, f.Route.Target.Name = cluster.RoleSource, cluster.RoleTarget
+	f.Route.RouteSettings = defaultRouteSettings()
+	l, s := queue.DefaultConfig().Limits, &f.Worker.Spill
+	s.MemoryCapacity, s.ByteCapacity, s.AvgItemSize = l.MemoryCapacity, conf.Bytes(l.ByteCapacity), conf.Bytes(l.AvgItemSize)
+	s.OverflowCapacity, s.OverflowTimeout = l.OverflowCapacity, conf.Duration(l.OverflowTimeout)
+	s.ByteCapacityBufferPercentage, s.OverflowDeactivationThreshold = l.ByteCapacityBufferPercentage, l.OverflowDeactivationThreshold
+	return f
 }
 
+// defaultRouteSettings combines the default tags with the defaults that other packages define.
 func defaultRouteSettings() RouteSettings {
-	return RouteSettings{
-		Topics: Topics{Create: true, DiscoverInterval: seconds(30), Config: handler.DefaultConfig()},
-		Start:  "earliest", Isolation: "read_committed", Delivery: route.ExactlyOnce, On: defaultPolicies(),
-		DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}, Loops: "refuse",
-
-		TransactionStallTimeout: seconds(30),
-		Sync:                    Sync{Configs: topicconfig.Policy{Enabled: true}, Groups: GroupSync{Interval: seconds(5)}},
+	s := RouteSettings{On: map[string]string{}, DeadLetter: DeadLetter{Topic: route.DefaultDeadLetter}}
+	s.Topics.Config, s.Sync.Configs.Enabled = handler.DefaultConfig(), true
+	for failure, policies := range route.Policies() {
+		s.On[failure] = policies[0]
 	}
-}
-
-func defaultSpill() Spill {
-	l := queue.DefaultConfig().Limits
-	return Spill{
-		MemoryCapacity: l.MemoryCapacity, ByteCapacity: conf.Bytes(l.ByteCapacity), ByteCapacityBufferPercentage: l.ByteCapacityBufferPercentage,
-		AvgItemSize: conf.Bytes(l.AvgItemSize), OverflowCapacity: l.OverflowCapacity, OverflowTimeout: conf.Duration(l.OverflowTimeout),
-		OverflowDeactivationThreshold: l.OverflowDeactivationThreshold,
-	}
+	setDefaults(&s)
+	return s
 }
 
 // Spill returns the configuration of the spill queues. The spill directory is worker.spill.dir, or by default a
@@ -289,8 +326,6 @@ const (
 	StoreFile      = "file"
 	StoreKafka     = "kafka"
 )
-
-func seconds(n int) conf.Duration { return conf.Duration(time.Duration(n) * time.Second) }
 
 // Load reads a YAML file into f. Keys that the file does not set keep their values. Each line of a parse error includes
 // the file name and line number.
@@ -381,6 +416,23 @@ func (f *File) InFlight() (int64, error) {
 		return 0, InvalidValue("worker.in_flight", f.Worker.InFlight, "must be auto or a size such as 8MiB")
 	}
 	return int64(b), nil
+}
+
+// AtLeastOnce reports whether the route writes without an idempotent producer.
+func (f *File) AtLeastOnce() bool { return f.Route.Delivery == route.AtLeastOnce }
+
+// TargetCodecs parses route.target_codecs.
+func (f *File) TargetCodecs() ([]batch.Codec, error) {
+	known := []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.Lz4, batch.Zstd}
+	var codecs []batch.Codec
+	for i, name := range f.Route.TargetCodecs {
+		at := slices.IndexFunc(known, func(c batch.Codec) bool { return c.String() == name })
+		if at < 0 {
+			return nil, InvalidValue(fmt.Sprintf("route.target_codecs[%d]", i), name, "must be none, gzip, snappy, lz4 or zstd")
+		}
+		codecs = append(codecs, known[at])
+	}
+	return codecs, nil
 }
 
 // Logger returns a logger that writes to w with the configured level and format.

@@ -3,11 +3,11 @@ package config
 import (
 	"crypto/rand"
 	"errors"
-	"math"
 	"regexp"
-	"strconv"
 	"strings"
+	"time"
 
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -24,7 +24,7 @@ func (f *File) OnKafka() bool { return f.Coordination.Backend == BackendKafka }
 
 // UseKafka selects the Kafka backend and sets the defaults that differ for that backend.
 func (f *File) UseKafka() {
-	f.Coordination.Backend, f.Coordination.SessionTimeout, f.Offsets.Store = BackendKafka, seconds(10), StoreKafka
+	f.Coordination.Backend, f.Coordination.SessionTimeout, f.Offsets.Store = BackendKafka, conf.Duration(10*time.Second), StoreKafka
 	f.Controller.Rebalance.SettleTime = 0 // a process that joins gets its share at once
 }
 
@@ -92,14 +92,12 @@ func (f *File) validateKafkaBackend() error {
 			errs = append(errs, InvalidValue(key, value, reason))
 		}
 	}
-	rejectIf(!stateName.MatchString(c.Name), "coordination.name (--name)", c.Name, stateNameRule)
-	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id (--id)", f.Worker.ID, stateNameRule)
+	rejectIf(!stateName.MatchString(c.Name), "coordination.name", c.Name, stateNameRule)
+	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id", f.Worker.ID, stateNameRule)
 	clusters := f.NamedClusters()
 	if _, known := clusters[f.stateClusterName()]; !known {
 		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, clusters))
 	}
-	rejectIf(c.Kafka.ReplicationFactor < 0 || c.Kafka.ReplicationFactor > math.MaxInt16,
-		"coordination.kafka.replication_factor", strconv.Itoa(c.Kafka.ReplicationFactor), "must be between 0 and 32767")
 
 	const unsupported = "is not supported with coordination.backend: kafka"
 	defaults := Default()
@@ -108,6 +106,6 @@ func (f *File) validateKafkaBackend() error {
 	rejectIf(c.Cluster != defaults.Coordination.Cluster, "coordination.cluster", c.Cluster, unsupported+"; use coordination.name")
 	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper, unsupported+", which stores checkpoints in the state topic")
 	rejectIf(f.Offsets.Group != "", "offsets.group", f.Offsets.Group, unsupported+"; use coordination.name")
-	rejectIf(f.Offsets.Dir != defaults.Offsets.Dir, "offsets.dir (--state)", f.Offsets.Dir, unsupported+", which stores checkpoints in the state topic")
+	rejectIf(f.Offsets.Dir != defaults.Offsets.Dir, "offsets.dir", f.Offsets.Dir, unsupported+", which stores checkpoints in the state topic")
 	return errors.Join(errs...)
 }

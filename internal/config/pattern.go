@@ -3,7 +3,9 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -24,23 +26,75 @@ type pattern struct {
 // plainName matches the characters that Kafka allows in a topic name.
 var plainName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
+// Filter compiles the topic patterns.
+func (f *File) Filter() (Filter, error) {
+	include, includeErr := compilePatterns("route.topics.include", "topics", f.Route.Topics.Include)
+	exclude, excludeErr := compilePatterns("route.topics.exclude", "topics", f.Route.Topics.Exclude)
+	return Filter{include, exclude, f.topicLists()}, errors.Join(includeErr, excludeErr)
+}
+
+// Selection compiles the group patterns.
+func (g GroupSync) Selection() selection.Groups { return selection.NewGroups(g.Include, g.Exclude) }
+
+// compilePatterns returns the valid patterns of a list, and an error for each other one. noun says what they match.
+func compilePatterns(key, noun string, texts []string) ([]pattern, error) {
+	var (
+		valid []pattern
+		errs  []error
+	)
+	for i, text := range texts {
+		p, err := compilePattern(text)
+		if err == nil {
+			valid = append(valid, p)
+			continue
+		}
+		reason := err.Error()
+		if text == "*" {
+			reason += ` (use ".*" to match all ` + noun + ")"
+		}
+		errs = append(errs, InvalidValue(fmt.Sprintf("%s[%d]", key, i), text, reason))
+	}
+	return valid, errors.Join(errs...)
+}
+
 func compilePattern(text string) (pattern, error) {
 	if text == "" {
 		return pattern{}, errors.New("is empty")
 	}
 	// Compile the pattern alone first. Inside the anchoring group, an invalid pattern such as "a)|(b" would compile.
 	if _, err := regexp.Compile(text); err != nil {
-		hint := ""
-		if text == "*" {
-			hint = ` (use ".*" to match all topics)`
-		}
-		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w%s", err, hint)
+		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w", err)
 	}
 	re, err := regexp.Compile(`^(?:` + text + `)$`)
 	if err != nil {
 		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w", err)
 	}
 	return pattern{text: text, re: re}, nil
+}
+
+// IncludeKey is how messages refer to the setting that selects the topics to mirror.
+const IncludeKey = "route.topics.include (--topics)"
+
+// topicLists returns all settings of the configuration file that refer to source topics.
+func (f *File) topicLists() selection.Lists {
+	t := &f.Route.Topics
+	return selection.Lists{
+		Include: selection.Entries(IncludeKey, t.Include...),
+		Exclude: selection.Entries("route.topics.exclude (--exclude)", t.Exclude...),
+		Settings: slices.Concat(
+			selection.Entries("route.topics.overrides", slices.Sorted(maps.Keys(t.Overrides))...),
+			selection.Entries("route.topics.mapping", slices.Sorted(maps.Keys(t.Mapping))...),
+			selection.Entries("route.topics.mapping_file", t.MappingFileTopics()...),
+		),
+	}
+}
+
+// Lists returns the topic lists that were in the configuration file when this filter was compiled.
+func (f Filter) Lists() selection.Lists { return f.lists }
+
+// named reports whether an include pattern names the topic literally.
+func (f Filter) named(topic string) bool {
+	return slices.ContainsFunc(f.include, func(p pattern) bool { return selection.Named(p.text, topic) })
 }
 
 // SkipReason returns the reason why a topic is not mirrored, or "" if it is mirrored.

@@ -31,7 +31,12 @@ const referenceHead = "# Configuration\n\n" +
 	"- A size is a number of bytes, or a number with a unit, such as `256MiB`. A duration has a unit, such as `30s`.\n" +
 	"- A secret is a string that is masked in all output.\n" +
 	"- If no default is shown, the default is empty.\n" +
-	"- SIGHUP [reloads](operations.md#reloading-the-configuration) some keys.\n"
+	"- SIGHUP [reloads](operations.md#reloading-the-configuration) the keys that are marked as reloadable. Other changes need a restart.\n"
+
+const advancedHead = "\n## Advanced\n\n" +
+	"These keys tune the capacities and thresholds of the spill queue. The defaults suit most mirrors.\n\n" + tableHead
+
+const tableHead = "| key | type | default | description |\n|---|---|---|---|\n"
 
 func TestReferenceMatchesStructComments(t *testing.T) {
 	t.Parallel()
@@ -39,7 +44,7 @@ func TestReferenceMatchesStructComments(t *testing.T) {
 	r := reference{t: t, declared: map[string]*ast.TypeSpec{}}
 	r.walk("", reflect.ValueOf(Default()))
 	require.Empty(t, r.undocumented, "the fields of these keys need a comment")
-	text := referenceHead + r.out.String()
+	text := referenceHead + r.out.String() + advancedHead + r.advanced.String()
 	if *update {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
@@ -54,6 +59,7 @@ type reference struct {
 	t            *testing.T
 	declared     map[string]*ast.TypeSpec // by package.Name
 	out          strings.Builder
+	advanced     strings.Builder
 	undocumented []string // keys without a description
 }
 
@@ -78,9 +84,9 @@ func (r *reference) walk(prefix string, v reflect.Value) {
 			r.undocumented = append(r.undocumented, key)
 		}
 		if prefix == "" {
-			fmt.Fprintf(&r.out, "\n## %s\n\n%s.\n\n| key | type | default | description |\n|---|---|---|---|\n", key, description)
+			fmt.Fprintf(&r.out, "\n## %s\n\n%s.\n\n%s", key, description, tableHead)
 		} else {
-			r.row(key, value, description)
+			r.row(Key{key, field.Tag, value}, description)
 		}
 		r.writeNested(key, value)
 	}
@@ -90,7 +96,7 @@ func (r *reference) walk(prefix string, v reflect.Value) {
 func (r *reference) writeNested(key string, v reflect.Value) {
 	switch {
 	case key == "clusters":
-		r.row(key+".NAME", reflect.Zero(v.Type().Elem()), "a cluster, with the keys of `route.source` except `name`")
+		r.row(Key{Name: key + ".NAME", value: reflect.Zero(v.Type().Elem())}, "a cluster, with the keys of `route.source` except `name`")
 	case key == "routes":
 		r.walk(key+"[].", reflect.Zero(v.Type().Elem()))
 	case v.Kind() == reflect.Struct:
@@ -100,17 +106,32 @@ func (r *reference) writeNested(key string, v reflect.Value) {
 	case key == "route.on": // a map, but its keys are fixed
 		known := route.Policies()
 		for _, failure := range sortedKeys(known) {
-			r.row(key+"."+failure, v.MapIndex(reflect.ValueOf(failure)), "the [policy](guarantees.md#policies) for this failure; one of "+strings.Join(known[failure], ", "))
+			r.row(Key{Name: key + "." + failure, value: v.MapIndex(reflect.ValueOf(failure))},
+				"the [policy](guarantees.md#policies) for this failure; one of "+strings.Join(known[failure], ", "))
 		}
 	}
 }
 
-func (r *reference) row(key string, v reflect.Value, description string) {
+// row writes one key. It adds what the struct tags declare to the description.
+func (r *reference) row(key Key, description string) {
+	if rule := key.rule(); rule != "" {
+		description += ". Must be " + rule
+	}
+	if name, _, _ := key.Flag(); name != "" {
+		description += ". Flag: `--" + name + "`"
+	}
+	if len(key.ReloadedBy()) > 0 {
+		description += ". Reloadable"
+	}
+	v, out := key.value, &r.out
+	if key.tag.Get("advanced") != "" {
+		out = &r.advanced
+	}
 	preset := fmt.Sprintf("`%v`", v)
 	if k := v.Kind(); k == reflect.Struct || k == reflect.Map || (k == reflect.Slice || k == reflect.String) && v.Len() == 0 {
 		preset = ""
 	}
-	fmt.Fprintf(&r.out, "| `%s` | %s | %s | %s |\n", key, typeWord(v.Type()), preset, strings.ReplaceAll(description, "|", `\|`))
+	fmt.Fprintf(out, "| `%s` | %s | %s | %s |\n", key.Name, typeWord(v.Type()), preset, strings.ReplaceAll(description, "|", `\|`))
 }
 
 // description returns the comment of a field. For a section without one, it returns the comment of the section's type.

@@ -1,42 +1,87 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 )
 
+// Component is a part of a process that applies reloaded keys. The reload tag of a key lists its components.
+type Component string
+
+// The components.
+const (
+	InProcess    Component = "process"
+	InRoute      Component = "route" // what the controller and the worker of a route share
+	InWorker     Component = "worker"
+	InController Component = "controller"
+)
+
+// Hook applies the values of some keys to a running component.
+type Hook struct {
+	Keys  []string
+	Apply func(next *File) // cannot fail, because next has passed all checks
+}
+
+// Hooks returns the function that applies a reloaded configuration to a component. That function calls every hook, even
+// if its keys are unchanged, because a key can name a file whose content has changed.
+//
+// Hooks panics unless the hooks cover exactly the keys whose reload tag names the component. Without this check, a
+// reload could report success and change nothing. Call Hooks in the component's constructor, so that every test of the
+// component fails if a hook is missing.
+func Hooks(c Component, hooks ...Hook) func(next *File) {
+	var declared, hooked []string
+	for _, k := range new(File).Keys() {
+		if slices.Contains(k.ReloadedBy(), c) {
+			declared = append(declared, k.Name)
+		}
+	}
+	for _, h := range hooks {
+		hooked = append(hooked, h.Keys...)
+	}
+	slices.Sort(declared)
+	slices.Sort(hooked)
+	if !slices.Equal(declared, slices.Compact(hooked)) {
+		panic(fmt.Sprintf("BUG: the keys %v have the tag reload:%q, but that component has hooks for %v", declared, c, hooked))
+	}
+	return func(next *File) {
+		for _, h := range hooks {
+			h.Apply(next)
+		}
+	}
+}
+
+// ReloadedBy returns the components that apply a new value of the key. If there are none, a change needs a restart.
+func (k Key) ReloadedBy() []Component {
+	var all []Component
+	for name := range strings.FieldsSeq(k.tag.Get("reload")) {
+		all = append(all, Component(name))
+	}
+	return all
+}
+
 // RestartKeys returns the changed configuration keys that need a restart to take effect. It does not return the values,
-// because some are secrets. It ignores the list routes; call it for each named route too (see ForRoute).
+// because some are secrets. It does not look into the list routes; call it for each named route too (see ForRoute).
 func (f *File) RestartKeys(next *File) []string {
-	return changedKeys("", reflect.ValueOf(f.withoutReloadable()), reflect.ValueOf(next.withoutReloadable()))
+	var names []string
+	for _, k := range changedKeys(f.Keys(), next.Keys()) {
+		if len(k.ReloadedBy()) == 0 {
+			names = append(names, k.Name)
+		}
+	}
+	return names
 }
 
-// withoutReloadable returns a copy of the configuration without the keys that SIGHUP can reload. Changing any other key
-// requires a restart. When you add a reloadable key, clear it in this function too.
-func (f *File) withoutReloadable() File {
-	rest := *f
-	rest.Log.Level, rest.Route.Limits, rest.Routes = "", Limits{}, nil
-	t := &rest.Route.Topics
-	t.Include, t.Exclude, t.Mapping, t.MappingFile, t.Overrides = nil, nil, nil, "", nil
-	return rest
-}
-
-// changedKeys compares two values of one type and returns the YAML keys of the fields that differ.
-func changedKeys(key string, a, b reflect.Value) []string {
-	if a.Kind() != reflect.Struct {
+// changedKeys compares the keys of two values of one type, and returns those that differ.
+func changedKeys(before, after []Key) []Key {
+	var changed []Key
+	for i, k := range after {
+		a, b := before[i].value, k.value
 		bothEmpty := (a.Kind() == reflect.Slice || a.Kind() == reflect.Map) && a.Len()+b.Len() == 0
-		if bothEmpty || reflect.DeepEqual(a.Interface(), b.Interface()) {
-			return nil
-		}
-		return []string{key}
-	}
-	var keys []string
-	for i := range a.NumField() {
-		field := a.Type().Field(i)
-		name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",") // empty for an inlined struct
-		if field.IsExported() && name != "-" {
-			keys = append(keys, changedKeys(strings.Trim(key+"."+name, "."), a.Field(i), b.Field(i))...)
+		if !bothEmpty && !reflect.DeepEqual(a.Interface(), b.Interface()) {
+			changed = append(changed, k)
 		}
 	}
-	return keys
+	return changed
 }

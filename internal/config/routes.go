@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -231,9 +230,9 @@ func (f *File) validateRouteList() error {
 		errs = append(errs, f.validateCluster(name))
 	}
 	if !f.HasRouteSection() {
-		for _, key := range changedKeys("route", reflect.ValueOf(Default().Route), reflect.ValueOf(f.Route)) {
+		for _, key := range changedKeys(keysOf("route.", new(Default().Route)), keysOf("route.", &f.Route)) {
 			errs = append(errs, fmt.Errorf("%s: has no effect without route.source and route.target; "+
-				"remove the key or its flag, and set it in each entry of routes", key))
+				"remove the key or its flag, and set it in each entry of routes", key.Name))
 		}
 	}
 	specs := f.RouteSpecs()

@@ -106,8 +106,26 @@ func (d definitions) properties(t reflect.Type) object {
 			all[key] = d.define("policies", section(policies))
 			all["true"] = all[key] // Helm reads the unquoted key on as true, and the chart restores it
 		default:
-			all[key] = d.of(field.Type)
+			all[key] = restricted(d.of(field.Type), Key{key, field.Tag, reflect.Zero(field.Type)})
 		}
 	}
 	return all
+}
+
+// restricted adds the valid words or the numeric limits of a key to the schema of its type. JSON Schema cannot compare
+// sizes and durations.
+func restricted(schema object, k Key) object {
+	if k.tag.Get("oneof") != "" {
+		return object{"anyOf": []object{{"enum": k.Choices()}, {"type": []string{"string", "null"}, "pattern": variable}}}
+	}
+	limits := object{}
+	for tag, keyword := range map[string]string{"min": "minimum", "max": "maximum"} {
+		if text := k.tag.Get(tag); text != "" && k.value.Type().PkgPath() == "" && !k.zeroIsOff() {
+			limits[keyword] = number(k.parse(text))
+		}
+	}
+	if len(limits) == 0 {
+		return schema
+	}
+	return object{"allOf": []object{schema, limits}}
 }

@@ -20,17 +20,27 @@ import (
 
 // Server configures the HTTP server for the API, metrics and web UI.
 type Server struct {
-	Listen                   string         `yaml:"listen"`    // the HOST:PORT to listen on; causeway standalone defaults to 127.0.0.1:8080
-	Advertise                string         `yaml:"advertise"` // the host name or IP address at which the other processes reach this one; defaults to the host of listen, or to the host name
-	TLS                      ServerTLS      `yaml:"tls"`
-	Auth                     ServerAuth     `yaml:"auth"`
-	ReadOnly                 bool           `yaml:"read_only"`                   // reject all write requests, even with a valid token
-	Pprof                    bool           `yaml:"pprof"`                       // serve [profiles](troubleshooting.md#profiles) at /debug/pprof/ to requests that have the token
-	AllowedHosts             []string       `yaml:"allowed_hosts"`               // additional values that are accepted in the Host header: NAME, *.DOMAIN or *
-	MaxConnections           int            `yaml:"max_connections"`             // maximum number of open connections
-	MaxConnectionsPerAddress int            `yaml:"max_connections_per_address"` // maximum number of open connections per client IP address
-	MaxConnectionsOf         map[string]int `yaml:"max_connections_of"`          // overrides max_connections_per_address for individual IP addresses
-	IdleTimeout              conf.Duration  `yaml:"idle_timeout"`                // how long a connection may be idle before it is closed
+	// The HOST:PORT to listen on; causeway standalone defaults to 127.0.0.1:8080.
+	Listen string `yaml:"listen" default:":8080" flag:"listen HOST:PORT" help:"HOST:PORT to serve the API, metrics and web UI on"`
+	// The host name or IP address at which the other processes reach this one; defaults to the host of listen, or to the
+	// host name.
+	Advertise string     `yaml:"advertise"`
+	TLS       ServerTLS  `yaml:"tls"`
+	Auth      ServerAuth `yaml:"auth"`
+	// Reject all write requests, even with a valid token.
+	ReadOnly bool `yaml:"read_only"`
+	// Serve [profiles](troubleshooting.md#profiles) at /debug/pprof/ to requests that have the token.
+	Pprof bool `yaml:"pprof"`
+	// Additional values that are accepted in the Host header: NAME, *.DOMAIN or *.
+	AllowedHosts []string `yaml:"allowed_hosts"`
+	// Maximum number of open connections.
+	MaxConnections int `yaml:"max_connections" default:"1000" min:"1"`
+	// Maximum number of open connections per client IP address.
+	MaxConnectionsPerAddress int `yaml:"max_connections_per_address" default:"100" min:"1"`
+	// Overrides max_connections_per_address for individual IP addresses.
+	MaxConnectionsOf map[string]int `yaml:"max_connections_of"`
+	// How long a connection may be idle before it is closed.
+	IdleTimeout conf.Duration `yaml:"idle_timeout" default:"5m" above:"0s"`
 }
 
 // ServerTLS enables HTTPS if a certificate is set. All files are in PEM format.
@@ -50,18 +60,13 @@ type ServerAuth struct {
 	ProtectReads bool   `yaml:"protect_reads"` // also require the token for reads and /metrics, but not for health probes
 }
 
-func defaultServer() Server {
-	return Server{Listen: ":8080", MaxConnections: 1000, MaxConnectionsPerAddress: 100, IdleTimeout: seconds(5 * 60)}
-}
-
 // ValidateServer validates the server section and the files that it refers to.
 func (f *File) ValidateServer() error {
 	s := &f.Server
 	_, tokenErr := ReadToken("server.auth.token_file", s.Auth.TokenFile)
 	errs := []error{
 		validateListen(s.Listen), s.TLS.validate(), tokenErr, validateOverrides(s.MaxConnectionsOf),
-		AtLeastOne("server.max_connections", s.MaxConnections),
-		AtLeastOne("server.max_connections_per_address", s.MaxConnectionsPerAddress), Positive("server.idle_timeout", s.IdleTimeout),
+		validateKeys("server", s),
 		ValidateHosts("server.allowed_hosts", s.AllowedHosts),
 		validateHost("server.advertise", s.Advertise), validateHost("server.tls.peer_name", s.TLS.PeerName),
 	}
@@ -112,10 +117,10 @@ func validateOverrides(of map[string]int) error {
 func validateListen(text string) error {
 	_, port, err := net.SplitHostPort(text)
 	if err != nil {
-		return InvalidValue("server.listen (--listen)", text, "must be HOST:PORT or :PORT")
+		return InvalidValue("server.listen", text, "must be HOST:PORT or :PORT")
 	}
 	if _, err = strconv.ParseUint(port, 10, 16); err != nil {
-		return InvalidValue("server.listen (--listen)", text, "the port must be a number from 0 to 65535")
+		return InvalidValue("server.listen", text, "the port must be a number from 0 to 65535")
 	}
 	return nil
 }

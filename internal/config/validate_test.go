@@ -24,7 +24,7 @@ func validateAll(change func(*File)) string {
 	f := Default()
 	f.Coordination.ZooKeeper = "zk1:2181,zk2:2181/chroot"
 	change(&f)
-	err := errors.Join(f.ValidateModes(), f.ValidateWorker(), f.ValidateCoordination(), f.ValidateOffsets(StoreZooKeeper, StoreFile),
+	err := errors.Join(f.validateOneRoute(), f.ValidateWorker(), f.ValidateCoordination(), f.ValidateOffsets(StoreZooKeeper, StoreFile),
 		f.ValidateController(), f.ValidateServer(), f.ValidateLog())
 	if err == nil {
 		return ""
@@ -122,11 +122,28 @@ func TestLoopsDropConflictsWithForeignWriterHalt(t *testing.T) {
 	t.Parallel()
 	f := Default()
 	f.Route.Loops = LoopsDrop
-	require.NoError(t, f.ValidateModes())
+	require.NoError(t, f.validateOneRoute())
 	f.Coordination.ZooKeeper = "zk1:2181"
 	require.NoError(t, f.ValidateCoordination())
 	f.Route.PreserveOffsets = true
-	require.ErrorContains(t, f.ValidateModes(), "route.preserve_offsets")
+	require.ErrorContains(t, f.validateOneRoute(), "route.preserve_offsets")
 	f.Route.On["foreign_writer"] = "halt"
-	require.ErrorContains(t, f.ValidateModes(), "route.on.foreign_writer: halt")
+	require.ErrorContains(t, f.validateOneRoute(), "route.on.foreign_writer: halt")
+}
+
+func TestAtLeastOnceRejectsSettingsThatNeedAProducerID(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, validateAll(func(f *File) { f.Route.Delivery = route.AtLeastOnce }))
+	for key, change := range map[string]func(*File){
+		"route.preserve_offsets": func(f *File) { f.Route.PreserveOffsets = true },
+		"route.loops":            func(f *File) { f.Route.Loops = LoopsDrop },
+	} {
+		require.Empty(t, validateAll(change))
+		require.Contains(t, validateAll(func(f *File) { change(f); f.Route.Delivery = route.AtLeastOnce }), key)
+	}
+}
+
+func TestUnknownTargetCodecIsRejected(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, validateAll(func(f *File) { f.Route.TargetCodecs = []string{"gzip", "zip"} }), "route.target_codecs[1]")
 }

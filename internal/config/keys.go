@@ -1,0 +1,161 @@
+package config
+
+import (
+	"encoding"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Key is one key of a configuration. The package comment describes the struct tags that declare it.
+type Key struct {
+	Name  string // the full name, such as worker.spill.max_bytes
+	tag   reflect.StructTag
+	value reflect.Value
+}
+
+// Keys returns all keys of the configuration, in the order of their declaration. A list or a map is one key.
+func (f *File) Keys() []Key { return keysOf("", f) }
+
+// keysOf returns the keys of the struct that section points to. prefix is empty or ends with a dot.
+func keysOf(prefix string, section any) []Key {
+	var keys []Key
+	v := reflect.ValueOf(section).Elem()
+	for i := range v.NumField() {
+		field := v.Type().Field(i)
+		name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
+		switch {
+		case !field.IsExported() || name == "-":
+		case field.Type.Kind() != reflect.Struct:
+			keys = append(keys, Key{prefix + name, field.Tag, v.Field(i)})
+		case name == "": // an inlined struct
+			keys = append(keys, keysOf(prefix, v.Field(i).Addr().Interface())...)
+		default:
+			keys = append(keys, keysOf(prefix+name+".", v.Field(i).Addr().Interface())...)
+		}
+	}
+	return keys
+}
+
+// Field returns a pointer to the field that holds the key's value.
+func (k Key) Field() any { return k.value.Addr().Interface() }
+
+// Flag returns the name of the flag that sets the key, or "" if there is none. placeholder is the word that stands for
+// the flag's value in its help text, or "".
+func (k Key) Flag() (name, placeholder, help string) {
+	name, placeholder, _ = strings.Cut(k.tag.Get("flag"), " ")
+	return name, placeholder, k.tag.Get("help")
+}
+
+// Choices returns the values that shell completion offers.
+func (k Key) Choices() []string {
+	return strings.Fields(k.tag.Get("oneof") + " " + k.tag.Get("suggest"))
+}
+
+// parse converts the text of a struct tag to a value of the key's type.
+func (k Key) parse(text string) reflect.Value {
+	v := reflect.New(k.value.Type())
+	var err error
+	switch field := v.Interface().(type) {
+	case *string:
+		*field = text
+	case encoding.TextUnmarshaler:
+		err = field.UnmarshalText([]byte(text))
+	default:
+		err = yaml.Unmarshal([]byte(text), field)
+	}
+	if err != nil {
+		panic("BUG: invalid struct tag of " + k.Name + ": " + err.Error())
+	}
+	return v.Elem()
+}
+
+// setDefaults applies the default tags of the struct that section points to.
+func setDefaults(section any) {
+	for _, k := range keysOf("", section) {
+		if text, ok := k.tag.Lookup("default"); ok {
+			k.value.Set(k.parse(text))
+		}
+	}
+}
+
+// validateKeys checks the keys of the struct that section points to against their tags.
+func validateKeys(name string, section any) error {
+	var errs []error
+	for _, k := range keysOf(name+".", section) {
+		if !k.valid() {
+			errs = append(errs, InvalidValue(k.Name, fmt.Sprint(k.value), "must be "+k.rule()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// valid reports whether the value is one that rule describes.
+func (k Key) valid() bool {
+	if words, ok := k.tag.Lookup("oneof"); ok {
+		return slices.Contains(strings.Fields(words), k.value.String())
+	}
+	if k.rule() == "" || k.zeroIsOff() && k.value.IsZero() {
+		return true
+	}
+	limit := func(tag string, missing float64) float64 {
+		if text, ok := k.tag.Lookup(tag); ok {
+			return number(k.parse(text))
+		}
+		return missing
+	}
+	n := number(k.value) // NaN fails every comparison
+	return n > limit("above", math.Inf(-1)) && n >= limit("min", math.Inf(-1)) && n <= limit("max", math.MaxFloat64)
+}
+
+// zeroIsOff reports whether the key has a positive minimum and no default. Its initial value 0 then turns a feature off.
+func (k Key) zeroIsOff() bool {
+	low := k.tag.Get("min")
+	return low != "" && k.tag.Get("default") == "" && number(k.parse(low)) > 0
+}
+
+// rule describes the valid values, such as "at least 1". It returns "" if the tags do not restrict them.
+func (k Key) rule() string {
+	low, high, zero := k.tag.Get("min"), k.tag.Get("max"), ""
+	if k.zeroIsOff() {
+		zero = "0 or "
+	}
+	switch {
+	case k.tag.Get("oneof") != "":
+		return alternatives(k.Choices())
+	case k.tag.Get("above") != "":
+		return "more than " + k.tag.Get("above")
+	case high != "":
+		return zero + "between " + low + " and " + high
+	case low == "":
+		return ""
+	case k.parse(low).IsZero():
+		return low + " or more"
+	default:
+		return zero + "at least " + low
+	}
+}
+
+func number(v reflect.Value) float64 {
+	if v.CanFloat() {
+		return v.Float()
+	}
+	return float64(v.Int())
+}
+
+// withFlag adds the flag to the name of a key or of a list item, as in "route.topics.include[2] (--topics)". Other names
+// are returned unchanged.
+func withFlag(name string) string {
+	key := listItem.ReplaceAllString(name, "")
+	for _, k := range new(File).Keys() {
+		if flag, _, _ := k.Flag(); k.Name == key && flag != "" {
+			return name + " (--" + flag + ")"
+		}
+	}
+	return name
+}

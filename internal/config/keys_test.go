@@ -1,0 +1,62 @@
+package config
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+)
+
+func TestTagsOfEveryKeyAreConsistent(t *testing.T) {
+	t.Parallel()
+	flags := map[string]bool{}
+	for _, k := range new(Default()).Keys() {
+		require.True(t, k.valid(), "the default of %s must be %s", k.Name, k.rule())
+		require.Subset(t, []Component{InProcess, InRoute, InWorker, InController}, k.ReloadedBy(), k.Name)
+		if name, placeholder, help := k.Flag(); name != "" {
+			require.NotEmpty(t, help, k.Name)
+			require.Contains(t, help, placeholder, k.Name)
+			require.False(t, flags[name], "two keys have the flag --%s", name)
+			flags[name] = true
+		}
+	}
+}
+
+func TestTagErrorsNameKeyFlagValueAndReason(t *testing.T) {
+	t.Parallel()
+	all := validateAll(func(f *File) {
+		f.Worker.Streams, f.Worker.MaxRequestSize, f.Worker.ShutdownTimeout, f.Worker.Linger = 0, 1<<10, 0, conf.Duration(1e9)
+		f.Route.Isolation, f.Route.Limits.RecordsPerSecond, f.Controller.Rebalance.Threshold = "none", math.Inf(1), math.NaN()
+	})
+	for _, want := range []string{
+		`worker.streams (--streams) "0": must be at least 1`,
+		`worker.max_request_size (--max-request-size) "1KiB": must be 0 or between 16KiB and 64MiB`,
+		`worker.shutdown_timeout "0s": must be more than 0s`,
+		`worker.linger (--linger) "1s": must be between 0 and 500ms`,
+		`route.isolation (--isolation) "none": must be read_committed or read_uncommitted`,
+		`route.limits.records_per_second "+Inf": must be 0 or more`,
+		`controller.rebalance.threshold "NaN": must be at least 1`,
+	} {
+		require.Contains(t, all, want)
+	}
+}
+
+func TestHooksMustCoverExactlyTheReloadableKeys(t *testing.T) {
+	t.Parallel()
+	var keys []string
+	for _, k := range new(File).Keys() {
+		for _, c := range k.ReloadedBy() {
+			if c == InWorker {
+				keys = append(keys, k.Name)
+			}
+		}
+	}
+	applied := false
+	apply := func(*File) { applied = true }
+	Hooks(InWorker, Hook{keys, apply})(&File{})
+	require.True(t, applied)
+	require.Panics(t, func() { Hooks(InWorker, Hook{keys[1:], apply}) }, "a key claims to reload without a hook")
+	require.Panics(t, func() { Hooks(InWorker, Hook{append(keys, "worker.streams"), apply}) }, "a reload would reject the key")
+}
