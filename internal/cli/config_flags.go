@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -24,6 +25,15 @@ type settingFlags struct {
 	readErrs []error  // a *conf.DecodeError for each section whose properties file could not be read
 }
 
+// flagKeys returns the keys that have a flag, with their defaults. The result is cached, because nearly every command
+// registers some of these flags, and all commands are built at each start.
+var flagKeys = sync.OnceValue(func() []config.Key {
+	return slices.DeleteFunc(new(standaloneDefaults()).Keys(), func(k config.Key) bool {
+		name, _, _ := k.Flag()
+		return name == ""
+	})
+})
+
 // clusterFlags registers --config and the flags of the two clusters. Struct tags cannot declare these flags, because
 // both clusters have the same type.
 func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
@@ -39,8 +49,8 @@ func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 // registerAll registers the flags of the clusters and of all keys, except for the named ones.
 func (f *settingFlags) registerAll(cmd *cobra.Command, except ...string) {
 	f.clusterFlags(cmd)
-	for _, k := range new(config.File).Keys() {
-		if name, _, _ := k.Flag(); name != "" && !slices.Contains(except, name) {
+	for _, k := range flagKeys() {
+		if name, _, _ := k.Flag(); !slices.Contains(except, name) {
 			f.register(cmd, name)
 		}
 	}
@@ -55,7 +65,7 @@ func (f *settingFlags) register(cmd *cobra.Command, names ...string) {
 // addKeyFlags defines the named flags of configuration keys. applyKeyFlags reads them.
 func addKeyFlags(cmd *cobra.Command, names ...string) {
 	set := cmd.Flags()
-	for _, k := range new(standaloneDefaults()).Keys() {
+	for _, k := range flagKeys() {
 		name, placeholder, help := k.Flag()
 		if !slices.Contains(names, name) {
 			continue

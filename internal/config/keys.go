@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -21,6 +22,9 @@ type Key struct {
 
 // Keys returns all keys of the configuration, in the order of their declaration. A list or a map is one key.
 func (f *File) Keys() []Key { return keysOf("", f) }
+
+// declaredKeys returns all keys, for callers that read only their names and tags.
+var declaredKeys = sync.OnceValue(new(File).Keys) //nolint:gochecknoglobals // a cache of the struct tags, which never change
 
 // keysOf returns the keys of the struct that section points to. prefix is empty or ends with a dot.
 func keysOf(prefix string, section any) []Key {
@@ -152,7 +156,7 @@ func number(v reflect.Value) float64 {
 // are returned unchanged.
 func withFlag(name string) string {
 	key := listItem.ReplaceAllString(name, "")
-	for _, k := range new(File).Keys() {
+	for _, k := range declaredKeys() {
 		if flag, _, _ := k.Flag(); k.Name == key && flag != "" {
 			return name + " (--" + flag + ")"
 		}

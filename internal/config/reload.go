@@ -32,7 +32,7 @@ type Hook struct {
 // component fails if a hook is missing.
 func Hooks(c Component, hooks ...Hook) func(next *File) {
 	var declared, hooked []string
-	for _, k := range new(File).Keys() {
+	for _, k := range declaredKeys() {
 		if slices.Contains(k.ReloadedBy(), c) {
 			declared = append(declared, k.Name)
 		}
