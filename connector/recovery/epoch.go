@@ -9,6 +9,16 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
+// For each producer ID, a partition's leader remembers the newest epoch and the sequence numbers of the last batches
+// (KIP-98). The rules in this file follow from how the leader checks a batch against that state:
+//
+//   - In the same epoch, a batch must have the next sequence number. A repeat of a remembered batch is acknowledged and
+//     not stored. Any other batch is rejected with OUT_OF_ORDER_SEQUENCE_NUMBER.
+//   - A higher epoch is accepted if it starts at sequence 0. No coordinator is involved, so the worker chooses the epoch
+//     itself. InitProducerId cannot do that: without a transactional ID, it always returns a new producer ID.
+//   - A lower epoch is rejected with INVALID_PRODUCER_EPOCH, but only after the first write in the higher epoch. Until
+//     then, a paused owner can still append, and the broker does not deduplicate across epochs.
+//
 // A new producer epoch must be one that the target partition has never seen. Adding 1 to the stored epoch is not
 // enough, because a checkpoint from a backup can be several epochs old. If an epoch were reused, the worker would
 // mistake the old records of that epoch for records that it has just copied. It would then skip that many source
@@ -19,6 +29,11 @@ import (
 
 // bumpEpoch stores d.next in a new producer epoch. It halts the partition if the target has a newer epoch than the
 // stored checkpoint. The checkpoint's source offset is then out of date, and resuming there would duplicate records.
+//
+// A newer epoch on the target has two possible causes. Another worker may have stored and used that epoch after this
+// worker loaded the checkpoint, which a retry resolves. Or the checkpoint store was restored from a backup, which needs
+// an operator. A worker always stores an epoch before it writes with it, so loading the checkpoint again separates the
+// two cases.
 func (d *decision) bumpEpoch(ctx context.Context) error {
 	if err := d.chooseEpoch(ctx); err != nil {
 		return err
@@ -48,6 +63,9 @@ func (d *decision) overrideEpoch(ctx context.Context) error {
 }
 
 // chooseEpoch sets a producer ID and epoch in d.next that the target partition has not seen.
+//
+// It allocates a new producer ID in three cases: the checkpoint has none, the 16-bit epoch is used up, or the target does
+// not reveal the newest epoch. A new ID does not fence the previous owner, but guessing an epoch could lose records.
 func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 	if d.cfg.AtLeastOnce {
 		d.next.ProducerID, d.next.ProducerEpoch = noProducerID, nextEpochWithoutID(d.at.ProducerEpoch)
@@ -74,6 +92,10 @@ func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 
 // newestEpoch looks up a checkpoint's producer ID on the target partition and returns its newest producer epoch, or -1
 // if there is none. known is false if the epoch cannot be determined from the target.
+//
+// DescribeProducers (KIP-664) is preferred, because it also shows batches that the leader has appended and not yet
+// replicated. Without it, the end of the log is read. That search has a byte limit, so finding no batch does not prove
+// that there is none.
 func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoch int16, known bool, err error) {
 	state, err := d.producerState(ctx, of.ProducerID)
 	if !cannotDescribe(err) {
@@ -91,6 +113,11 @@ func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoc
 }
 
 // storeEpoch replaces the stored checkpoint with d.next, as the first checkpoint of its epoch.
+//
+// The write is a compare-and-set against the checkpoint that the decision was based on. If two workers decide at the
+// same time, both may choose the same epoch, but for different source offsets. They would then give different records the
+// same sequence numbers, and the broker would drop one worker's records as duplicates. The worker whose write fails
+// loads the other worker's checkpoint and decides again.
 func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	d.next.Sequence, d.next.Opened, d.next.Clean, d.next.Writer, d.next.Foreign = 0, false, false, d.cfg.Worker, false
 	if d.next.Map = (offsets.Map{}); !d.sourceReplaced {

@@ -34,6 +34,9 @@ type newPartition struct {
 
 // storeFirstCheckpoints stores checkpoints for the partitions that have none, before any of their records is fetched.
 // The start offset, the producer ID and the target's log end offset are thus decided only once.
+//
+// Otherwise a crash before the first commit would repeat the decision. With `start: latest`, the next owner would start at
+// a later offset and skip the records in between. With another producer ID, it would store the first batches twice.
 func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	parts, err := a.locateNewPartitions(ctx)
 	if err != nil || len(parts) == 0 {
@@ -168,7 +171,7 @@ func (a *attempt) firstProducerID(ctx context.Context, p route.Partition, target
 		return noProducerID, nil
 	case a.pair.SharesTarget(p): // a target partition tracks only one sequence for each producer ID
 		return a.allocateProducerID(ctx)
-	case targetEnd == 0:
+	case targetEnd == 0: // the broker tracks each partition's sequence separately, so partitions can share one ID
 		r, err := a.ProducerID(ctx)
 		return r.ProducerID, err
 	case a.topicProducerID == nil: // all partitions of this topic that start together share one new producer ID

@@ -52,6 +52,11 @@ func ResetRejected(err error) bool {
 
 // decide computes the checkpoint from which the partition starts (d.next). A pending reset has priority. If the reset
 // is rejected, the partition resumes as if no reset had been requested.
+//
+// A reset must be applied once. The worker can crash after it has stored the new checkpoint and before it has removed
+// the stored command. The next owner would then reset the partition again, and with `--to earliest` copy it a second
+// time. The command therefore records the producer epoch that it replaces (Reset.From). Every reset starts a new epoch,
+// so a different epoch in the checkpoint is taken as proof that the reset was applied.
 func (d *decision) decide(ctx context.Context) error {
 	request := d.part.Reset.Load()
 	if request == nil {

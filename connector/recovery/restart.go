@@ -21,7 +21,10 @@ var errKeepCheckpoint = errors.New("keep the stored checkpoint")
 // not continue from its checkpoint.
 func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) error {
 	switch restart.Cause {
-	case mirror.Diverged: // the source's log diverges from the copy at restart.At
+	// After an unclean leader election, the source can have other records at offsets that were already copied. The leader
+	// epochs show that the logs diverge at restart.At (KIP-320). Kafka cannot remove the end of the target log, so the
+	// target keeps the old records, and the new ones follow them.
+	case mirror.Diverged:
 		d.next.SourceMarks = route.LogMarks{}
 		if restart.At < d.at.SourceOffset {
 			d.seek(restart.At)
@@ -64,6 +67,11 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 // later records. If the last commit failed, the stored checkpoint is before restart.At. A new producer epoch would then
 // skip or duplicate the records between the two offsets. In that case the worker keeps the checkpoint, and first checks
 // again which records the target has.
+//
+// All three causes need a new epoch. A sequence number counts the records since the checkpoint, and the broker accepts no
+// gap in the sequence. A skipped or deleted record therefore shifts all later sequence numbers, while a paused previous
+// owner still uses the old numbers (ADR 13). And a broker before KIP-360 rejects a producer ID that it has forgotten with
+// UNKNOWN_PRODUCER_ID, unless the batch has sequence 0.
 func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.EpochBump) error {
 	switch {
 	case restart.At != d.at.SourceOffset:

@@ -18,6 +18,13 @@ import (
 // resume computes the start checkpoint of a partition that has no pending reset. It checks that the stored checkpoint
 // still describes the same topics and the same mapping. If not, the checkpoint's sequence number and target offset are
 // no longer valid, and a new producer epoch starts.
+//
+// The last case is the usual one, and keeps the epoch on purpose. The previous owner may have sent records after its last
+// commit. In the same epoch, those records get the same sequence numbers again, so the lane's takeover can skip them. A
+// new epoch would store them twice.
+//
+// One call handles one change. If the target and the source were both recreated, the next start handles the source,
+// because the new checkpoint still has the old source topic ID.
 func (d *decision) resume(ctx context.Context) error {
 	if evidence := d.missing[d.source]; evidence != nil {
 		return d.resumeMissing(ctx, evidence)
@@ -60,6 +67,9 @@ func (d *decision) resume(ctx context.Context) error {
 
 // adoptForeign resumes from an offset that another program, such as uReplicator, has stored. It starts a new producer
 // epoch, because the stored sequence number does not correspond to that offset.
+//
+// Nothing is copied again: the offset is trusted, and the target's log end offset becomes its counterpart. uReplicator
+// stores no topic IDs, so they are compared only if Causeway has mirrored the partition before.
 func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
 		return route.Haltf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
@@ -88,6 +98,11 @@ func staleTopicIDError(side, topic string, id route.TopicID) error {
 }
 
 // targetRecreated applies the target_lost policy to a target topic whose ID differs from the ID in the checkpoint.
+//
+// A recreated topic has a new topic ID (KIP-516) and no producer state. Its leader therefore accepts the checkpoint's
+// sequence number without an error (KIP-360). Without this check, the partition would continue in the new topic, and
+// all earlier records would be missing. Unlike a missing topic or a short log, a different ID needs no grace period,
+// because confirmTopicIDs has just requested the metadata again.
 func (d *decision) targetRecreated(ctx context.Context) error {
 	id := d.pair.Target.ID
 	if d.cfg.On.TargetLost == mirror.Halt {
@@ -113,6 +128,9 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 
 // sourceRecreated applies the route.on.recreated policy to a source topic whose ID differs from the ID in the
 // checkpoint.
+//
+// The offsets of the new topic start at 0 again. If it has already grown past the checkpoint, a fetch at the stored
+// offset is in range, so the first records of the new topic would be skipped. Only the topic ID (KIP-516) shows that.
 func (d *decision) sourceRecreated(ctx context.Context) error {
 	id := d.pair.Source.ID
 	if d.Replaced(id) {
@@ -235,6 +253,8 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 	switch {
 	case err != nil:
 		return false, fmt.Errorf("target: %w", err)
+	// A fetch ends at the high watermark, but DescribeProducers also counts batches that are not replicated yet. Those
+	// batches would become visible after the new epoch has copied their records again, so the start is retried.
 	case complete && appended > int64(len(digests)):
 		return false, fmt.Errorf("target: the records of the previous producer epoch in %s are not all replicated yet", d.target)
 	case !complete || appended > 0 && appended != int64(len(digests)):
