@@ -44,7 +44,6 @@ type Deps struct {
 	Partitions Partitions
 	Events     *events.Log
 	Log        hclog.Logger
-	Now        func() time.Time // defaults to time.Now
 }
 
 // Model holds the states of all partitions of a worker. It is safe for concurrent use.
@@ -68,9 +67,6 @@ type entry struct {
 
 // New returns a Model with no partitions.
 func New(cfg Config, deps Deps) *Model {
-	if deps.Now == nil {
-		deps.Now = time.Now
-	}
 	return &Model{cfg: cfg, deps: deps, entries: map[route.Partition]*entry{}}
 }
 
@@ -243,7 +239,7 @@ func (m *Model) Suspend() {
 	m.mu.Lock()
 	first := m.suspended.IsZero()
 	if first {
-		m.suspended = m.deps.Now()
+		m.suspended = time.Now()
 	}
 	m.mu.Unlock()
 	if !first {
@@ -265,7 +261,7 @@ func (m *Model) Resume() {
 	if since.IsZero() {
 		return
 	}
-	m.deps.Log.Info("resuming suspended partitions", "suspended", m.deps.Now().Sub(since).String())
+	m.deps.Log.Info("resuming suspended partitions", "suspended", time.Since(since).String())
 	m.deps.Partitions.Resume()
 }
 
