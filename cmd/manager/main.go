@@ -3,8 +3,8 @@ package main
 import (
 	"os"
 
-	"github.com/causeway-mirror/causeway/internal/app/manager"
+	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
 
-func main() { os.Exit(program.Main(manager.Run)) }
+func main() { os.Exit(program.Main(controller.RunManager)) }

@@ -36,6 +36,8 @@ type File struct {
 	Server       Server       `yaml:"server"`
 	Log          Log          `yaml:"log"`
 
+	Compat Compat `yaml:"-"`
+
 	routeName string // set by ForRoute, except for the default route
 }
 
@@ -376,8 +378,12 @@ func (f *File) RenamePattern() string {
 	return strings.NewReplacer("{source}", f.Route.Source.Name, "{target}", f.Route.Target.Name).Replace(cmp.Or(f.Route.Topics.Rename, "{topic}"))
 }
 
-// Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file.
+// Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file. The result is nil
+// with Compat.MappingUnknown.
 func (f *File) Handler() (*handler.Handler, error) {
+	if f.Compat.MappingUnknown {
+		return nil, nil //nolint:nilnil // nil means that the mapping is unknown
+	}
 	h, err := handler.New(f.Route.Topics.Config, f.Route.Source.Name, f.Route.Target.Name)
 	return h, TopicErrors(err)
 }
@@ -401,8 +407,12 @@ func (f *File) Group() string {
 	return cmp.Or(f.Offsets.Group, "causeway-"+f.Route.Source.Name+"-"+f.Route.Target.Name)
 }
 
-// OffsetsZooKeeper returns the connection string of the ZooKeeper ensemble that stores checkpoints.
+// OffsetsZooKeeper returns the connection string of the ZooKeeper ensemble that stores checkpoints. It is empty
+// with Compat.NoCheckpoints.
 func (f *File) OffsetsZooKeeper() string {
+	if f.Compat.NoCheckpoints {
+		return ""
+	}
 	return cmp.Or(f.Offsets.BySource[f.Route.Source.Name], f.Offsets.ZooKeeper, f.Coordination.ZooKeeper)
 }
 

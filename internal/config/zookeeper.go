@@ -98,7 +98,7 @@ func (f *File) ZooKeeperTrees() (ZooKeeperTrees, error) {
 	c := f.Coordination
 	coordination, err := c.Resolve("coordination", c.ZooKeeper, c)
 	trees := ZooKeeperTrees{Coordination: zkconn.HelixTree(c.ZooKeeper, coordination, c.Cluster)}
-	if err != nil || f.Offsets.Store != StoreZooKeeper {
+	if err != nil || f.Offsets.Store != StoreZooKeeper || f.Compat.NoCheckpoints {
 		return trees, err
 	}
 	offsets, err := f.Offsets.Resolve("offsets", f.OffsetsZooKeeper(), c)

@@ -7,12 +7,12 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/redact"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 // Exit codes. See docs/cli.md.
@@ -35,8 +35,8 @@ const LogFlushTimeout = 2 * time.Second
 
 // Program is a command that accepts uReplicator's options.
 type Program struct {
-	Name    string
-	Options func() []legacyflags.Option
+	Name  string
+	Usage string // the help text
 }
 
 // Run calls the function work and returns the exit code. If the arguments request the version or the usage text, Run
@@ -48,12 +48,12 @@ func (p Program) Run(args []string, stdout, stderr io.Writer, work func() error)
 			code = InternalError
 		}
 	}()
-	if legacyflags.WantsVersion(args) {
+	if len(args) == 1 && (args[0] == "-version" || args[0] == "--version") {
 		fmt.Fprintln(stdout, p.Name, Version(), Revision(), runtime.Version())
 		return OK
 	}
-	if legacyflags.WantsUsage(args) {
-		fmt.Fprint(stdout, legacyflags.Usage(p.Name, p.Options()))
+	if len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return arg == "-help" || arg == "--help" || arg == "-h" }) {
+		fmt.Fprint(stdout, p.Usage)
 		return OK
 	}
 	return p.Report(work(), stderr)

@@ -7,13 +7,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
 )
 
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
-	p := Program{Name: "causeway-test", Options: func() []legacyflags.Option { return nil }}
+	p := Program{Name: "causeway-test", Usage: "usage: causeway-test"}
 	for name, row := range map[string]struct {
 		args     []string
 		work     func() error

@@ -105,7 +105,7 @@ func newController(p *process.Route, s *settings, deps Deps) (*Controller, error
 	if c.Controller, err = controller.New(cfg, inputs); err != nil {
 		return nil, err
 	}
-	p.OnReload(func(next *config.File) { c.SetDiscovery(withSelection(cfg.Discovery, next)) })
+	p.OnReload(func(next *config.File) { c.SetDiscovery(next.Discovery(s.handler)) })
 	c.view = &view{controller: c.Controller, workers: c.workers, mapped: s.mapped, backend: deps.Backend, cutovers: c.cutovers}
 	p.Go(func(ctx context.Context) { c.view.pollWorkers(ctx, pollInterval) })
 	c.measureProgress(p, s, deps.Checkpoints)

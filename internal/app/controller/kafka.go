@@ -72,7 +72,7 @@ func (k *kafka) connect(ctx context.Context) (*wire.Client, error) {
 // config returns the cluster's configuration. If it has no bootstrap servers, config reads them from ZooKeeper.
 func (e endpoint) config(ctx context.Context) (cluster.Config, error) {
 	cfg := e.cluster
-	if len(cfg.Bootstrap) > 0 {
+	if cfg.Known() {
 		return cfg, nil
 	}
 	var err error

@@ -29,7 +29,7 @@ const syncTimeout = 5 * time.Minute
 // addMetaSync adds config sync and ACL sync to the leader's jobs. uReplicator's options cannot configure them.
 func (c *Controller) addMetaSync(p *process.Route, s *settings, checkpoints controller.Checkpoints, inputs *controller.Deps) error {
 	store, ok := checkpoints.(metasync.Store)
-	if s.file == nil || !ok {
+	if s.file.Compat.ClustersOnly || !ok {
 		return nil
 	}
 	log := p.Log.Named("sync")

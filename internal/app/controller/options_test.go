@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 )
 
 // minimalArgs returns the required command-line options, followed by the given extra arguments.
@@ -76,74 +75,6 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 	}
 }
 
-func TestOldOptionsKeepTheirDefaults(t *testing.T) {
-	s, err := read(minimalArgs())
-	require.NoError(t, err)
-	require.Equal(t, "zk:2181/helix", s.coordination.ZooKeeper)
-	require.Equal(t, ":9000", s.server.Listen)
-	c := s.controller
-	require.Equal(t, controller.Rebalance{Delay: 2 * time.Minute, MinInterval: 10 * time.Minute, Threshold: 1.2}, c.Rebalance)
-	require.Equal(t, controller.Lag{Interval: 5 * time.Minute, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute}, c.Lag)
-	require.Equal(t, controller.Stuck{After: 20 * time.Minute, MaxMoves: 3}, c.Stuck)
-	require.Equal(t, 10*time.Minute, c.Discovery.Interval)
-	require.Equal(t, 2*time.Minute, c.Discovery.First)
-	require.Nil(t, c.Discovery.SkipReason)
-	require.False(t, s.compat.UseSource)
-	require.Equal(t, defaultBackupDir, c.Backup.Dir)
-	require.Equal(t, "env-mirrors", c.Backup.Name)
-	require.Empty(t, s.checkpoints.Address, "without a group nothing is measured")
-	require.False(t, s.source.known())
-	require.Empty(t, s.warnings)
-}
-
-func TestLegacyOptionsKeepTheirMeaning(t *testing.T) {
-	s, err := read(minimalArgs(
-		"-srcKafkaZkPath", "zk:2181/sjc", "--destKafkaZkPath", "zk:2181/dca/", "-groupId", "g", "-enableAutoWhitelist", "TRUE", "-enableAutoTopicExpansion", "true",
-		"-patternToExcludeTopics", "tmp.*", "-refreshTimeInSeconds", "60", "-maxWorkingInstances", "3", "-instanceId", "c7", "-backUpToGit", "perhaps", "-localBackupFilePath", "backups",
-		"-numOffsetThread", "20", "-offsetRefreshIntervalInSec", "soon", "-c3Port", "80",
-	))
-	require.NoError(t, err)
-	require.Equal(t, "c7", s.coordination.Name)
-	require.Equal(t, "sjc", s.route.Source)
-	require.Equal(t, "dca", s.route.Target)
-	require.Equal(t, "zk:2181/sjc", s.checkpoints.Address)
-	require.Equal(t, 3, s.controller.Rebalance.MaxActive)
-	d := s.controller.Discovery
-	require.Equal(t, time.Minute, d.First, "the initial delay does not exceed the discovery interval")
-	require.True(t, d.Expand)
-	require.True(t, d.NeedTarget)
-	require.Empty(t, d.SkipReason("orders"))
-	require.NotEmpty(t, d.SkipReason("tmp.orders"))
-	require.NotEmpty(t, d.SkipReason("__consumer_offsets"))
-	require.True(t, s.compat.UseSource)
-	warnings := strings.Join(s.warnings, "\n")
-	for _, text := range []string{"-backUpToGit", "-numOffsetThread", "-offsetRefreshIntervalInSec"} {
-		require.Contains(t, warnings, text)
-	}
-	require.Equal(t, 5*time.Minute, s.controller.Lag.Interval)
-}
-
-func TestWorkerCapacityDependsOnTheRegion(t *testing.T) {
-	capacity := func(source, target string) float64 {
-		s, err := read(minimalArgs("-srcKafkaZkPath", source, "-destKafkaZkPath", target, "-maxWorkloadPerWorkerByteWithinRegion", "300", "-maxWorkloadPerWorkerByteCrossRegion", "100"))
-		require.NoError(t, err)
-		return s.compat.WorkerCapacity
-	}
-	require.InDelta(t, 300, capacity("zk:2181/sjc1", "zk:2181/sjc-agg"), 0)
-	require.InDelta(t, 100, capacity("zk:2181/sjc1", "zk:2181/dca1"), 0)
-	require.InDelta(t, 100, capacity("zk:2181", "zk:2181"), 0, "clusters without a name")
-	require.InDelta(t, 100, capacity("", ""), 0)
-}
-
-func TestFederatedModeOptionsCauseAWarning(t *testing.T) {
-	s, err := read(minimalArgs("-deploymentName", "d", "-srcClusters", "a", "-destClusters", "b"))
-	require.NoError(t, err)
-	require.Len(t, s.warnings, 3)
-	for _, name := range []string{"-deploymentName", "-srcClusters", "-destClusters"} {
-		require.Contains(t, strings.Join(s.warnings, "\n"), name+" has no effect: it applies only to federated mode")
-	}
-}
-
 // Regression test: the API must not show the source topic's name as the target topic while no worker has reported the
 // partition yet.
 func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
@@ -152,7 +83,7 @@ func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 		text := "route: {source: {name: sjc1, bootstrap: [a:9092]}, target: {name: dca1, bootstrap: [b:9092]}, topics: {" + topics + "}}\n" +
 			"coordination: {zookeeper: zk, cluster: mirrors}\n"
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		s, err := read([]string{"--config", path})
+		s, err := read(options.Controller(), []string{"--config", path})
 		require.NoError(t, err)
 		return s
 	}
@@ -178,43 +109,6 @@ func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 	require.EqualValues(t, 5, one.LagRecords)
 }
 
-func TestOptionsOverrideThePropertiesFile(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "controller.properties")
-	text := "controller.port=9001\ncontroller.zk.str=zk:2181\ncontroller.helix.cluster.name=fromFile\ncontroller.auto.rebalance.delay.in.seconds=7\n"
-	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	s, err := read([]string{"-config", path, "-port", "9002"})
-	require.NoError(t, err)
-	require.Equal(t, ":9002", s.server.Listen)
-	require.EqualValues(t, "fromFile", s.coordination.Cluster)
-	require.Equal(t, 7*time.Second, s.controller.Rebalance.Delay)
-}
-
-func TestTheExamplesNeedNoOtherOption(t *testing.T) {
-	s, err := read([]string{"-example1"})
-	require.NoError(t, err)
-	require.Equal(t, ":9000", s.server.Listen)
-	require.EqualValues(t, exampleCluster, s.coordination.Cluster)
-	require.Nil(t, s.controller.Discovery.SkipReason)
-	s, err = read([]string{"-example2", "-port", "9009"})
-	require.NoError(t, err)
-	require.Equal(t, ":9009", s.server.Listen)
-	require.NotNil(t, s.controller.Discovery.SkipReason)
-	require.Equal(t, 10*time.Second, s.controller.Discovery.First)
-	require.Equal(t, "localhost:2181/cluster1", s.source.zookeeper)
-}
-
-func TestBootstrapServersReplaceTheZooKeeperAddress(t *testing.T) {
-	s, err := read(minimalArgs("-srcBootstrapServers", "a:9092, b:9092", "-enableSrcKafkaValidation", "true", "-groupId", "g", "-consumerCommitZkPath", "zk:2181"))
-	require.NoError(t, err)
-	require.Equal(t, []string{"a:9092", "b:9092"}, s.source.cluster.Bootstrap)
-	require.Equal(t, "zk:2181", s.checkpoints.Address)
-	require.Empty(t, s.warnings)
-
-	s, err = read(minimalArgs("-srcBootstrapServers", "a:9092", "-groupId", "g"))
-	require.NoError(t, err)
-	require.Contains(t, strings.Join(s.warnings, "\n"), "-groupId g: lag is not measured")
-}
-
 func TestConfigurationFileIsParsed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "causeway.yaml")
 	text := `
@@ -228,7 +122,7 @@ server: {listen: "127.0.0.1:0"}
 `
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	for _, args := range [][]string{{"--config", path}, {"-config", path}, {"--config=" + path}} {
-		s, err := read(args)
+		s, err := read(options.Controller(), args)
 		require.NoError(t, err)
 		require.Equal(t, "c1", s.coordination.Name)
 		require.Equal(t, 6*time.Second, s.coordination.SessionTimeout)
@@ -244,24 +138,10 @@ server: {listen: "127.0.0.1:0"}
 }
 
 func TestListenErrorIsReportedInOneLine(t *testing.T) {
-	s, err := read(minimalArgs())
+	s, err := read(options.Controller(), minimalArgs())
 	require.NoError(t, err)
-	s.server.Listen = "256.0.0.1:1"
+	s.file.Server.Listen = "256.0.0.1:1"
 	var out bytes.Buffer
 	require.Equal(t, program.Failure, program.Program{}.Report(serve(context.Background(), s, &out), &out))
 	require.Contains(t, out.String(), `server.listen "256.0.0.1:1": listen tcp`)
-}
-
-func TestOldOptionsCanSecureZooKeeper(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "zookeeper.yaml")
-	text := "coordination: {auth: {username: helix, password: a}}\nsource: {auth: {username: source, password: b}}\n"
-	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	s, err := read(minimalArgs("-zookeeperSecurityConfig", file, "-groupId", "g", "-consumerCommitZkPath", "zk:2181/offsets",
-		"-srcKafkaZkPath", "a:2181/kafka", "-destKafkaZkPath", "b:2181/kafka"))
-	require.NoError(t, err)
-	require.Equal(t, zkconn.NewDigest("helix", "a"), s.coordination.Security.Digest)
-	require.Equal(t, zkconn.NewDigest("helix", "a"), s.checkpoints.Security.Digest)
-	require.Equal(t, zkconn.NewDigest("source", "b"), s.source.security.Digest)
-	require.Nil(t, s.target.security.Digest, "another ensemble does not inherit the credentials")
 }

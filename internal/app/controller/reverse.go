@@ -29,7 +29,7 @@ func (r reverseRoutes) entry(name string) (control.RouteEntry, bool) {
 // Choose implements failover.Routes. It prefers the route that has promoted the topics before, because that route has
 // the settings with which the operator wants them mirrored.
 func (r reverseRoutes) Choose(ctx context.Context, requested string, mapping map[string]string) (string, error) {
-	if r.routes == nil || r.settings.file == nil {
+	if r.routes == nil || r.settings.file.Compat.ClustersOnly {
 		return "", errors.New("a failback needs a controller with a YAML configuration file")
 	}
 	if requested != "" {

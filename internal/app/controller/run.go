@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
@@ -29,12 +30,21 @@ import (
 // Run implements the program causeway-controller, which runs a controller with the ZooKeeper or the Kafka backend.
 // It returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return program.Program{Name: "causeway-controller", Options: options}.Run(args, stdout, stderr, func() error {
-		s, err := read(args)
+	return run(ctx, options.Controller(), args, stdout, stderr)
+}
+
+// RunManager implements the program causeway-manager. It returns the exit code.
+func RunManager(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return run(ctx, options.Manager(), args, stdout, stderr)
+}
+
+func run(ctx context.Context, p options.Program, args []string, stdout, stderr io.Writer) int {
+	return program.Program{Name: p.Name, Usage: p.Usage()}.Run(args, stdout, stderr, func() error {
+		s, err := read(p, args)
 		if err == nil {
 			err = serve(ctx, s, stderr)
 		}
-		return program.WithLogFormat(s.log.Format, err)
+		return program.WithLogFormat(s.file.Log.Format, err)
 	})
 }
 
@@ -42,7 +52,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	queue := lines.NewQueue()
 	defer queue.Serve()(program.LogFlushTimeout)
-	log := s.logger(queue.To(stderr))
+	log := s.file.Logger("causeway", queue.To(stderr))
 	for _, warning := range s.warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
@@ -51,7 +61,7 @@ func serve(ctx context.Context, s settings, stderr io.Writer) error {
 	if s.federated == nil {
 		d, err = open(ctx, &s, api.Deps{}, log)
 	} else {
-		d, err = s.federated.open(ctx, &s, log)
+		d, err = openFederated(ctx, &s, log)
 	}
 	if err != nil {
 		return program.UnlessStopped(ctx, err)
@@ -72,19 +82,15 @@ type deployment struct {
 // open builds the process. served holds the process-wide dependencies of the API server. The caller must call Run or Close.
 func open(ctx context.Context, s *settings, served api.Deps, log hclog.Logger) (*deployment, error) {
 	f := s.file
-	if f == nil { // uReplicator's options describe one route, whose settings are already complete
-		f = new(config.Default())
-		f.Route.Source.Name, f.Route.Target.Name, f.Server = s.route.Source, s.route.Target, s.server
-	}
 	d := &deployment{settings: s}
-	d.Deployment = backend.NewDeployment(process.Config{Role: "controller", ID: s.coordination.Name, Hostname: s.hostname}, f, log)
+	d.Deployment = backend.NewDeployment(process.Config{Role: "controller", ID: s.coordination.Name, Hostname: f.Compat.Hostname}, f, log)
 	err := d.Listen(ctx)
 	if err == nil {
 		if !f.OnKafka() {
 			d.elect(f)
 		}
 		err = d.Open(ctx, backend.Config{
-			Config: routes.Config{File: f, Build: d.build}, Roles: backend.Roles{Controller: true}, Fixed: s.file == nil, API: served,
+			Config: routes.Config{File: f, Build: d.build}, Roles: backend.Roles{Controller: true}, Fixed: f.Compat.NoCatalog, API: served,
 		})
 	}
 	if err != nil {
@@ -118,7 +124,7 @@ func (d *deployment) elect(f *config.File) {
 // the backend. If the controller is configured with uReplicator's options, only the source and target cluster IDs are
 // compared.
 func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) routecheck.Checker {
-	if s.file != nil {
+	if !s.file.Compat.ClustersOnly {
 		return routecheck.ForController(store, s.file, s.handler, log)
 	}
 	probe := func(at endpoint) routecheck.Probe {
@@ -138,17 +144,16 @@ func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) 
 
 // build adds the controller and its API to a route.
 func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
-	s := d.settings
-	if s.file != nil {
-		own, err := fileSettings(f, p.ID())
-		if err != nil {
+	if d.settings.federated != nil {
+		if err := d.settings.federated.AdaptRoute(f); err != nil {
 			return routes.Instance{}, err
 		}
-		if s.federated != nil {
-			s.federated.forRoute(&own)
-		}
-		s = &own
 	}
+	own, err := fileSettings(f, p.ID())
+	if err != nil {
+		return routes.Instance{}, err
+	}
+	s := &own
 	p.Handler = s.handler
 	deps, err := d.connect(ctx, p, s)
 	if err != nil {
@@ -159,11 +164,8 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 	if err != nil {
 		return routes.Instance{}, err
 	}
-	if interval := s.controller.Lag.Interval; interval > 0 && deps.Checkpoints != nil && s.source.known() {
-		s.compat.MaxLagAge = max(2*interval, requestTimeout)
-	}
 	served := c.API()
-	served.Fallback = rest.NewController(s.compat, c.Term, p.Log.Named("api"))
+	served.Fallback = rest.NewController(rest.ConfigOf(f), c.Term, p.Log.Named("api"))
 	p.Serve(served)
 	return c.Instance(routeChecker(c.coordinator, s, p.Log), nil), nil
 }

@@ -7,12 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // files are the properties files of a uReplicator worker in a temporary directory.
@@ -47,74 +45,6 @@ func (f *files) args(more ...string) []string {
 }
 
 func (f *files) read(more ...string) (settings, error) { return read(f.args(more...)) }
-
-func TestLegacyOptionsAreParsed(t *testing.T) {
-	t.Parallel()
-	f := newFiles(t)
-	f.write("consumer.properties", `bootstrap.servers=src1:9092, src2:9092
-zookeeper.connect=zk8:2181
-commit.zookeeper.connect=zk9:2181/commit/
-group.id=mirror-group
-auto.offset.reset=earliest
-num.consumer.fetchers=5
-consumer.num.of.messages.rate=1000
-fetch.message.max.bytes=1048576
-`)
-	f.write("producer.properties", "bootstrap.servers=dst1:9092\nnum.of.producers=3\noffset.commit.interval.ms=5000\n")
-	mapping := f.write("map.properties", "orders bestellungen\n")
-	s, err := f.read("--worker_port=8090", "-topic_mappings", mapping, "-graphite_host", "g1", "-graphite_port", "2003", "-region", "eu", "-worker_hostname", "h1")
-	require.NoError(t, err)
-	require.Equal(t, "worker-7", s.id)
-	require.Equal(t, "zk1:2181,zk2:2181/helix", s.Coordination.ZooKeeper)
-	require.Equal(t, "mirrors", s.Coordination.Cluster)
-	require.Equal(t, []string{"src1:9092", "src2:9092"}, s.Route.Source.Bootstrap)
-	require.Equal(t, []string{"dst1:9092"}, s.Route.Target.Bootstrap)
-	require.Equal(t, "zk9:2181/commit", s.OffsetsZooKeeper(), "the commit ZooKeeper wins")
-	require.Equal(t, "mirror-group", s.Group())
-	require.Equal(t, "earliest", s.Route.Start)
-	require.Equal(t, []int{5, 3}, []int{s.Worker.Fetchers, s.Worker.Streams})
-	require.Equal(t, 5*time.Second, s.Worker.CommitInterval.Duration())
-	require.InDelta(t, 1000, s.Route.Limits.RecordsPerSecond, 0)
-	require.True(t, s.rateAdjustable)
-	require.Equal(t, ":8090", s.Server.Listen)
-	require.False(t, s.noHTTP)
-	require.Equal(t, []string{"fetch.message.max.bytes"}, s.Route.Source.Ignored, "properties that the worker reads itself are not reported as ignored")
-	require.Equal(t, []string{"-enable_filter has no effect"}, s.warnings)
-}
-
-func TestLegacyDefaultsApply(t *testing.T) {
-	t.Parallel()
-	f := newFiles(t)
-	f.write("helix.properties", "zkServer=zk1\n")
-	f.write("consumer.properties", "bootstrap.servers=src1:9092\nzookeeper.connect=zk9:2181\n")
-	s, err := f.read()
-	require.NoError(t, err)
-	require.Regexp(t, `^uReplicator-\d{13}$`, s.id)
-	require.Equal(t, "testMirrorMaker", s.Coordination.Cluster)
-	require.Equal(t, "ureplicator", s.Group())
-	require.Equal(t, "latest", s.Route.Start)
-	require.Equal(t, "read_uncommitted", s.Route.Isolation)
-	require.Equal(t, []int{3, 2}, []int{s.Worker.Fetchers, s.Worker.Streams})
-	require.Equal(t, time.Minute, s.Worker.CommitInterval.Duration())
-	require.True(t, s.noHTTP, "without worker_port there is no REST")
-	require.Zero(t, s.Route.Limits)
-	require.False(t, s.rateAdjustable)
-}
-
-func TestValuesThatWereReplacedSilentlyWarnOnce(t *testing.T) {
-	t.Parallel()
-	f := newFiles(t)
-	f.write("consumer.properties", "bootstrap.servers=src1:9092\nzookeeper.connect=zk9:2181\nnum.consumer.fetchers=many\n")
-	f.write("producer.properties", "bootstrap.servers=dst1:9092\nacks=1\nproducer.type=sync\n")
-	s, err := f.read("-worker_port", "http", "-federated_enabled", "maybe", "-abort_on_send_failure", "false", "-enable_jmx_report", "true")
-	require.NoError(t, err)
-	require.Equal(t, 3, s.Worker.Fetchers)
-	require.True(t, s.noHTTP)
-	all := strings.Join(s.warnings, "\n")
-	for _, about := range []string{"worker_port", "federated_enabled", "num.consumer.fetchers", "acks", "producer.type", "abort_on_send_failure", "enable_jmx_report"} {
-		require.Equal(t, 1, strings.Count(all, about), "%s in\n%s", about, all)
-	}
-}
 
 func TestInvalidOptionsAreRejected(t *testing.T) {
 	t.Parallel()
@@ -158,9 +88,7 @@ func TestUsage(t *testing.T) {
 		var out, errs bytes.Buffer
 		require.Equal(t, 0, Run(t.Context(), args, &out, &errs))
 		require.Empty(t, errs.String())
-		for _, o := range options() {
-			require.Contains(t, out.String(), "-"+o.Name)
-		}
+		require.Contains(t, out.String(), "-worker_port")
 		require.Contains(t, out.String(), "usage: causeway-worker --config causeway.yaml\n")
 	}
 }
@@ -230,19 +158,4 @@ func TestParseErrorsDoNotHideValidationErrors(t *testing.T) {
 	require.ErrorContains(t, err, "rout: unknown key")
 	require.ErrorContains(t, err, "log.level")
 	require.NotContains(t, err.Error(), "bootstrap", "the missing key may be under the misspelled key")
-}
-
-func TestOldOptionsCanSecureZooKeeper(t *testing.T) {
-	t.Parallel()
-	f := newFiles(t)
-	file := f.write("zookeeper.yaml", "coordination: {auth: {username: helix, password: a}}\noffsets: {auth: {username: offsets, password: b}}\n")
-	s, err := f.read("-zookeeper_security_config", file)
-	require.NoError(t, err)
-	trees, err := s.ZooKeeperTrees()
-	require.NoError(t, err)
-	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Coordination.Security.Digest)
-	require.Equal(t, zkconn.NewDigest("offsets", "b"), trees.Offsets.Security.Digest)
-
-	_, err = f.read("-zookeeper_security_config", f.write("typo.yaml", "coordination: {auht: {username: helix}}\n"))
-	require.ErrorContains(t, err, "coordination.auht")
 }

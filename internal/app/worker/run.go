@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
@@ -36,7 +37,7 @@ var errNoLimiter = errors.New("no rate limiter: consumer.num.of.messages.rate is
 // Run implements the program causeway-worker, which runs a worker with the ZooKeeper or the Kafka backend. It
 // returns the exit code.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return program.Program{Name: "causeway-worker", Options: options}.Run(args, stdout, stderr, func() (err error) {
+	return program.Program{Name: "causeway-worker", Usage: options.Worker().Usage()}.Run(args, stdout, stderr, func() (err error) {
 		s, err := read(args)
 		defer func() { err = program.WithLogFormat(s.Log.Format, err) }()
 		if err != nil {
@@ -50,7 +51,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			log.Warn("legacy option ignored or overridden", "warning", warning)
 		}
 		if s.federated != nil {
-			if err := s.federated.deployment.RequireStopped(ctx, &s.File, log); err != nil {
+			if err := s.federated.Open(ctx, &s.File, nil, log); err != nil {
 				return program.UnlessStopped(ctx, err)
 			}
 		}
@@ -65,16 +66,16 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // setUp builds the process and reports all errors at once. It succeeds even if ZooKeeper or Kafka is down.
 func setUp(ctx context.Context, s *settings, log hclog.Logger) (*backend.Deployment, error) {
-	d := backend.NewDeployment(process.Config{Role: "worker", ID: s.id, Hostname: s.hostname}, &s.File, log)
+	d := backend.NewDeployment(process.Config{Role: "worker", ID: s.id, Hostname: s.Compat.Hostname}, &s.File, log)
 	var err error
-	if !s.noHTTP {
+	if !s.Compat.NoServer {
 		err = d.Listen(ctx)
 	}
 	build := func(ctx context.Context, p *process.Route, f *config.File) (routes.Instance, error) {
 		own := *s
 		own.File = *f
 		if s.federated != nil {
-			if err := s.federated.forRoute(&own, s.Route.RouteSettings); err != nil {
+			if err := s.federated.AdaptRoute(&own.File); err != nil {
 				return routes.Instance{}, err
 			}
 		}
@@ -86,7 +87,7 @@ func setUp(ctx context.Context, s *settings, log hclog.Logger) (*backend.Deploym
 		return assemble(p, &own, deps)
 	}
 	err = errors.Join(err, d.Open(ctx, backend.Config{
-		Config: routes.Config{File: &s.File, Build: build}, Roles: backend.Roles{Worker: true}, Fixed: s.reload == nil && s.federated == nil,
+		Config: routes.Config{File: &s.File, Build: build}, Roles: backend.Roles{Worker: true}, Fixed: s.Compat.NoCatalog,
 	}))
 	if err != nil {
 		return nil, errors.Join(config.StripFlagNames(err), d.Close())
@@ -151,7 +152,7 @@ func assemble(p *process.Route, s *settings, deps Deps) (routes.Instance, error)
 		return routes.Instance{}, err
 	}
 	rateLimiter := rest.NewRateLimiter(func(recordsPerSecond float64) error { // implements the rate limit endpoint of uReplicator's worker
-		if !s.rateAdjustable {
+		if s.Compat.FixedRate {
 			return errNoLimiter
 		}
 		w.engine.SetRecordRate(recordsPerSecond)

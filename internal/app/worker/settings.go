@@ -5,7 +5,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/legacyflags"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 )
 
 // settings are the worker's configuration, from the configuration file or from uReplicator's options. Options are
@@ -13,21 +14,22 @@ import (
 type settings struct {
 	config.File
 
-	id             string
-	noHTTP         bool   // no HTTP is served
-	hostname       string // advertised to other processes; if empty, the machine's host name is used
-	rateAdjustable bool   // PUT /ratelimiter may change route.limits.records_per_second
-	warnings       []string
-	federated      *federated     // nil unless -federated_enabled is true
-	reload         process.Loader // nil if the worker is configured with uReplicator's options
+	id        string
+	warnings  []string
+	federated federation.Process // nil unless -federated_enabled is true
+	reload    process.Loader     // nil if the worker is configured with uReplicator's options
 }
 
 // read parses the command line, which has either a configuration file or uReplicator's options.
 func read(args []string) (settings, error) {
-	if path := legacyflags.ConfigFile(args); path != "" {
+	if path := options.Worker().YAMLFile(args); path != "" {
 		return fromFile(path)
 	}
-	return fromOptions(args)
+	r, err := options.Worker().Parse(args)
+	if err != nil {
+		return settings{}, err
+	}
+	return settings{File: *r.File, id: r.File.Worker.ID, warnings: r.Warnings, federated: r.Federation}, nil
 }
 
 // fromFile reads the configuration file. It reports all errors at once.
@@ -36,7 +38,7 @@ func fromFile(path string) (settings, error) {
 	fileErr := s.Load(path)
 	validationErr := errors.Join(s.ValidateRoute(), s.ValidateWorker(), s.ValidateCoordination(),
 		s.ValidateOffsets(config.StoreZooKeeper, config.StoreFile), s.ValidateServer(), s.ValidateLog())
-	s.id, s.rateAdjustable = s.WorkerID("worker"), true
+	s.id = s.WorkerID("worker")
 	s.reload = func() (*config.File, error) {
 		next, err := fromFile(path)
 		return &next.File, err

@@ -23,7 +23,7 @@ import (
 // unreachableSettings returns the settings of a worker that can reach neither Kafka nor ZooKeeper.
 func unreachableSettings(t *testing.T) settings {
 	t.Helper()
-	s := settings{File: config.Default(), id: "w1", rateAdjustable: true}
+	s := settings{File: config.Default(), id: "w1"}
 	s.Route.Source.Bootstrap, s.Route.Target.Bootstrap = []string{"127.0.0.1:1"}, []string{"127.0.0.1:2"}
 	s.Route.Topics.Rename = "{topic}"
 	s.Offsets.Store, s.Offsets.Dir = config.StoreFile, t.TempDir()
@@ -111,7 +111,7 @@ func TestSetupErrorsAreReportedTogether(t *testing.T) {
 func TestWorkerCanRunWithoutAnHTTPServer(t *testing.T) {
 	t.Parallel()
 	s := unreachableSettings(t)
-	s.noHTTP = true
+	s.Compat.NoServer = true
 	p, err := setUp(t.Context(), &s, hclog.NewNullLogger())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()

@@ -75,9 +75,9 @@ func (c Clusters) config(name string, client map[string]string) (cluster.Config,
 	return cfg, cfg.Validate()
 }
 
-// LookUpServers reads the brokers of each named plaintext cluster from its ZooKeeper, unless the properties list them.
+// lookUpServers reads the brokers of each named plaintext cluster from its ZooKeeper, unless the properties list them.
 // uReplicator's manager and controller know a cluster only by its ZooKeeper.
-func (c Clusters) LookUpServers(ctx context.Context, names []string, f *config.File) error {
+func (c Clusters) lookUpServers(ctx context.Context, names []string, f *config.File) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, name := range names {

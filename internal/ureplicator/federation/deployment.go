@@ -41,9 +41,9 @@ func routeName(p rest.Pipeline) string { return p.Source + "-" + p.Target }
 // offsetsGroup returns the group under which uReplicator commits the offsets of a pipeline.
 func offsetsGroup(p rest.Pipeline) string { return "ureplicator-" + routeName(p) }
 
-// IsPipeline reports whether the configuration of one route describes a pipeline. A route that was added with
+// isPipeline reports whether the configuration of one route describes a pipeline. A route that was added with
 // `causeway routes add` is not a pipeline, and uReplicator's topic settings do not apply to it.
-func IsPipeline(f *config.File) bool {
+func isPipeline(f *config.File) bool {
 	return f.Group() == offsetsGroup(rest.Pipeline{Source: f.Route.Source.Name, Target: f.Route.Target.Name})
 }
 
@@ -75,20 +75,6 @@ func (e *LiveError) Error() string {
 	return fmt.Sprintf("uReplicator is running in deployment %q, and Causeway cannot run beside it in federated mode: stop all of its managers, "+
 		"controllers and workers; a killed process counts as running until its ZooKeeper session expires; znodes of running processes: %s",
 		e.Deployment, strings.Join(e.Nodes, ", "))
-}
-
-// RequireStopped returns a *LiveError if a process of uReplicator is running in the deployment. It waits for ZooKeeper
-// until ctx ends.
-func (d Deployment) RequireStopped(ctx context.Context, f *config.File, log hclog.Logger) error {
-	s, err := connect(ctx, f, log)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
-	if err := await(ctx, s, log); err != nil {
-		return err
-	}
-	return tree{s, d}.requireStopped(ctx)
 }
 
 // children returns the names of a znode's children. A missing znode has none.

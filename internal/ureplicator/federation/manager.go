@@ -32,6 +32,7 @@ var errImporting = errors.New("the topics of uReplicator are being imported")
 // Config configures a Manager.
 type Config struct {
 	Deployment Deployment
+	Clusters   Clusters
 	API        rest.ManagerConfig
 	Balancing  bool // the default of rest.ManagerSettings.AutoBalancing
 }
@@ -50,31 +51,59 @@ type Manager struct {
 	liveErr   error // a *LiveError, or nil
 }
 
-// NewManager returns a manager. It does not wait for ZooKeeper. The caller must call Close.
-func NewManager(ctx context.Context, cfg Config, f *config.File, routes Routes, log hclog.Logger) (*Manager, error) {
-	session, err := connect(ctx, f, log)
+// NewManager returns the Process of a manager, or of a controller in federated mode.
+func NewManager(cfg Config) *Manager { return &Manager{cfg: cfg, importErr: errImporting} }
+
+// Open implements Process.
+func (m *Manager) Open(ctx context.Context, f *config.File, routes Routes, log hclog.Logger) error {
+	m.file, m.routes, m.log = f, routes, log.Named("manager")
+	names := slices.Concat(m.cfg.API.Sources, m.cfg.API.Targets)
+	err := m.cfg.Clusters.lookUpServers(ctx, names, f)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &Manager{
-		pipelines: pipelines{routes: routes}, store: store{tree: tree{session, cfg.Deployment}, balancing: cfg.Balancing},
-		cfg: cfg, file: f, log: log, importErr: errImporting,
-	}, nil
+	if f.Clusters, err = m.cfg.Clusters.Configs(names, nil); err != nil {
+		return err
+	}
+	if err := errors.Join(f.ValidateRoute(), f.ValidateOffsets(config.StoreZooKeeper)); err != nil {
+		return err
+	}
+	session, err := connect(ctx, f, m.log)
+	if err != nil {
+		return err
+	}
+	m.store = store{tree: tree{session, m.cfg.Deployment}, balancing: m.cfg.Balancing}
+	if err = m.check(ctx); err != nil {
+		session.Close()
+	}
+	return err
 }
 
-// Close closes the ZooKeeper session.
-func (m *Manager) Close() { m.session.Close() }
+// AdaptRoute implements Process. As with uReplicator's other options, only the workers know the topic mapping of a
+// pipeline, and the configs of its target topics are not changed.
+func (*Manager) AdaptRoute(f *config.File) error {
+	if isPipeline(f) {
+		f.Route.Sync.Configs.Enabled, f.Compat.MappingUnknown = false, true
+	}
+	return nil
+}
 
-// Handler returns the API of uReplicator's manager.
+// Close implements Process.
+func (m *Manager) Close() error {
+	m.session.Close()
+	return nil
+}
+
+// Handler implements Process.
 func (m *Manager) Handler() http.Handler { return rest.NewManager(m.cfg.API, m) }
 
 // Ready implements rest.Federation. Requests are rejected during the import, because a list of topics would be
 // incomplete, and the import would undo a deletion.
 func (m *Manager) Ready() error {
-	if !m.pipelines.routes.Leads() {
+	if !m.routes.Leads() {
 		return control.ErrNotLeader
 	}
-	if err := m.pipelines.routes.Problem(); err != nil {
+	if err := m.routes.Problem(); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -89,9 +118,9 @@ func (m *Manager) Problem() error {
 	return m.liveErr
 }
 
-// Check returns an error if the process must not start: uReplicator is still running (*LiveError), or one of its
+// check returns an error if the process must not start: uReplicator is still running (*LiveError), or one of its
 // pipelines cannot be imported safely. It waits for ZooKeeper until ctx ends, and changes nothing.
-func (m *Manager) Check(ctx context.Context) error {
+func (m *Manager) check(ctx context.Context) error {
 	if err := await(ctx, m.session, m.log); err != nil {
 		return err
 	}
@@ -154,7 +183,7 @@ func (m *Manager) Run(ctx context.Context) {
 
 // tryImport imports the pending topics if this process is the leader. It reports whether the import is complete.
 func (m *Manager) tryImport(ctx context.Context) bool {
-	if !m.pipelines.routes.Leads() || m.pipelines.routes.Problem() != nil {
+	if !m.routes.Leads() || m.routes.Problem() != nil {
 		return false
 	}
 	err := m.importTopics(ctx)

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/config"
 )
 
 // Config has the settings of uReplicator's controller that affect its responses.
@@ -16,6 +17,27 @@ type Config struct {
 	DedicatedRatio float64       // the fraction of workers that may be dedicated to lagging partitions
 	UseSource      bool          // whether requests may query the source cluster
 	MaxLagAge      time.Duration // /health fails if the lag was not measured for this long; 0 means never
+}
+
+// Defaults of uReplicator.
+const (
+	workerCapacity = 8 << 20 // bytes per second
+	dedicatedRatio = 0.5
+)
+
+// minLagAge is the lowest value of Config.MaxLagAge. One measurement of the lag may take this long.
+const minLagAge = 30 * time.Second
+
+// ConfigOf returns the settings for the configuration of one route.
+func ConfigOf(f *config.File) Config {
+	cfg := Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
+	if t := f.Compat.Tuning; t != nil {
+		cfg.WorkerCapacity, cfg.DedicatedRatio, cfg.UseSource = t.WorkerCapacity, t.DedicatedRatio, t.UseSource
+	}
+	if interval := f.Controller.LagInterval.Duration(); interval > 0 && !f.Compat.NoCheckpoints && f.Route.Source.Known() {
+		cfg.MaxLagAge = max(2*interval, minLagAge)
+	}
+	return cfg
 }
 
 // Controller serves the REST API of uReplicator's controller.

@@ -1,10 +1,11 @@
-package worker
+package options
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
@@ -21,17 +22,13 @@ secure.kafka.cluster.servers.b=b:9093
 `)
 	mapping := f.write("map.properties", "orders copy\n")
 	s, err := f.read("-federated_enabled", "true", "-cluster_config", clusters, "-topic_mappings", mapping, "-secure_feature_enabled", "true",
-		"-secure_clusters_set", "b", "-secure_config", f.write("secure.properties", "security.protocol=SSL\n"),
-		"-graphite_host", "g", "-graphite_port", "2003", "-worker_hostname", "h1")
+		"-secure_clusters_set", "b", "-secure_config", f.write("secure.properties", "security.protocol=SSL\n"))
 	require.NoError(t, err)
-	require.Empty(t, s.RouteSpecs())
-	route := func(spec control.RouteSpec) (settings, error) {
-		one, err := s.ForRoute(&spec)
+	require.Empty(t, s.File.RouteSpecs())
+	route := func(spec control.RouteSpec) (*config.File, error) {
+		one, err := s.File.ForRoute(&spec)
 		require.NoError(t, err)
-		own := s
-		own.File = *one
-		err = s.federated.forRoute(&own, s.Route.RouteSettings)
-		return own, err
+		return one, s.Federation.AdaptRoute(one)
 	}
 
 	ab, err := route(control.RouteSpec{Name: "a-b", Source: "a", Target: "b", OffsetsGroup: "ureplicator-a-b"})

@@ -1,4 +1,4 @@
-package legacyflags
+package options
 
 import (
 	"testing"

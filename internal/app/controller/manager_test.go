@@ -1,4 +1,4 @@
-package manager
+package controller
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/program"
 )
 
-func TestRunEndsWithItsExitCode(t *testing.T) {
+func TestManagerEndsWithItsExitCode(t *testing.T) {
 	t.Parallel()
 	clusters := filepath.Join(t.TempDir(), "clusters.properties")
 	require.NoError(t, os.WriteFile(clusters, []byte(`kafka.source.clusters=a
@@ -44,7 +44,7 @@ kafka.cluster.servers.b=b:9092
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			var out strings.Builder
-			require.Equal(t, row.code, Run(ctx, row.args, &out, &out), out.String())
+			require.Equal(t, row.code, RunManager(ctx, row.args, &out, &out), out.String())
 			for _, text := range row.says {
 				require.Contains(t, out.String(), text)
 			}

@@ -1,0 +1,80 @@
+package config
+
+import (
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/handler"
+)
+
+// ControllerConfig returns the configuration of the route's controller. f must be validated. h is nil if the process
+// does not know the topic mapping.
+func (f *File) ControllerConfig(h *handler.Handler) controller.Config {
+	c, r := controller.DefaultConfig(), f.Controller.Rebalance
+	c.Discovery = f.Discovery(h)
+	c.Rebalance.Delay, c.Rebalance.MinInterval = r.Delay.Duration(), r.MinInterval.Duration()
+	c.Rebalance.SettleTime = r.SettleTime.Duration()
+	c.Rebalance.Threshold, c.Rebalance.Standbys = r.Threshold, f.Controller.StandbyWorkers
+	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
+	c.Stuck = controller.Stuck{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
+	c.Backup.Dir, c.Backup.Name = f.Controller.Backup.Dir, f.ClusterName()
+	if t := f.Compat.Tuning; t != nil {
+		c.Discovery, c.WeighInterval, c.Backup.Name = t.Discovery, t.WeighInterval, t.BackupName
+		c.Rebalance.Period, c.Rebalance.MaxActive = t.RebalancePeriod, t.MaxActiveWorkers
+		c.Lag.MinRecords, c.Lag.MinTime, c.Lag.Valid = t.MinLagRecords, t.MinLagTime, t.MaxLagAge
+	}
+	return c
+}
+
+// Discovery returns the topic selection of a validated file. h is nil if the process does not know the topic mapping.
+func (f *File) Discovery(h *handler.Handler) controller.Discovery {
+	d, topics := controller.DefaultConfig().Discovery, &f.Route.Topics
+	d.Interval, d.NeedTarget = topics.DiscoverInterval.Duration(), !topics.Create
+	d.SameCluster = SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
+	filter, _ := f.Filter() // ValidateRoute has already reported any error
+	d.Lists, d.Exclusion = filter.Lists(), filter.Exclusion
+	if len(topics.Include) > 0 {
+		d.SkipReason = func(topic string) string { return filter.SkipReason(topic, false) }
+	}
+	if h != nil {
+		d.TargetName = h.TargetName
+	}
+	return d
+}
+
+// Compat holds the settings that only uReplicator's command-line options can express. They have no YAML keys. The zero
+// value selects the normal behaviour.
+type Compat struct {
+	Hostname string // advertised to other processes; if empty, it is derived from server.listen
+	NoServer bool   // the process serves no HTTP
+	// NoCatalog means that the process has exactly one route, and neither reads nor writes the deployment's list of routes.
+	NoCatalog bool
+	// FixedRate rejects PUT /ratelimiter. As in uReplicator, a rate limit can be changed at run time, but not added.
+	FixedRate bool
+	// NoCheckpoints means that the controller does not know where the checkpoints are, so it does not measure lag.
+	NoCheckpoints bool
+	// MappingUnknown means that only the workers know the names of the target topics. File.Handler then returns nil.
+	MappingUnknown bool
+	// ClustersOnly means that the controller knows at most the two clusters of its route, because only the workers have
+	// the other settings. The controller then compares only cluster IDs with the recorded route, syncs no configs or
+	// ACLs, and cannot create a reverse route.
+	ClustersOnly bool
+	Tuning       *Tuning // nil selects the defaults
+}
+
+// Tuning holds the options of uReplicator's controller that have no YAML key. See controller.Config and rest.Config.
+type Tuning struct {
+	Discovery        controller.Discovery // replaces the selection in route.topics
+	RebalancePeriod  time.Duration
+	MaxActiveWorkers int
+	MinLagRecords    int64
+	MinLagTime       time.Duration
+	MaxLagAge        time.Duration
+	WeighInterval    time.Duration
+	BackupName       string
+
+	// These fields affect only the responses of uReplicator's REST API.
+	WorkerCapacity float64
+	DedicatedRatio float64
+	UseSource      bool
+}

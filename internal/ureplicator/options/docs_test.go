@@ -1,0 +1,26 @@
+package options
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// The tables in docs/migrate-from-ureplicator.md must list exactly the supported options and properties.
+func TestEveryOptionIsDocumented(t *testing.T) {
+	t.Parallel()
+	for role, p := range map[string]Program{"worker": Worker(), "controller": Controller(), "manager": Manager()} {
+		known := map[string]bool{}
+		for _, name := range p.flags {
+			known[name] = true
+		}
+		for _, o := range p.options {
+			known[o.name] = true
+			require.Contains(t, p.Usage(), "-"+o.name)
+		}
+		require.Equal(t, known, testkit.DocumentedOptions(t, "../../../docs/migrate-from-ureplicator.md", "Options of the "+role), role)
+		require.Contains(t, p.Usage(), "usage: causeway-"+role+" --config causeway.yaml\n", "the usage starts with the simplest form")
+	}
+}

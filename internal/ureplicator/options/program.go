@@ -1,0 +1,122 @@
+package options
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+)
+
+// Program is the command line of one of uReplicator's three programs.
+type Program struct {
+	Name string
+
+	options []option
+	flags   []string               // the options that take no value
+	isYAML  func(path string) bool // reports whether a lone -config names a YAML file, and not a properties file
+	convert func(v *values, f *config.File) (federation.Process, error)
+}
+
+// Result is a converted command line.
+type Result struct {
+	File       *config.File       // already validated
+	Warnings   []string           // for the log
+	Federation federation.Process // nil unless the process belongs to a federated deployment
+}
+
+// YAMLFile returns FILE if the command line is exactly --config FILE, and FILE is a YAML configuration. Otherwise it
+// returns "", and the caller passes the command line to Parse.
+func (p Program) YAMLFile(args []string) string {
+	if len(args) == 1 {
+		args = strings.SplitN(args[0], "=", 2)
+	}
+	if len(args) != 2 || (args[0] != "-config" && args[0] != "--config") || !p.isYAML(args[1]) {
+		return ""
+	}
+	return args[1]
+}
+
+// Parse converts uReplicator's options, and the files that they name. It reports all errors at once. The error wraps
+// program.ErrUsage if the command line is malformed.
+func (p Program) Parse(args []string) (Result, error) {
+	v, err := parseArgs(args, p.options, p.flags...)
+	if err != nil {
+		return Result{}, fmt.Errorf("%w: %w", err, program.ErrUsage)
+	}
+	f := config.Default()
+	process, err := p.convert(v, &f)
+	if err != nil {
+		return Result{}, err
+	}
+	for _, o := range p.options {
+		if o.ignored && v.isSet(o.name) {
+			v.warn("-%s %s", o.name, o.usage)
+		}
+	}
+	return Result{File: &f, Warnings: v.warnings, Federation: process}, nil
+}
+
+// Usage returns the help text, with one line per option.
+func (p Program) Usage() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "usage: %s --config causeway.yaml\n", p.Name)
+	b.WriteString("The configuration file is all that is needed (see docs/cluster.md). --version prints the version.\nuReplicator's options are also accepted:\n")
+	fmt.Fprintf(&b, "       %s [-option value]...\n", p.Name)
+	for _, o := range p.options {
+		fmt.Fprintf(&b, "  -%-40s %s", o.name, o.usage)
+		if o.fallback != "" {
+			fmt.Fprintf(&b, " (default %s)", o.fallback)
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
+// The help texts and warnings of the options for features that Causeway does not have.
+const (
+	noEffect    = "has no effect"
+	noGraphite  = noEffect + ": Causeway does not report to Graphite; scrape the Prometheus metrics at /metrics instead"
+	noChaperone = noEffect + ": Causeway does not query Chaperone; the workers measure the load of topics instead"
+	noGitBackup = noEffect + ": Causeway does not push backups to Git; copy them from the directory -localBackupFilePath instead"
+)
+
+// ignored declares an option that is accepted with a warning. key is its name in the properties file, or "".
+func ignored(name, key, warning string) option {
+	return option{name: name, key: key, usage: warning, ignored: true}
+}
+
+// readConfigOption reads the properties file that -config may name. It supplies defaults for the other options.
+func readConfigOption(v *values) (err error) {
+	if v.text("config") != "" {
+		v.file, err = v.properties("config")
+	}
+	return err
+}
+
+// readServer reads the options of the HTTP server of a controller or manager. portOption is the name of the option that
+// holds the port.
+func readServer(v *values, portOption string, f *config.File) error {
+	f.Controller.ID = config.HostName(v.text("instanceId"), "localhost")
+	f.Compat.Hostname = config.HostName(v.text("hostname"), "localhost")
+	f.Server.AllowedHosts = v.list("allowedHosts")
+	hostsErr := config.ValidateHosts("-allowedHosts", f.Server.AllowedHosts)
+	port, err := strconv.ParseUint(v.text(portOption), 10, 16)
+	if err != nil && v.text(portOption) != "" {
+		return errors.Join(invalid(portOption, v.text(portOption), "must be a port number"), hostsErr)
+	}
+	f.Server.Listen = net.JoinHostPort("", strconv.FormatUint(port, 10))
+	return hostsErr
+}
+
+// readZooKeeperSecurity reads the YAML file with the credentials and TLS settings for ZooKeeper. name is the option
+// that holds the path.
+func readZooKeeperSecurity(v *values, name string, f *config.File) (config.ZooKeeperSecurityFile, error) {
+	security, err := config.LoadZooKeeperSecurity(v.text(name))
+	f.Coordination.ZooKeeperSecurity, f.Offsets.ZooKeeperSecurity = security.Coordination, security.Offsets
+	return security, config.PrefixEach(err, fmt.Sprintf("-%s %q: ", name, v.text(name)))
+}
