@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
@@ -132,3 +133,48 @@ func (f *Fetchers) RetryStatus(p route.Partition) *RetryStatus {
 
 // Reachable returns an *UnreachableError if the source cluster or a required broker is unreachable, and nil otherwise.
 func (f *Fetchers) Reachable() error { return f.health.worst() }
+
+// Lane receives the fetched data of one partition. Its methods are never called concurrently. They may call Wake, but
+// not Remove. They must not block, because that would stall every partition of the same fetcher.
+type Lane interface {
+	// Want returns the position to fetch from, the lane's generation and the maximum number of bytes. The generation
+	// changes when the lane is rewound or reset, and the lane ignores calls with an older generation. If maxBytes is 0,
+	// the partition is not fetched until Wake.
+	//
+	// For an active partition, Want is called before every fetch. For an idle partition, Want is called only after Add,
+	// after Wake, or after a response that includes the partition.
+	Want() (at route.Position, generation uint32, maxBytes int32)
+	// Append delivers fetched batches in order. next is the position after everything that was read, including batches
+	// that were filtered out. The position can therefore advance without batches, in which case s is nil.
+	//
+	// The lane must increment the reference count of s once for each batch that it keeps. The batches slice is valid only
+	// during the call. A batch may start before the position, have gaps from compaction, or use a legacy message format.
+	Append(generation uint32, s *slab.Slab, batches []batch.Batch, next route.Position, x route.LogOffsets)
+	// Extent reports changed log offsets when there are no new batches.
+	Extent(x route.LogOffsets)
+	// Fail reports an error that the fetcher cannot fix by retrying. The partition is not fetched again until Wake is
+	// called. Fail may call Wake itself.
+	Fail(generation uint32, f *route.PartitionError)
+}
+
+// Index returns which of a source broker's fetchers handles a partition: ((31*hash(topic) + partition) & 0x7fffffff) %
+// fetchers. Kafka's replica fetchers use the same formula, so partitions are grouped as in the mirrors that Causeway
+// replaces.
+func Index(p route.Partition, fetchers int) int {
+	h := 31*javaHash(p.Topic) + p.Partition
+	return int(h&0x7fffffff) % fetchers
+}
+
+// javaHash implements Java's String.hashCode, which hashes UTF-16 code units with 32-bit overflow.
+func javaHash(s string) int32 {
+	var h int32
+	for _, r := range s {
+		if r > 0xffff { // a surrogate pair
+			r -= 0x10000
+			h = 31*h + (0xd800 + r>>10)
+			r = 0xdc00 + r&0x3ff
+		}
+		h = 31*h + r
+	}
+	return h
+}

@@ -24,13 +24,13 @@ func TestMetricsSurviveConcurrentAddAndForget(t *testing.T) {
 		r.mirror.Add(Plan{Source: at.Partition, Target: route.Partition{Topic: "u", Partition: 1}}, at, Wakers{Source: func() {}, Sink: func() {}})
 	})
 	time.Sleep(20 * time.Millisecond) // give Add time to block on the lock
-	both.Go(func() { r.mirror.Forget(r.lane) })
+	both.Go(func() { r.mirror.Remove(r.lane) })
 	time.Sleep(20 * time.Millisecond)
 	m.mu.Unlock()
 	both.Wait()
 	begun := r.mirror.Lanes()
 	require.Len(t, begun, 1)
 	require.Same(t, m.topics["t"], begun[0].counts)
-	r.mirror.Forget(begun[0])
+	r.mirror.Remove(begun[0])
 	require.Empty(t, m.topics, "the series must be removed with the last lane")
 }

@@ -168,6 +168,17 @@ func (o *sendSide) fail(err *route.PartitionError) {
 	o.takeover.BatchFailed(o.now(), err, resent)
 }
 
+// failing reports whether the latest request to the target failed or timed out. An error of the class Order does not
+// count, because the target has responded and only disagrees about the sequence. The exception is a missing partition,
+// which the takeover reports in that class.
+func (o *sendSide) failing() bool {
+	f := o.takeover.Err()
+	if f == nil || f.Code == takeover.CodeLogLong || o.state() == takeover.Reconciling {
+		return false
+	}
+	return f.Class != route.Order || f.Code == takeover.CodeUnknownTopic
+}
+
 // rejectedForSize reports whether the latest failure was a batch that the target rejected as too large.
 func (o *sendSide) rejectedForSize() bool {
 	f := o.takeover.Err()

@@ -104,8 +104,7 @@ func (l *Lane) State() (State, string) {
 func (l *Lane) Failing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f := l.out.takeover.Err()
-	return f != nil && (f.Class != route.Order || f.Code == codeNoTopic) && f.Code != takeover.CodeLogLong && l.out.state() != takeover.Reconciling || l.in.lookupTimedOut(l.stream.now())
+	return l.out.failing() || l.in.lookupTimedOut(l.stream.now())
 }
 
 func (l *Lane) stateLocked() (State, string) {

@@ -136,15 +136,10 @@ func (*Mirror) Drain(ctx, late context.Context, l *Lane) error {
 	return errors.Join(timeoutErr, l.stream.commitLane(late, l))
 }
 
-// Remove removes a drained lane and frees its memory. The fetcher and the producer must have stopped using it.
+// Remove removes a lane and frees its memory. The fetcher and the producer must have stopped using it. If the lane could
+// not be drained, responses to its batches may still arrive, but they are not committed. The partition's next owner
+// finds those records when it queries the target.
 func (m *Mirror) Remove(l *Lane) {
-	m.Forget(l)
-	l.discard()
-}
-
-// Forget unregisters a lane that could not be drained. Responses to its batches may still arrive, but they are not
-// committed. The partition's next owner finds those records when it queries the target.
-func (m *Mirror) Forget(l *Lane) {
 	s := l.stream
 	s.mu.Lock()
 	if s.lanes[l.plan.Source] == l {
@@ -153,6 +148,7 @@ func (m *Mirror) Forget(l *Lane) {
 	delete(s.active, l)
 	s.mu.Unlock()
 	m.metrics.forget(l.plan.Source.Topic, m.Lanes)
+	l.discard()
 }
 
 // ActiveLanes returns the lanes that may have pending work, in no particular order. Callers need to check only these
