@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // testConfig is the default configuration with short timers. The timeouts for reporting problems keep their defaults,
@@ -37,7 +37,7 @@ func shortTimers(cfg *connector.Config) { cfg.Timers = connector.DefaultTimers()
 // start runs a connector that copies each topic T to T-copy. stop shuts it down and waits for Run to return.
 func start(t *testing.T, src, dst []string, state string, change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	t.Helper()
-	store, err := bolt.Open(state)
+	store, err := storetest.OpenDir(state)
 	require.NoError(t, err)
 	return startOn(t, src, dst, store, change)
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // Regression test: the target rejects the creation of one topic, here because of a name collision. That topic's
@@ -19,7 +19,7 @@ func TestRejectedTopicCreationHaltsOnlyThatTopic(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "clash.of_names", 1, nil)
 	k.CreateTopic(t, "clash_of.names-copy", 1, nil)
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	part := route.Partition{Topic: "clash.of_names"}

@@ -25,8 +25,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -118,7 +118,7 @@ func (o *observedConnector) requireHalted(t *testing.T, topic, text string) {
 func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Config) *observedConnector {
 	t.Helper()
 	o := &observedConnector{}
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	hc := handler.DefaultConfig()
 	hc.Rename = "{topic}-copy"

@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -259,7 +259,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		k.CreateTopic(t, "gzip", 2, nil)
 		k.CreateTopic(t, "gzip-copy", 2, map[string]string{"compression.type": "gzip"})
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "gzip", Records: 1000})
-		store, err := bolt.Open(t.TempDir())
+		store, err := storetest.OpenDir(t.TempDir())
 		require.NoError(t, err)
 		log := newLogRecorder(t)
 		c, _, stop := startLogged(t, bootstraps{k.Bootstrap(), k.Bootstrap()}, store, log, func(*connector.Config, *handler.Config) {})

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // interruptedStore simulates a crash during BeginAll. Every call of BeginAll fails, but the first call stores one
@@ -49,7 +49,7 @@ func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 
 	state := t.TempDir()
 	latest := func(cfg *connector.Config) { cfg.Start = connector.StartLatest }
-	store, err := bolt.Open(state)
+	store, err := storetest.OpenDir(state)
 	require.NoError(t, err)
 	r := offsets.NoRoute()
 	r.Discovered, r.FirstTopics = true, map[string]int32{"orders": 2}

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // Three routes form a replication loop. No route detects the loop at startup, because each learns of the routes further
@@ -32,7 +32,7 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	}
 	end := func(id, topic string) int64 { return clusters[id].PartitionInfo(topic, 0).HighWatermark }
 	startRoute := func(from, to string, interval time.Duration, topics ...string) (*connector.Connector, *events.Log) {
-		store, err := bolt.Open(t.TempDir())
+		store, err := storetest.OpenDir(t.TempDir())
 		require.NoError(t, err)
 		c, eventLog, _ := startAs(t, clusters[from].ListenAddrs(), clusters[to].ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
 			cfg.LoopInterval, hc.Rename = interval, "{topic}"
@@ -78,7 +78,7 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 // startDropping starts a route with `loops: drop` that keeps topic names.
 func startDropping(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
 	t.Helper()
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	c, _, _ := startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
 		cfg.DropLoops, cfg.LoopInterval, hc.Rename = true, time.Hour, "{topic}" // disables the periodic loop check, so new producer IDs are only looked up on demand

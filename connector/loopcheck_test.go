@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 func fakeCluster(t *testing.T, id string, topics ...string) *kfake.Cluster {
@@ -39,7 +39,7 @@ func startSameName(t *testing.T, from, to *kfake.Cluster, dir string, change fun
 	c *connector.Connector, log *events.Log, stop func(),
 ) {
 	t.Helper()
-	store, err := bolt.Open(dir)
+	store, err := storetest.OpenDir(dir)
 	require.NoError(t, err)
 	return startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
 		cfg.LoopInterval, hc.Rename = 50*time.Millisecond, "{topic}"

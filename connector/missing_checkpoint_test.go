@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // recoveryFixture is a source topic with one partition, its copy, and a state directory that a test can lose or restore.
@@ -70,7 +70,7 @@ func (r *recoveryFixture) write(first, end int) { r.writeTo(r.part.Topic, first,
 
 func (r *recoveryFixture) start(start string) {
 	r.t.Helper()
-	store, err := bolt.Open(r.state)
+	store, err := storetest.OpenDir(r.state)
 	require.NoError(r.t, err)
 	r.c, r.events, r.stop = startWith(r.t, r.k.Bootstrap(), r.k.Bootstrap(), store, func(cfg *connector.Config) { cfg.Start = start })
 	r.c.Add(r.part)

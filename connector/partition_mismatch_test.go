@@ -14,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 func modulo(cfg *connector.Config, h *handler.Config) {
@@ -31,7 +31,7 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	const topic, each = "outgrown", 20_000
 	k.CreateTopic(t, topic, 1, nil)
 	k.CreateTopic(t, topic+"-copy", 1, nil)
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	c, _, stop := startAs(t, k.Bootstrap(), k.Bootstrap(), store, modulo)
 	first, added := route.Partition{Topic: topic}, route.Partition{Topic: topic, Partition: 1}
@@ -82,7 +82,7 @@ func TestPartitionMovesAfterTargetPartitionsAreAdded(t *testing.T) {
 	both := parts("orders", 2)
 	state := t.TempDir()
 	run := func() (c *connector.Connector, eventLog *events.Log, stop func()) {
-		store, err := bolt.Open(state)
+		store, err := storetest.OpenDir(state)
 		require.NoError(t, err)
 		return startAs(t, kc.ListenAddrs(), kc.ListenAddrs(), store, modulo)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // paddedStart is the log start offset of the source. With one filler per batch, a padding does not get there in a test.
@@ -53,7 +53,7 @@ func preserveSlowly(cfg *connector.Config) {
 func (r *paddingRig) restart(t *testing.T, change func(*connector.Config)) {
 	t.Helper()
 	r.stop()
-	store, err := bolt.Open(r.state)
+	store, err := storetest.OpenDir(r.state)
 	require.NoError(t, err)
 	r.store = store
 	r.Connector, r.events, r.stop = startWith(t, r.k.Bootstrap(), r.k.Bootstrap(), store, change)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // logRecorder records log output and also writes it to the test log.
@@ -62,7 +62,7 @@ func TestRecompressingTargetLogsOneWarning(t *testing.T) {
 	for _, p := range all {
 		produce(t, cl, &kgo.Record{Topic: p.Topic, Partition: p.Partition, Value: []byte("a")})
 	}
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	log := newLogRecorder(t)
 	c, _, _ := startLogged(t, bootstraps{kc.ListenAddrs(), kc.ListenAddrs()}, store, log, func(*connector.Config, *handler.Config) {})

@@ -10,8 +10,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // eventTypes returns the types of a partition's events, in order.
@@ -41,7 +41,7 @@ func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	}
 	k.CreateTopic(t, topic, 3, nil)
 	write("old")
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	c.Add(parts(topic, 3)...)
@@ -85,7 +85,7 @@ func TestTargetRecreatedWhileStoppedIsReported(t *testing.T) {
 	stop()
 
 	k.RecreateTopic(t, p.Topic+"-copy", 1)
-	store, err := bolt.Open(state)
+	store, err := storetest.OpenDir(state)
 	require.NoError(t, err)
 	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	c.Add(p)

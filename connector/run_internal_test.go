@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // idle returns a connector that is not running and has no reachable brokers. It logs to out.
@@ -30,7 +30,7 @@ func idle(t *testing.T, out io.Writer) *Connector {
 
 func newStore(t *testing.T) offsets.Store {
 	t.Helper()
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	return store

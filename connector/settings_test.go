@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
@@ -20,7 +20,7 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 	const each = 2000
 	p := route.Partition{Topic: "slowed"}
 	k.CreateTopic(t, p.Topic, 1, nil)
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	c, _, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(_ *connector.Config, h *handler.Config) {
 		h.Overrides = map[string]handler.TopicConfig{p.Topic: {Limits: handler.Limits{RecordsPerSecond: 10}}}

@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // orderedStore records the order in which events and offsets are stored.
@@ -90,7 +90,7 @@ func TestSkippedRangeEventIsStoredBeforeTheCheckpoint(t *testing.T) {
 	deleted, err := kadm.NewClient(cl).DeleteRecords(t.Context(), ends)
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
-	store, err := bolt.Open(state)
+	store, err := storetest.OpenDir(state)
 	require.NoError(t, err)
 	ordered := &orderedStore{Store: store}
 	c, stop = startOn(t, k.Bootstrap(), k.Bootstrap(), ordered, nil)

@@ -24,7 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/mirror"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // outage is a fixture with two clusters and a route with a spill directory. The target can be made unavailable.
@@ -332,7 +332,7 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	o.expire()
 	o.produce(10)
 	o.restoreTargetWithoutTopic()
-	store, err := bolt.Open(o.state)
+	store, err := storetest.OpenDir(o.state)
 	require.NoError(t, err)
 	c, log, stop := startWith(t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, nil)
 	c.Add(parts("orders", 1)...)

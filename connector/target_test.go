@@ -13,15 +13,15 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // startMonitoring runs a connector that checks its target frequently, and waits until a topic is copied.
 func startMonitoring(t *testing.T, k *kafkatest.Cluster, topic string, create bool) (*connector.Connector, *events.Log) {
 	t.Helper()
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	c, log, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config, h *handler.Config) {
 		cfg.LoopInterval, cfg.CreateTopics, h.PartitionMismatch = 300*time.Millisecond, create, handler.Modulo
@@ -151,7 +151,7 @@ func (o *outage) startMonitoring() *events.Log {
 	o.t.Helper()
 	_, err := o.targetAdmin().CreateTopic(o.t.Context(), 1, 1, nil, "orders-copy")
 	require.NoError(o.t, err)
-	store, err := bolt.Open(o.state)
+	store, err := storetest.OpenDir(o.state)
 	require.NoError(o.t, err)
 	c, log, _ := startAs(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, func(cfg *connector.Config, _ *handler.Config) {
 		o.spills(cfg)

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // configFixture is a source and a target cluster in memory, and a connector that compares their configs often.
@@ -46,7 +46,7 @@ func newConfigFixture(t *testing.T) *configFixture {
 // mirror starts the connector with partition 0 of the topic "orders".
 func (l *configFixture) mirror(change func(*connector.Config, *handler.Config)) {
 	l.t.Helper()
-	store, err := bolt.Open(l.t.TempDir())
+	store, err := storetest.OpenDir(l.t.TempDir())
 	require.NoError(l.t, err)
 	l.store = store
 	l.connector, l.events, _ = startAs(l.t, l.source.ListenAddrs(), l.target.ListenAddrs(), store,

@@ -11,8 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // The transaction opens while the partition is idle or paused, so no fetch response contains a record.
@@ -26,7 +26,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			k.CreateTopic(t, topic, 1, nil)
 			plain := k.Client(t, kgo.DefaultProduceTopic(topic))
 			produce(t, plain, kgo.StringRecord("before"))
-			store, err := bolt.Open(t.TempDir())
+			store, err := storetest.OpenDir(t.TempDir())
 			require.NoError(t, err)
 			c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) {
 				cfg.TransactionStallTimeout = 200 * time.Millisecond

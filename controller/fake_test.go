@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -17,10 +18,11 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
 // fakeCluster is the local backend with simulated workers, which reach their assigned states at once, and with hooks to
@@ -29,7 +31,8 @@ type fakeCluster struct {
 	coordination.Cluster     // a leader's connection to the local backend; it lasts for the whole test
 	coordination.Coordinator // provides all methods except Campaign
 
-	backend *local.Backend
+	store kv.Store
+	edits int
 
 	mu           sync.Mutex
 	overlay      coordination.State  // the fields that the backend does not provide: Workers (Live only), Unreadable and Maintenance
@@ -51,22 +54,23 @@ const neverCompleted = "pending"
 
 func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
 	t.Helper()
-	backend, err := local.Open("")
-	require.NoError(t, err)
+	store := coordinationtest.OpenStore(t, t.TempDir())
 	c := &fakeCluster{
-		backend: backend, Coordinator: backend.Coordinator("c1", "http://c1"), overlay: coordination.State{Workers: map[string]coordination.Worker{}},
+		store: store, Coordinator: coordinationtest.NewLocal(t, store).Coordinator("c1", "http://c1"),
+		overlay: coordination.State{Workers: map[string]coordination.Worker{}},
 		failing: map[route.Partition]bool{}, orders: map[route.Partition]control.Command{},
 	}
-	elected, over := make(chan coordination.Cluster), make(chan struct{})
+	elected := make(chan coordination.Cluster)
+	ctx, resign := context.WithCancel(context.Background())
 	var term sync.WaitGroup
 	term.Go(func() {
-		_ = c.Coordinator.Campaign(context.Background(), func(_ context.Context, cluster coordination.Cluster) error {
+		_ = c.Coordinator.Campaign(ctx, func(ctx context.Context, cluster coordination.Cluster) error {
 			elected <- cluster
-			<-over
+			<-ctx.Done()
 			return nil
 		})
 	})
-	t.Cleanup(func() { close(over); term.Wait() })
+	t.Cleanup(func() { resign(); term.Wait() })
 	c.Cluster = <-elected
 	for _, id := range workers {
 		c.live(id, true)
@@ -81,15 +85,25 @@ func (c *fakeCluster) edit(change func(s *coordination.State)) {
 	defer c.mu.Unlock()
 	c.overlay.Topics, c.overlay.Balancing = map[string]coordination.Topic{}, c.Cluster.State().Balancing
 	change(&c.overlay)
+	c.edits++
+	c.put("edits", strconv.Itoa(c.edits)) // the backend ignores this key, but publishes a new snapshot
 	ctx := context.Background()
 	if err := errors.Join(c.Cluster.Create(ctx, slices.Collect(maps.Values(c.overlay.Topics))...), c.Cluster.SetBalancing(ctx, c.overlay.Balancing)); err != nil {
 		panic(err)
 	}
 }
 
+// put writes a record of the route directly to the store.
+func (c *fakeCluster) put(key, value string) {
+	key = "routes/" + coordinationtest.RouteName + "/" + key
+	if err := c.store.Put(context.Background(), map[string][]byte{key: []byte(value)}); err != nil {
+		panic(err)
+	}
+}
+
 func (c *fakeCluster) live(id string, on bool) {
 	c.edit(func(s *coordination.State) {
-		c.backend.Member(id, "")
+		c.put("workers/"+id, "{}")
 		s.Workers[id] = coordination.Worker{Live: on}
 	})
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // fixture is a Resolver for topic t, which has one partition and is copied onto itself on a fake broker.
@@ -42,7 +42,7 @@ func newFixture(t *testing.T, opts ...kfake.Opt) *fixture {
 	client, err := wire.NewClient(cluster.Config{Name: "dst", Bootstrap: broker.ListenAddrs()}, log)
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	meta, err := client.Metadata(t.Context(), "t")

@@ -23,7 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -54,7 +54,7 @@ func newCluster(t *testing.T, n, size int) *Cluster {
 
 // fakeRoute is the durable state of a route. It implements Store and Mirror, and calls wrote after each write.
 type fakeRoute struct {
-	*bolt.Store
+	*storetest.Dir
 
 	wrote    func()
 	assigned atomic.Bool
@@ -119,10 +119,10 @@ func newPair(t *testing.T, a, b *Cluster) *pair {
 	t.Helper()
 	p := &pair{t: t, a: a, b: b}
 	open := func() *fakeRoute {
-		store, err := bolt.Open(t.TempDir())
+		store, err := storetest.OpenDir(t.TempDir())
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, store.Close()) })
-		return &fakeRoute{Store: store, wrote: func() {
+		return &fakeRoute{Dir: store, wrote: func() {
 			if p.writesLeft.Add(-1) == 0 {
 				p.kill()
 			}

@@ -22,7 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // fixture is a Syncer for the topic "orders", between two in-memory clusters.
@@ -36,7 +36,7 @@ type fixture struct {
 
 // faultyStore has a checkpoint for every partition. Its writes can be made to fail.
 type faultyStore struct {
-	*bolt.Store
+	*storetest.Dir
 
 	padding, failing atomic.Bool
 }
@@ -75,10 +75,10 @@ func newFixture(t *testing.T, cfg Config, source, target map[string]string) *fix
 		})
 		return fake, Cluster{Client: client, Admin: admin}
 	}
-	store, err := bolt.Open(t.TempDir())
+	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	f := &fixture{t: t, store: &faultyStore{Store: store}}
+	f := &fixture{t: t, store: &faultyStore{Dir: store}}
 	deps := Deps{
 		Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry(), Store: f.store,
 		Events:     events.NewLog(route.Route{}, "", 1000, hclog.NewNullLogger(), prometheus.NewRegistry()),

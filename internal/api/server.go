@@ -85,7 +85,7 @@ type Deps struct {
 	Events   Events
 	Registry *prometheus.Registry // served at /metrics; the server's own metrics are registered here too
 	Fallback http.Handler         // handles all non-native paths; if nil, they return 404
-	// Leadership is set on a controller, and in standalone mode.
+	// Leadership is set if the process has a controller.
 	Leadership Leadership
 	Peers      http.RoundTripper // transport to the leader (see NewPeerTransport); required with Leadership
 	// DeadLetters is required if Leadership is set.
@@ -108,7 +108,7 @@ type Deps struct {
 	Session func() string
 	// Worker is set if a worker of a cluster runs in the process of this controller.
 	Worker *LocalWorker
-	// Address is the base URL that this process publishes to the cluster. It is empty in standalone mode.
+	// Address is the base URL that this process publishes to the other processes.
 	Address string
 	// Deployment identifies the deployment of a process of `causeway run`. GET /healthz returns it in DeploymentHeader.
 	Deployment string

@@ -208,7 +208,7 @@ type Readiness struct {
 
 // Identity describes the process that serves the API.
 type Identity struct {
-	Role     string // standalone, worker, controller
+	Role     string // worker or controller
 	Version  string
 	Revision string // Git commit of the build
 	Worker   string

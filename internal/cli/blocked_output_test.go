@@ -35,7 +35,7 @@ func TestBlockedOutputDoesNotBlockMirror(t *testing.T) {
 	done := make(chan int, 1)
 	go func() { // exits when ctx is canceled; the test waits for the done channel
 		done <- Run(ctx, []string{
-			"standalone", "--listen", listen, "--state", filepath.Join(t.TempDir(), "state"), "--topics", "orders", "--log-level", "trace",
+			"run", "--listen", listen, "--state", filepath.Join(t.TempDir(), "state"), "--topics", "orders", "--log-level", "trace",
 			"--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
 		}, out, out)
 	}()
@@ -62,7 +62,7 @@ func TestFailedProcessExitsDespiteBlockedOutput(t *testing.T) {
 	t.Cleanup(func() { close(out.free) })
 	done := make(chan int, 1)
 	// The test waits for this goroutine through the done channel.
-	go func() { done <- Run(t.Context(), []string{"standalone", "--no-such-flag"}, out, out) }()
+	go func() { done <- Run(t.Context(), []string{"run", "--no-such-flag"}, out, out) }()
 	select {
 	case code := <-done:
 		require.Equal(t, exitUsage, code)

@@ -34,7 +34,7 @@ func newCheck(stdout, stderr io.Writer) *cobra.Command {
 		Example: `  causeway check --config causeway.yaml`,
 		RunE:    action(c.run),
 	}
-	c.flags.registerAll(cmd) // `causeway check` accepts the same flags as `causeway standalone`
+	c.flags.registerAll(cmd) // `causeway check` accepts the same flags as `causeway run`
 	c.routes.register(cmd)
 	c.out.flag(cmd)
 	cmd.Flags().DurationVar(&c.timeout, "timeout", time.Minute, "time limit for the check of each route")

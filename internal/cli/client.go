@@ -62,7 +62,7 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 
 // open returns an API client. For flags that are not set, it uses the values from the mirror's configuration file.
 func (f *apiFlags) open() (*client.Client, error) {
-	isSet, s := f.cmd.Flags().Changed, standaloneDefaults()
+	isSet, s := f.cmd.Flags().Changed, config.DefaultForRun()
 	address, err := f.address()
 	if f.config != "" {
 		if fileErr := s.Load(f.config); fileErr != nil {

@@ -28,7 +28,7 @@ type settingFlags struct {
 // flagKeys returns the keys that have a flag, with their defaults. The result is cached, because nearly every command
 // registers some of these flags, and all commands are built at each start.
 var flagKeys = sync.OnceValue(func() []config.Key {
-	return slices.DeleteFunc(new(standaloneDefaults()).Keys(), func(k config.Key) bool {
+	return slices.DeleteFunc(new(config.DefaultForRun()).Keys(), func(k config.Key) bool {
 		name, _, _ := k.Flag()
 		return name == ""
 	})
@@ -46,13 +46,12 @@ func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 	}
 }
 
-// registerAll registers the flags of the clusters and of all keys, except for the named ones.
-func (f *settingFlags) registerAll(cmd *cobra.Command, except ...string) {
+// registerAll registers the flags of the clusters and of all keys.
+func (f *settingFlags) registerAll(cmd *cobra.Command) {
 	f.clusterFlags(cmd)
 	for _, k := range flagKeys() {
-		if name, _, _ := k.Flag(); !slices.Contains(except, name) {
-			f.register(cmd, name)
-		}
+		name, _, _ := k.Flag()
+		f.register(cmd, name)
 	}
 }
 
@@ -126,25 +125,32 @@ func applyKeyFlags(set *pflag.FlagSet, s *config.File, names ...string) error {
 	return errors.Join(errs...)
 }
 
-// load returns the effective configuration of the standalone command, and all errors in the file and the flags.
+// load returns the effective configuration of the command run, and all errors in the file and the flags.
 func (f *settingFlags) load() (config.File, error) {
-	return f.loadFor(standaloneDefaults(), validateStandalone)
+	return f.loadFor(config.DefaultForRun(), validateRun)
 }
 
-// loadAny is like load, but also accepts the configuration file of a worker or controller. Such a file has different
-// defaults than standalone mode. The flags --name and --id select the defaults of the command run.
-func (f *settingFlags) loadAny() (config.File, error) { return f.loadWith(validateAny) }
+// loadAny is like load, but also accepts the configuration file of a worker or controller. Such a file need not list
+// topics, because operators can add them through the API.
+func (f *settingFlags) loadAny() (config.File, error) {
+	if defaults, separate := f.defaults(); separate {
+		return f.loadFor(defaults, validateSettings)
+	}
+	return f.load()
+}
 
-// loadWith is like loadAny, with another validation.
-func (f *settingFlags) loadWith(validateFile func(*config.File) error) (config.File, error) {
-	s, err := f.loadFor(standaloneDefaults(), validateFile)
-	if s.OnKafka() || f.isSet("name") || f.isSet("id") {
-		return f.loadFor(runDefaults(), validateFile)
+// defaults returns the defaults of the program that the configuration file is for. separate is true if the file can be
+// for a worker or controller, because it names ZooKeeper or the Kafka backend.
+func (f *settingFlags) defaults() (_ config.File, separate bool) {
+	var named config.File
+	if f.config != "" {
+		_ = config.LoadInto(f.config, &named) // loadFor reports the errors
 	}
-	if s.Clustered() {
-		return f.loadFor(config.Default(), validateFile)
+	c := &named.Coordination
+	if c.Backend == config.BackendZooKeeper || c.Backend == "" && c.ZooKeeper != "" {
+		return config.Default(), true
 	}
-	return s, err
+	return config.DefaultForRun(), named.OnKafka()
 }
 
 // loadFor starts from the given defaults, applies the configuration file and then the flags, and validates the result.
@@ -157,6 +163,10 @@ func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) er
 	}
 	flagErr := errors.Join(f.applyCluster(&s.Route.Source, cluster.RoleSource), f.applyCluster(&s.Route.Target, cluster.RoleTarget),
 		applyKeyFlags(f.set, &s, f.keyFlags...))
+	if f.isSet("state") && s.Offsets.Dir == "" { // for example, an unset shell variable, which must not select Kafka
+		flagErr = errors.Join(flagErr, config.InvalidValue("--state", "", "must be set to a directory"))
+	}
+	s.SelectBackend()
 	// An empty rename template keeps the topic names. Replace it with the equivalent explicit template, so that the
 	// printed configuration shows this.
 	if s.Route.Topics.Rename == "" {

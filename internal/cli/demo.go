@@ -31,7 +31,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 			if cfg.Failover && !flags.set.Changed("log-level") { // the warnings about the killed source would hide the steps
 				s.Log.Level = "error"
 			}
-			if err := errors.Join(validateStandalone(&s), cfg.Prepare()); err != nil {
+			if err := errors.Join(validateRun(&s), cfg.Prepare()); err != nil {
 				return program.WithLogFormat(s.Log.Format, err)
 			}
 			screen, logs, finish := openConsole(s.Log.Format, stdout, stderr)
@@ -54,7 +54,9 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 
 // demoSettings returns the settings of the demo's mirror. The addresses are placeholders until the clusters have started.
 func demoSettings(listen string, flags *settingFlags) config.File {
-	s := standaloneDefaults()
+	s := config.DefaultForRun()
+	s.Coordination.Backend = config.BackendLocal
+	s.SelectBackend()
 	s.Route.Source.Bootstrap, s.Route.Target.Bootstrap = []string{"127.0.0.1:1"}, []string{"127.0.0.1:2"}
 	for _, t := range demo.Topics() {
 		s.Route.Topics.Include = append(s.Route.Topics.Include, t.Name)

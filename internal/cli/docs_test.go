@@ -109,7 +109,7 @@ func TestDocumentedConfigurationsAreValid(t *testing.T) {
 	for _, name := range documents {
 		for _, line := range commandLines(document(t, name)) {
 			args := words(line)[1:]
-			if args[0] != "standalone" || len(args) < 3 || strings.Contains(line, "config") {
+			if args[0] != "run" || len(args) < 3 || strings.Contains(line, "config") {
 				continue
 			}
 			checked++

@@ -32,7 +32,7 @@ func startMirror(t *testing.T, host string, flags ...string) runningMirror {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	output := make(chan string, 1)
-	args := append([]string{"standalone", "--state", t.TempDir(), "--listen", fmt.Sprintf("%s:%d", host, ports[0])}, flags...)
+	args := append([]string{"run", "--state", t.TempDir(), "--listen", fmt.Sprintf("%s:%d", host, ports[0])}, flags...)
 	go func() { // the stop function waits for this goroutine
 		_, stdout, stderr := command(ctx, args...)
 		output <- stdout + stderr

@@ -34,7 +34,7 @@ func TestPauseLimitAndRetryCommands(t *testing.T) {
 	t.Parallel()
 	standalone, fleet := newFakeOperator(), newFakeCluster()
 	for base, o := range map[string]*fakeOperator{
-		serve(t, apiOf(t, "standalone", &standalone)):              &standalone,
+		serve(t, apiOf(t, "controller", &standalone)):              &standalone,
 		serve(t, apiOf(t, "controller", leadership{fleet: fleet})): &fleet.fakeOperator,
 	} {
 		const of = " --topic orders --partition 3"
@@ -86,7 +86,7 @@ func TestResetPrintsItsResult(t *testing.T) {
 	t.Parallel()
 	standalone, fleet := newFakeOperator(), newFakeCluster()
 	p := route.Partition{Topic: "orders", Partition: 3}
-	base := serve(t, apiOf(t, "standalone", &standalone))
+	base := serve(t, apiOf(t, "controller", &standalone))
 	for _, to := range []string{"earliest", "latest", "120", "2026-01-02T15:04:05Z"} {
 		require.Equal(t, "orders-3: offset set to 120 (reset to "+to+"; it was 5000)", runOK(t, base, "partitions reset --topic orders --partition 3 --to "+to))
 		require.Equal(t, to, standalone.resets[p].String())
@@ -384,7 +384,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{Topic: "orders", Partition: int32(p), Committed: committed, LogOffsets: api.LogOffsets{SourceEnd: 5000}})
 	}
 	standalone.mirror = mirror
-	base := serve(t, apiOf(t, "standalone", &standalone))
+	base := serve(t, apiOf(t, "controller", &standalone))
 	code, stdout, stderr := command(t.Context(), "offsets", "show", "--topic", "orders", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Regexp(t, `(?m)^PARTITION +COMMITTED +LOG-END\norders-0 +120 +5,000\norders-1 +0 +5,000\norders-2 +- +5,000$`, stdout)

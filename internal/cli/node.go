@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"io"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/node"
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/worker"
 )
@@ -17,12 +20,13 @@ import (
 func newRun(stdout, stderr io.Writer) *cobra.Command {
 	var f settingFlags
 	cmd := &cobra.Command{
-		Use: "run", Short: "Run a mirror that keeps its state in Kafka; start it again to add a worker", Args: argsFromUsage,
+		Use: "run", Short: "Run a mirror, with its state in Kafka or in a local directory", Args: argsFromUsage,
 		Example: `  causeway run --source kafka-a:9092 --target kafka-b:9092 --topics 'orders,payments\..*'
+  causeway run --source kafka-a:9092 --target kafka-b:9092 --topics orders --state /var/lib/causeway
   causeway run --config causeway.yaml --name sjc1-dca1 --listen 10.0.0.5:8080`,
 		RunE: action(func(ctx context.Context) error {
 			load := func() (*config.File, error) {
-				s, err := f.loadFor(runDefaults(), validateRun)
+				s, err := f.load()
 				return &s, err
 			}
 			s, err := load()
@@ -31,13 +35,13 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 				if f.config != "" {
 					reload = load
 				}
-				anyPort := !f.isSet("listen") && s.Server.Listen == runDefaults().Server.Listen
+				anyPort := !f.isSet("listen") && s.Server.Listen == config.DefaultForRun().Server.Listen
 				err = runNode(ctx, node.Config{File: s, AnyPort: anyPort}, reload, stdout, stderr)
 			}
 			return program.WithLogFormat(s.Log.Format, err)
 		}),
 	}
-	f.registerAll(cmd, "state")
+	f.registerAll(cmd)
 	cmd.Flags().Lookup("listen").Usage += "; without this flag, a free port is used if the same deployment uses the default port"
 	return cmd
 }
@@ -61,4 +65,16 @@ func runNode(ctx context.Context, cfg node.Config, reload process.Loader, stdout
 	defer stop()
 	progress.Go(func() { showProgress(showing, screen, n.Host.Progress) })
 	return n.Run(ctx)
+}
+
+// describeRoutes summarizes the routes of a configuration for the first line of output.
+func describeRoutes(f *config.File) string {
+	if f.HasRouteSection() && len(f.Routes) == 0 {
+		return "mirror " + clusterName(f.Route.Source) + " -> " + clusterName(f.Route.Target)
+	}
+	return human.Plural(len(f.RouteSpecs()), "route") + " between " + human.Plural(len(f.NamedClusters()), "cluster")
+}
+
+func clusterName(c cluster.Config) string {
+	return c.Name + " (" + strings.Join(c.Bootstrap, ",") + ")"
 }

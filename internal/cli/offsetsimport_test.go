@@ -16,7 +16,7 @@ func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 		standalone, mirror := newFakeOperator(), &fakeMirror{}
 		mirror.state.Partitions = []api.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
 		standalone.mirror = mirror
-		return serve(t, apiOf(t, "standalone", &standalone)), func() int { return len(standalone.resets) }
+		return serve(t, apiOf(t, "controller", &standalone)), func() int { return len(standalone.resets) }
 	}
 	file := filepath.Join(t.TempDir(), "offsets.json")
 	base, _ := mirrorAt("old", 120)

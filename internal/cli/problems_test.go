@@ -110,7 +110,7 @@ func requireJSONLines(t *testing.T, output string) {
 func TestJSONLogFormatAppliesToBannersAndEvents(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders").ListenAddrs()[0], embedded(t).ListenAddrs()[0]
-	mirror := start(t, "standalone", "--log-format", "json", "--listen", "127.0.0.1:0", "--state", t.TempDir(),
+	mirror := start(t, "run", "--log-format", "json", "--listen", "127.0.0.1:0", "--state", t.TempDir(),
 		"--topics", "orders", "--source", source, "--target", target)
 	code, _, stderr := command(t.Context(), "wait", "--api", mirror.api(t))
 	require.Equal(t, exitOK, code, stderr)
@@ -142,8 +142,8 @@ func TestJSONLogFormatAppliesToFatalErrors(t *testing.T) {
 		run  func(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		args []string
 	}{
-		{Run, []string{"standalone", "--config", invalid}},
-		{Run, []string{"standalone", "--config", unusablePort, "--state", t.TempDir()}},
+		{Run, []string{"run", "--config", invalid}},
+		{Run, []string{"run", "--config", unusablePort, "--state", t.TempDir()}},
 		{Run, []string{"gateway", "--config", writeFile(t, "log_format: json")}},
 		{worker.Run, []string{"--config", invalid}},
 		{worker.Run, []string{"--config", unusablePort}},

@@ -60,7 +60,7 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 	}
 	server, err := api.New(api.DefaultConfig(), api.Deps{
 		Log: hclog.NewNullLogger(), Mirror: mirror, Events: log, Registry: reg,
-		Identity: api.Identity{Role: "standalone", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
+		Identity: api.Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	})
 	require.NoError(t, err)
 	web := httptest.NewServer(server)
@@ -82,8 +82,8 @@ func TestReads(t *testing.T) {
 		{"status", []string{"status"}, []string{"a -> b (@a@b@1)", "3 mirroring", "12 records", "topic_discovered orders topic found", "range_skipped orders-1 range skipped (offsets 5 to 9): retention"}, nil},
 		{"spill of the route", []string{"status"}, []string{"6.0 MB on disk"}, nil},
 		{"spill of partitions", []string{"partitions", "list"}, []string{"SPILLED", "2.0 MB"}, nil},
-		{"status json", []string{"status", "-o", "json"}, []string{`"role": "standalone"`, `"recent_events": [`, `"mirroring": 3`}, nil},
-		{"status yaml", []string{"status", "-o", "yaml"}, []string{"role: standalone\n", "lag_records: 12\n"}, []string{"{"}},
+		{"status json", []string{"status", "-o", "json"}, []string{`"role": "controller"`, `"recent_events": [`, `"mirroring": 3`}, nil},
+		{"status yaml", []string{"status", "-o", "yaml"}, []string{"role: controller\n", "lag_records: 12\n"}, []string{"{"}},
 		{"topics", []string{"topics", "list"}, []string{"TOPIC", "orders", "a.orders", "3 mirroring"}, nil},
 		{"topics filtered", []string{"topics", "list", "--filter", "zzz", "-o", "json"}, []string{"[]"}, []string{"orders"}},
 		{"excluded topics", []string{"topics", "list", "--excluded"}, []string{"__internal", "internal topic"}, nil},

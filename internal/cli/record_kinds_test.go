@@ -13,7 +13,7 @@ import (
 
 // This test mirrors and verifies the cases that mirrors often get wrong: committed and aborted transactions, compacted
 // logs, LogAppendTime and large records.
-func TestStandaloneCopiesEveryKindOfRecord(t *testing.T) {
+func TestRunWithStateCopiesEveryKindOfRecord(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "plain"), embedded(t)
 	require.NoError(t, source.CreateTopic("transactions", 1, nil))
@@ -28,7 +28,7 @@ func TestStandaloneCopiesEveryKindOfRecord(t *testing.T) {
 	source.Compact()
 	fill(t, source, "stamped", sampleRecords()[:4]...)
 	fill(t, source, "plain", kgo.Record{Value: bytes.Repeat([]byte("large"), 150_000)})
-	p := start(t, "standalone", "--topics", ".*", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"),
+	p := start(t, "run", "--topics", ".*", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"),
 		"--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0])
 	api := p.api(t)
 	code, stdout, stderr := command(t.Context(), "wait", "--timeout", "20s", "--api", api)

@@ -6,7 +6,7 @@ func TestTopicThatWasAddedByHandIsNotCopiedByASecondRoute(t *testing.T) {
 	t.Parallel()
 	skipDeployment(t)
 	d := newThreeClusters(t)
-	p := start(t, "standalone", "--config", d.file, "--listen", "127.0.0.1:0")
+	p := start(t, "run", "--config", d.file, "--listen", "127.0.0.1:0")
 	at := "--api=" + p.api(t)
 	exits(t, exitOK, "wait --timeout 2m", at)
 	exits(t, exitOK, "topics add audit --route a-b", at)

@@ -53,7 +53,7 @@ func TestCommandsCoverAllRoutes(t *testing.T) {
 	for _, topic := range []string{"orders", "payments", "audit"} {
 		fill(t, d.a, topic, sampleRecords()...)
 	}
-	p := start(t, "standalone", "--config", d.file, "--listen", "127.0.0.1:0")
+	p := start(t, "run", "--config", d.file, "--listen", "127.0.0.1:0")
 	at, file := "--api="+p.api(t), "--config="+d.file
 	awaitExit := func(want int, args ...string) {
 		require.True(t, eventually(func() bool { code, _, _ := command(t.Context(), append(args, at)...); return code == want }, deploymentTimeout), args)
@@ -160,7 +160,7 @@ func TestAnEmptyOrIncompleteListOfRoutesIsNotASuccess(t *testing.T) {
 func TestAPIShowsTheMaskedConfigurationOfARoute(t *testing.T) {
 	t.Parallel()
 	skipDeployment(t)
-	p := start(t, "standalone", "--listen", "127.0.0.1:0", "--state", t.TempDir(), "--streams", "7", "--config", writeFile(t, `
+	p := start(t, "run", "--listen", "127.0.0.1:0", "--state", t.TempDir(), "--streams", "7", "--config", writeFile(t, `
 clusters:
   a: {bootstrap: ["127.0.0.1:1"], sasl: {mechanism: PLAIN, username: mirror, password: hunter2}}
   b: {bootstrap: ["127.0.0.1:2"]}

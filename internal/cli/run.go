@@ -106,7 +106,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	root.AddCommand(
-		newDemo(stdout, stderr), newRun(stdout, stderr), newStandalone(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newRoutes(stdout), newTopics(stdout), newPartitions(stdout),
+		newDemo(stdout, stderr), newRun(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newRoutes(stdout), newTopics(stdout), newPartitions(stdout),
 		newGroups(stdout, stderr),
 		newPromote(stdout, stderr), newFailover(stdout, stderr), newFailback(stdout, stderr), newCutovers(stdout),
 		newWorkers(stdout), newDeadLetters(stdout), newOffsets(stdout), newBackup(stdout), newRestore(stdout), newEvents(stdout), newWait(stdout),
@@ -127,6 +127,9 @@ func group(use, short string, children ...*cobra.Command) *cobra.Command {
 func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
+	}
+	if args[0] == "standalone" && !cmd.HasParent() {
+		return errors.New(`unknown command "standalone"; use "causeway run --state DIR" for one process with a state directory`)
 	}
 	var names []string
 	for _, child := range cmd.Commands() {

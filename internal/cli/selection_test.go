@@ -23,7 +23,7 @@ func startRoute(t *testing.T, source *kfake.Cluster, config string) runningRoute
 	r := runningRoute{flags: []string{
 		"--source", source.ListenAddrs()[0], "--target", embedded(t).ListenAddrs()[0], "--config", writeFile(t, config),
 	}}
-	p := start(t, append([]string{"standalone", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state")}, r.flags...)...)
+	p := start(t, append([]string{"run", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state")}, r.flags...)...)
 	t.Cleanup(func() { require.Equal(t, 0, p.end(t), p.errs.String()) })
 	r.api = p.api(t)
 	return r

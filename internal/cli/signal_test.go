@@ -63,7 +63,7 @@ func TestSignals(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
 	fill(t, source, "orders", sampleRecords()...)
-	args := []string{"standalone", "--topics", "orders", "--listen", "127.0.0.1:0", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0]}
+	args := []string{"run", "--topics", "orders", "--listen", "127.0.0.1:0", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0]}
 	t.Run("terminated: drains, commits, exit 0", func(t *testing.T) {
 		t.Parallel()
 		p := launch(t, append(args, "--state", filepath.Join(t.TempDir(), "state"))...)
@@ -152,7 +152,7 @@ func TestKilledUnderLoad(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(g.Close)
 	clusters := []string{"--source", strings.Join(source.ListenAddrs(), ","), "--target", strings.Join(target.ListenAddrs(), ","), "--topics", ".*"}
-	args := append([]string{"standalone", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--commit-interval", "500ms"}, clusters...)
+	args := append([]string{"run", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--commit-interval", "500ms"}, clusters...)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var load errgroup.Group

@@ -53,7 +53,7 @@ func TestSupportBundleHasAllRoutesAndNoSecret(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(source.Close)
 	token := writeFile(t, "token-"+canary)
-	p := start(t, "standalone", "--state", t.TempDir(), "--config", writeFile(t, fmt.Sprintf(`
+	p := start(t, "run", "--state", t.TempDir(), "--config", writeFile(t, fmt.Sprintf(`
 clusters:
   a: {bootstrap: [%[1]q], sasl: {mechanism: PLAIN, username: me, password: %[3]s}}
   b: {bootstrap: [%[2]q]}

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -19,9 +17,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
 // exitIncomparable is the exit code of verify when the clusters could not be compared.
@@ -67,7 +66,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, err}
 	}
-	if routes[0].Clustered() && !v.flags.isSet("topics") {
+	if !routes[0].OnDisk() && !v.flags.isSet("topics") {
 		fmt.Fprintln(v.stderr, "only topics that match route.topics.include are compared; use --topics to compare topics that were added manually")
 	}
 	if len(routes) > 1 {
@@ -135,13 +134,14 @@ func verifyExit(results ...routeResult) error {
 
 // settings validates the flags of verify, and returns the configuration of each route to compare.
 func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
-	s, err := v.flags.loadWith(validateMode)
+	defaults, _ := v.flags.defaults()
+	s, err := v.flags.loadFor(defaults, validateSettings)
 	errs := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
-	if s.Clustered() && v.from == "checkpoint" {
-		errs = append(errs, config.InvalidValue("--from", v.from, "works only in standalone mode, because a cluster stores its checkpoints in ZooKeeper or Kafka; use --from earliest"))
+	if !s.OnDisk() && v.from == "checkpoint" {
+		errs = append(errs, config.InvalidValue("--from", v.from, "needs the state directory of the mirror (--state); with the state in Kafka or ZooKeeper, use --from earliest"))
 	}
 	if v.routes.api.route == "" && !v.flags.isSet("topics") {
 		errs = append(errs, requireTopics(&s))
@@ -199,16 +199,15 @@ func (v *verifyCommand) cutovers(ctx context.Context, s *config.File) map[string
 func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
 	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample, Cutovers: v.cutovers(ctx, s)}
 	if v.from == "checkpoint" {
-		// Check that the checkpoint file exists, because opening the store would create it.
-		if _, err = os.Stat(filepath.Join(s.Offsets.Dir, bolt.FileName)); err != nil {
-			return found, fmt.Errorf("no checkpoints in --state %s: %w", s.Offsets.Dir, err)
+		if !bolt.Exists(s.Offsets.Dir) {
+			return found, fmt.Errorf("no checkpoints in --state %s: it has no file %s", s.Offsets.Dir, bolt.FileName)
 		}
 		store, err := bolt.Open(s.Offsets.Dir)
 		if err != nil {
-			return found, fmt.Errorf("%w; stop the standalone mirror first", err)
+			return found, fmt.Errorf("--state %s: %w; the mirror must be stopped", s.Offsets.Dir, err)
 		}
 		defer store.Close()
-		cfg.Checkpoints = store.Load
+		cfg.Checkpoints = kvstore.New(store, s.RouteName().Key()).Load
 	}
 	return verify.Run(ctx, cfg)
 }

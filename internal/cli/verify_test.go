@@ -12,7 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 func TestVerifyFromCheckpoint(t *testing.T) {
@@ -32,13 +32,13 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	require.Equal(t, exitIncomparable, code)
 	require.Contains(t, stderr, "no checkpoints in --state "+dir)
 	require.NoDirExists(t, dir, "verify must not create the directory")
-	store, err := bolt.Open(dir)
+	store, err := storetest.OpenDir(dir)
 	require.NoError(t, err)
 	require.NoError(t, store.Close())
 	code, _, stderr = verify()
 	require.Equal(t, exitIncomparable, code)
 	require.Contains(t, stderr, "orders-0 has no checkpoint")
-	store, err = bolt.Open(dir)
+	store, err = storetest.OpenDir(dir)
 	require.NoError(t, err)
 	for p, at := range map[int32]route.Offset{0: 2, 1: 0} {
 		require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{
@@ -62,7 +62,7 @@ func TestVerifyWithoutRecordsIsNotEqual(t *testing.T) {
 	fill(t, source, "orders", sampleRecords()...)
 	fill(t, target, "orders", kgo.Record{Key: []byte("something else")})
 	dir := filepath.Join(t.TempDir(), "state")
-	store, err := bolt.Open(dir)
+	store, err := storetest.OpenDir(dir)
 	require.NoError(t, err)
 	for p, at := range map[int32]route.Offset{0: 4, 1: 1} {
 		require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{

@@ -49,10 +49,10 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, path, oldPasswordFil
 	if err := f.Load(path); err != nil {
 		return err
 	}
-	if f.OnKafka() {
-		return config.InvalidValue("coordination.backend", config.BackendKafka, "stores nothing in ZooKeeper")
+	if !f.OnZooKeeper() {
+		return config.InvalidValue("coordination.backend", f.Coordination.Backend, "stores nothing in ZooKeeper")
 	}
-	if err := errors.Join(f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper, config.StoreFile)); err != nil {
+	if err := errors.Join(f.ValidateCoordination(), f.ValidateOffsets()); err != nil {
 		return err
 	}
 	oldPassword, err := conf.SecretOr("", oldPasswordFile)

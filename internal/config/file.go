@@ -140,8 +140,9 @@ type Topics struct {
 
 // Worker configures the process that copies records.
 type Worker struct {
-	// The name of the worker; defaults to the host name, plus a random suffix with the kafka backend.
-	ID string `yaml:"id" flag:"id ID" help:"ID of the process in its deployment (default: the host name and a random suffix)"`
+	// The name of the worker; defaults to the host name, plus a random suffix with the kafka backend, and to local
+	// with a state directory.
+	ID string `yaml:"id" flag:"id ID" help:"ID of the process in its deployment (default: the host name and a random suffix; local with --state)"`
 	// Number of streams that mirror partitions in parallel.
 	Streams int `yaml:"streams" default:"4" min:"1" flag:"streams" help:"number of streams that mirror partitions in parallel"`
 	// Number of fetchers per source broker.
@@ -166,7 +167,7 @@ type Worker struct {
 
 // Spill configures the buffering of batches on disk while the target is unavailable.
 type Spill struct {
-	// The spill directory; with offsets.store file, it defaults to the subdirectory spill of offsets.dir.
+	// The spill directory; with a state directory, it defaults to the subdirectory spill of offsets.dir.
 	Dir string `yaml:"dir"`
 	// Maximum total size of the spill files of all routes; 0 disables spilling.
 	MaxBytes conf.Bytes `yaml:"max_bytes" min:"64MiB" flag:"spill-max SIZE" help:"maximum SIZE of the data buffered on disk while the target is unavailable; 0 disables spilling"`
@@ -191,8 +192,8 @@ type Spill struct {
 
 // Coordination configures how workers and controllers coordinate.
 type Coordination struct {
-	// [kafka](run.md), zookeeper or local. If empty, it is kafka for `causeway run`, local for `causeway standalone`,
-	// and zookeeper for the other programs.
+	// [kafka](run.md), zookeeper or local. If empty, `causeway run` uses local if offsets.dir is set, and otherwise
+	// kafka. The other programs use zookeeper.
 	Backend string `yaml:"backend"`
 	// The name of the deployment with the kafka backend; each deployment needs its own.
 	Name  string       `yaml:"name" default:"causeway" flag:"name NAME" help:"NAME of the deployment of \"causeway run\"; processes with the same name share the work and the state topic"`
@@ -218,14 +219,15 @@ type KafkaBackend struct {
 
 // Offsets defines where checkpoints are stored.
 type Offsets struct {
-	// zookeeper or file; causeway standalone always uses file, and the kafka backend always uses kafka.
+	// Follows from coordination.backend: zookeeper, kafka, or file for the local backend.
 	Store string `yaml:"store" default:"zookeeper"`
 	// The connection string for checkpoints; defaults to coordination.zookeeper.
 	ZooKeeper string `yaml:"zookeeper"`
 	// The consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names.
 	Group string `yaml:"group"`
-	// The state directory, if the store is file.
-	Dir string `yaml:"dir" default:"./causeway-state" flag:"state DIR" help:"state directory DIR, where checkpoints are stored"`
+	// The [state directory](run.md#keep-the-state-in-a-directory) of `causeway run`. Setting it selects the local backend,
+	// with which it defaults to ./causeway-state.
+	Dir string `yaml:"dir" flag:"state DIR" help:"local directory DIR that holds the state of a single process (default: the state is in Kafka)"`
 	// The connection string for checkpoints by the name of the source cluster, as in
 	// [federated uReplicator](migrate-federated.md). It overrides offsets.zookeeper for the routes from that cluster.
 	BySource map[string]string `yaml:"zookeeper_by_source,omitempty"`
@@ -306,13 +308,13 @@ func defaultRouteSettings() RouteSettings {
 }
 
 // Spill returns the configuration of the spill queues. The spill directory is worker.spill.dir, or by default a
-// subdirectory of the checkpoint directory. If there is neither, the field Dir is empty.
+// subdirectory of the state directory. If there is neither, the field Dir is empty.
 func (f *File) Spill() queue.Config {
 	w := &f.Worker.Spill
 	c := queue.DefaultConfig()
 	c.Dir, c.MaxBytes, c.MemoryFirst = w.Dir, int64(w.MaxBytes), w.MemoryFirst
-	if c.Dir == "" && f.Offsets.Store == StoreFile {
-		c.Dir = filepath.Join(f.Offsets.Dir, "spill")
+	if c.Dir == "" && f.OnDisk() {
+		c.Dir = filepath.Join(routeDir(f.Offsets.Dir, f.routeName), "spill")
 	}
 	c.Limits = queue.Limits{
 		MemoryCapacity: w.MemoryCapacity, ByteCapacity: int64(w.ByteCapacity), ByteCapacityBufferPercentage: w.ByteCapacityBufferPercentage,
@@ -351,11 +353,6 @@ func LoadInto(path string, into any) error {
 		return PrefixEach(err, path+": ")
 	}
 	return nil
-}
-
-// Clustered reports whether the route is mirrored by workers that coordinate through ZooKeeper or Kafka.
-func (f *File) Clustered() bool {
-	return f.Coordination.ZooKeeper != "" || f.Coordination.Backend == BackendZooKeeper || f.OnKafka()
 }
 
 // RouteName returns the route's identity, as used in metrics and logs.

@@ -177,11 +177,15 @@ func (f *File) separateState(name string) {
 	f.routeName = name
 	f.Coordination.Cluster += "-" + name
 	f.Offsets.Group = f.Group() + "-" + name
-	for _, dir := range []*string{&f.Offsets.Dir, &f.Worker.Spill.Dir, &f.Controller.Backup.Dir} {
-		if *dir != "" {
-			*dir = filepath.Join(*dir, "routes", name)
-		}
+	f.Worker.Spill.Dir, f.Controller.Backup.Dir = routeDir(f.Worker.Spill.Dir, name), routeDir(f.Controller.Backup.Dir, name)
+}
+
+// routeDir returns the subdirectory of a named route. The default route, whose name is empty, uses dir itself.
+func routeDir(dir, name string) string {
+	if dir == "" || name == "" {
+		return dir
 	}
+	return filepath.Join(dir, "routes", name)
 }
 
 func unknownCluster(key, name string, clusters map[string]cluster.Config) error {

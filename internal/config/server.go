@@ -20,7 +20,7 @@ import (
 
 // Server configures the HTTP server for the API, metrics and web UI.
 type Server struct {
-	// The HOST:PORT to listen on; causeway standalone defaults to 127.0.0.1:8080.
+	// The HOST:PORT to listen on; `causeway run` defaults to 127.0.0.1:8080.
 	Listen string `yaml:"listen" default:":8080" flag:"listen HOST:PORT" help:"HOST:PORT to serve the API, metrics and web UI on"`
 	// The host name or IP address at which the other processes reach this one; defaults to the host of listen, or to the
 	// host name.

@@ -157,7 +157,7 @@ func (f *File) ValidateWorker() error {
 	spill := f.Spill()
 	errs := []error{validateKeys("worker", &f.Worker), inFlightErr, PrefixEach(spill.Limits.Validate(), "worker.spill.")}
 	if spill.MaxBytes != 0 && spill.Dir == "" {
-		errs = append(errs, InvalidValue("worker.spill.dir", "", "is required unless offsets.store is "+StoreFile))
+		errs = append(errs, InvalidValue("worker.spill.dir", "", "is required without a state directory (--state)"))
 	}
 	return errors.Join(errs...)
 }
@@ -183,7 +183,9 @@ func (f *File) ValidateCoordination() error {
 	errs := []error{validateKeys("coordination", c), c.validate("coordination")}
 	switch c.Backend {
 	case BackendKafka:
-		errs = append(errs, f.validateKafkaBackend())
+		errs = append(errs, f.ValidateBackend())
+	case BackendLocal:
+		errs = append(errs, InvalidValue("coordination.backend", c.Backend, "is only for `causeway run`"))
 	case BackendZooKeeper, "":
 		errs = slices.Insert(errs, 0, validateZooKeeper("coordination.zookeeper", c.ZooKeeper))
 	default:
@@ -215,15 +217,12 @@ func validateZooKeeper(key, text string) error {
 	return nil
 }
 
-// ValidateOffsets validates the offsets section. stores lists the values of offsets.store that the program supports.
-// The Kafka backend supports only its own store.
-func (f *File) ValidateOffsets(stores ...string) error {
-	if f.OnKafka() {
-		stores = []string{StoreKafka}
-	}
-	errs := []error{OneOf("offsets.store", f.Offsets.Store, stores...), validateKeys("offsets", &f.Offsets), f.Offsets.validate("offsets")}
-	if f.Offsets.Store == StoreFile && f.Offsets.Dir == "" {
-		errs = append(errs, InvalidValue("offsets.dir", "", "must be set to a directory"))
+// ValidateOffsets validates the offsets section. Each backend supports only its own store.
+func (f *File) ValidateOffsets() error {
+	errs := []error{OneOf("offsets.store", f.Offsets.Store, f.store()), validateKeys("offsets", &f.Offsets), f.Offsets.validate("offsets")}
+	if f.Offsets.Dir != "" && !f.OnDisk() {
+		errs = append(errs, InvalidValue("offsets.dir", f.Offsets.Dir, "needs `causeway run` with coordination.backend: local, "+
+			"but the backend is "+cmp.Or(f.Coordination.Backend, BackendZooKeeper)+", which stores the checkpoints itself"))
 	}
 	if f.Offsets.Store == StoreZooKeeper && f.Offsets.ZooKeeper != "" {
 		errs = append(errs, validateZooKeeper("offsets.zookeeper", f.Offsets.ZooKeeper))

@@ -24,7 +24,7 @@ func validateAll(change func(*File)) string {
 	f := Default()
 	f.Coordination.ZooKeeper = "zk1:2181,zk2:2181/chroot"
 	change(&f)
-	err := errors.Join(f.validateOneRoute(), f.ValidateWorker(), f.ValidateCoordination(), f.ValidateOffsets(StoreZooKeeper, StoreFile),
+	err := errors.Join(f.validateOneRoute(), f.ValidateWorker(), f.ValidateCoordination(), f.ValidateOffsets(),
 		f.ValidateController(), f.ValidateServer(), f.ValidateLog())
 	if err == nil {
 		return ""

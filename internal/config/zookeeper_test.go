@@ -62,7 +62,7 @@ func TestIncompleteZooKeeperSecurityIsRejected(t *testing.T) {
 		`tls: {cert_file: c}`:                                     "tls.key_file",
 	} {
 		f := decodeZooKeeper(t, "coordination: {zookeeper: a, "+settings+"}\noffsets: {"+settings+"}")
-		for section, err := range map[string]error{"coordination": f.ValidateCoordination(), "offsets": f.ValidateOffsets(StoreZooKeeper)} {
+		for section, err := range map[string]error{"coordination": f.ValidateCoordination(), "offsets": f.ValidateOffsets()} {
 			require.ErrorContains(t, err, section+"."+key, settings)
 			require.NotContains(t, err.Error(), "s3cret")
 		}

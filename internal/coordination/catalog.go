@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -77,14 +77,14 @@ func decodeRoutes(text []byte) (StoredRoutes, error) {
 // keyCatalog is the versioned key of the deployment's catalog.
 const keyCatalog = "catalog"
 
-// storedCatalog implements Catalog with a record of the state topic.
+// storedCatalog implements Catalog with one key of a kv.Store.
 type storedCatalog struct {
-	state *statelog.Log
-	watch *statelog.Watch
+	state kv.Store
+	watch kv.Watch
 }
 
-// NewCatalog returns the catalog in a state topic. It is usable until the log is closed.
-func NewCatalog(state *statelog.Log) Catalog {
+// NewCatalog returns the catalog in a store. It is usable until the store is closed.
+func NewCatalog(state kv.Store) Catalog {
 	return &storedCatalog{state: state, watch: state.Watch(keyCatalog)}
 }
 

@@ -1,5 +1,5 @@
-// Package coordination defines how the controller and the workers of a route communicate. The backends implement
-// its interfaces, and docs/adr/020-one-runtime.md gives the reasons.
+// Package coordination defines how the controller and the workers of a route communicate. It also holds the backend
+// on a kv.Store; the other backend is in internal/ureplicator/zookeeper. docs/adr/020-one-runtime.md gives the reasons.
 //
 //	controller ── Coordinator, Cluster ──► backend ◄── Member ── worker
 //	                                          └───────► Handler ───┘
@@ -17,6 +17,13 @@
 //   - A command stays pending until a worker completes it, a newer command replaces it, or its topic is dropped.
 //   - Topics added by hand, exclusions, paused partitions, settings and commands survive a restart of all processes.
 //
-// To add a backend, implement Coordinator, Cluster, Member and Commands in a new subdirectory, call
-// coordinationtest.Run from its tests, and construct it in internal/app.
+// # The backend on a kv.Store
+//
+// Each process is one [Node]. The nodes of a deployment join one [Group], whose only result is a roster: the list of
+// live nodes and the leader. Everything else is in the store, separately for each route ([RouteClient]). The leader
+// writes the assignment. Each worker derives its own transitions from the assignment and from the states that the other
+// workers report. docs/adr/028-kafka-backend.md gives the reasons, and docs/formats.md describes the records.
+//
+// While the store or the group is unreachable, a worker keeps mirroring its partitions, because two owners of a
+// partition cannot store a record twice.
 package coordination

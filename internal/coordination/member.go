@@ -34,7 +34,7 @@ func (m *member) Status() Membership {
 	if s, _ := m.snapshot(); m.running.Load() && m.joined(s) {
 		membership.Session = m.node.session
 	} else {
-		membership.Reason = "the worker has not joined group " + m.node.cfg.Group
+		membership.Reason = "the worker has not joined the deployment"
 	}
 	if err := cmp.Or(status.refused, m.node.state.Problem(), status.problem); err != nil {
 		membership.Reason = err.Error()
@@ -101,7 +101,7 @@ func (m *member) apply(ctx context.Context, h Handler, t transition) {
 	m.partitions.finish(t, err)
 }
 
-// report keeps the worker's records in the topic equal to its actual state. It compares both after every change, so it
+// report keeps the worker's stored records equal to its actual state. It compares both after every change, so it
 // also repairs records that an earlier process with the same ID has left, or that the leader has deleted.
 func (m *member) report(ctx context.Context) {
 	for ctx.Err() == nil {

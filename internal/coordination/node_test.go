@@ -5,14 +5,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
@@ -29,86 +32,96 @@ type deployment struct {
 	t     *testing.T
 	state statelog.Config
 	node  coordination.NodeConfig
+	group coordination.KafkaGroup
 }
 
 func newDeployment(t *testing.T, k *kafkatest.Cluster) deployment {
 	t.Helper()
-	d := deployment{t: t, state: statelog.DefaultConfig(), node: coordination.DefaultNodeConfig()}
-	d.state.Topic, d.node.Group = kafkatest.Name(t, "state"), kafkatest.Name(t, "group")
+	d := deployment{t: t, state: statelog.DefaultConfig(), node: coordination.DefaultNodeConfig(), group: coordination.DefaultKafkaGroup()}
+	d.state.Topic, d.group.Name = kafkatest.Name(t, "state"), kafkatest.Name(t, "group")
 	d.state.TopicConfigs = map[string]string{"segment.ms": "200", "min.cleanable.dirty.ratio": "0", "min.compaction.lag.ms": "2000"}
-	d.node.HeartbeatInterval = 50 * time.Millisecond
+	d.group.HeartbeatInterval = 50 * time.Millisecond
 	return d.via(k.Bootstrap())
 }
 
 // via returns the same deployment, reached through other addresses.
 func (d deployment) via(bootstrap []string) deployment {
 	d.state.Cluster = cluster.Config{Name: "state", Bootstrap: bootstrap}
-	d.node.Cluster = d.state.Cluster
+	d.group.Cluster = d.state.Cluster
 	return d
 }
 
-func (d deployment) start(id, address string, worker bool) (r *coordination.RouteClient, stop func()) {
-	cfg := d.node
-	cfg.ID, cfg.Address, cfg.Worker, cfg.Candidate = id, address, worker, !worker
-	state, err := statelog.Open(d.t.Context(), d.state, hclog.NewNullLogger())
-	require.NoError(d.t, err)
-	node, err := coordination.NewNode(d.t.Context(), cfg, state, hclog.NewNullLogger())
-	require.NoError(d.t, err)
-	node.Join()
-	r = node.Route("a-b")
-	stop = func() {
-		r.Close()
-		node.Close()
-		state.Close()
-	}
-	d.t.Cleanup(stop)
-	return r, stop
+func (d deployment) nodes() coordinationtest.Nodes {
+	return coordinationtest.Nodes{TB: d.t, Config: d.node, Group: d.group, Store: func() kv.Store {
+		state, err := statelog.Open(d.t.Context(), d.state, hclog.NewNullLogger())
+		require.NoError(d.t, err)
+		d.t.Cleanup(func() { require.NoError(d.t, state.Close()) })
+		return state
+	}}
 }
 
-// Coordinator implements coordinationtest.Backend.
-func (d deployment) Coordinator(id, address string) coordination.Coordinator {
-	r, stop := d.start(id, address, false)
-	return controllerProcess{r, stop}
+func TestConformanceInADirectory(t *testing.T) {
+	t.Parallel()
+	coordinationtest.Run(t, func(t *testing.T) func() coordinationtest.Backend {
+		t.Helper()
+		dir := t.TempDir()
+		var store kv.Store
+		return func() coordinationtest.Backend {
+			if store != nil {
+				require.NoError(t, store.Close())
+			}
+			store = coordinationtest.OpenStore(t, dir)
+			return coordinationtest.NewLocal(t, store)
+		}
+	})
 }
 
-// Member implements coordinationtest.Backend.
-func (d deployment) Member(id, address string) coordination.Member {
-	r, stop := d.start(id, address, true)
-	return workerProcess{r.Member(), stop}
+// The store of the first process is closed without notice, so its records still say that it leads and runs the partitions.
+func TestKilledProcessResumesItsPartitionsWithoutATimeout(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const partitions = 10_000
+		dir, topic := t.TempDir(), orders("local")
+		for topic.Partitions = 1; topic.Partitions < partitions; topic.Partitions++ {
+			topic.Assigned[topic.Partitions] = topic.Assigned[0]
+		}
+		for _, first := range []bool{true, false} {
+			started, store := time.Now(), coordinationtest.OpenStore(t, dir)
+			nodes := coordinationtest.NewLocal(t, store)
+			w, _ := work(t, nodes, "local")
+			if leader := campaign(t, nodes, "local")(); first {
+				require.NoError(t, leader.Create(t.Context(), topic))
+			}
+			require.Eventually(t, func() bool { return w.online.Load() == partitions }, timeout, poll)
+			require.Less(t, time.Since(started), time.Second)
+			require.NoError(t, store.Close())
+		}
+	})
 }
 
-type controllerProcess struct {
-	coordination.Coordinator
-
-	exit func()
+func TestLastWorkerLeavesTheDrainToTheDataPath(t *testing.T) {
+	t.Parallel()
+	nodes, w := coordinationtest.NewLocal(t, coordinationtest.OpenStore(t, t.TempDir())), &counter{}
+	require.NoError(t, campaign(t, nodes, "c1")().Create(t.Context(), orders("w1")))
+	ctx, stop := context.WithCancel(t.Context())
+	member := nodes.Member("w1", "")
+	var running errgroup.Group
+	running.Go(func() error { return member.Run(ctx, w) })
+	require.Eventually(t, func() bool { return w.online.Load() == 1 }, timeout, poll)
+	require.ErrorIs(t, nodes.Member("w1", "").Run(ctx, &counter{}), coordination.ErrDuplicateID)
+	stop()
+	require.NoError(t, running.Wait())
+	require.Zero(t, w.interruptions.Load())
 }
 
-// Campaign closes the node afterwards, as a process does.
-func (p controllerProcess) Campaign(ctx context.Context, lead func(context.Context, coordination.Cluster) error) error {
-	defer p.exit()
-	return p.Coordinator.Campaign(ctx, lead)
-}
-
-type workerProcess struct {
-	coordination.Member
-
-	exit func()
-}
-
-// Run closes the node afterwards, as a process does.
-func (p workerProcess) Run(ctx context.Context, h coordination.Handler) error {
-	defer p.exit()
-	return p.Member.Run(ctx, h)
-}
-
-func TestConformance(t *testing.T) {
+func TestConformanceInKafka(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	coordinationtest.Run(t, func(t *testing.T) func() coordinationtest.Backend {
 		t.Helper()
 		d := newDeployment(t, k)
-		return func() coordinationtest.Backend { return d }
+		return func() coordinationtest.Backend { return d.nodes() }
 	})
 }
 
@@ -151,18 +164,20 @@ func background(t *testing.T, run func(context.Context)) {
 	running.Go(func() { run(t.Context()) })
 }
 
-func (d deployment) work(id string) (*counter, coordination.Member) {
-	c, m := &counter{}, d.Member(id, "")
-	background(d.t, func(ctx context.Context) { _ = m.Run(ctx, c) })
-	require.Eventually(d.t, func() bool { return m.Status().Session != "" }, timeout, poll)
+func work(t *testing.T, b coordinationtest.Backend, id string) (*counter, coordination.Member) {
+	t.Helper()
+	c, m := &counter{}, b.Member(id, "")
+	background(t, func(ctx context.Context) { _ = m.Run(ctx, c) })
+	require.Eventually(t, func() bool { return m.Status().Session != "" }, timeout, poll)
 	return c, m
 }
 
 // campaign returns a function that waits until the controller leads.
-func (d deployment) campaign(id string) (await func() coordination.Cluster) {
+func campaign(t *testing.T, b coordinationtest.Backend, id string) (await func() coordination.Cluster) {
+	t.Helper()
 	var term atomic.Pointer[coordination.Cluster]
-	c := d.Coordinator(id, "")
-	background(d.t, func(ctx context.Context) {
+	c := b.Coordinator(id, "")
+	background(t, func(ctx context.Context) {
 		_ = c.Campaign(ctx, func(ctx context.Context, cluster coordination.Cluster) error {
 			term.Store(&cluster)
 			<-ctx.Done()
@@ -170,7 +185,7 @@ func (d deployment) campaign(id string) (await func() coordination.Cluster) {
 		})
 	})
 	return func() coordination.Cluster {
-		require.Eventually(d.t, func() bool { return term.Load() != nil }, timeout, poll)
+		require.Eventually(t, func() bool { return term.Load() != nil }, timeout, poll)
 		return *term.Load()
 	}
 }
@@ -186,13 +201,13 @@ func TestNodesThatAreCutOffKeepMirroringAndAreReplaced(t *testing.T) {
 	d, ctx := newDeployment(t, k), t.Context()
 	d.node.ForgetAfter = 100 * time.Millisecond
 	remote := d.via(k.ProxyBootstrap())
-	remote.node.SessionTimeout = 6 * time.Second
-	oldLeader := remote.campaign("c1")()
-	w1, member := remote.work("w1")
+	remote.group.SessionTimeout = 6 * time.Second
+	oldLeader := campaign(t, remote.nodes(), "c1")()
+	w1, member := work(t, remote.nodes(), "w1")
 	require.NoError(t, oldLeader.Create(ctx, orders("w1")))
 	require.Eventually(t, func() bool { return w1.online.Load() == 1 }, timeout, poll)
-	awaitLeader := d.campaign("c2")
-	w2, _ := d.work("w2")
+	awaitLeader := campaign(t, d.nodes(), "c2")
+	w2, _ := work(t, d.nodes(), "w2")
 
 	k.Broker(0).Proxy().Refuse()
 	leader := awaitLeader()
@@ -212,11 +227,11 @@ func TestSecondProcessWithTheSameIDIsRefused(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	d := newDeployment(t, kafkatest.Shared(t, kafkatest.Kafka3))
-	leader := d.campaign("same")() // a controller and a worker may share an ID
-	first, member := d.work("same")
+	leader := campaign(t, d.nodes(), "same")() // a controller and a worker may share an ID
+	first, member := work(t, d.nodes(), "same")
 	require.NoError(t, leader.Create(t.Context(), orders("same")))
 	second := &counter{}
-	require.ErrorIs(t, d.Member("same", "").Run(t.Context(), second), coordination.ErrDuplicateID)
+	require.ErrorIs(t, d.nodes().Member("same", "").Run(t.Context(), second), coordination.ErrDuplicateID)
 	require.Eventually(t, func() bool { return first.online.Load() == 1 }, timeout, poll)
 	require.Zero(t, second.online.Load())
 	require.Zero(t, first.interruptions.Load())

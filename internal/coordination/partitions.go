@@ -14,7 +14,7 @@ const maxTransitions = 1000
 // partitions holds the states of a route's partitions on one worker, and decides on their transitions. It does no I/O.
 //
 // A worker starts a partition in two steps. It first reports the state starting, which is its claim. After it has read
-// the claim back, it checks the assignment again. The topic orders all records, so if the partition is reassigned at
+// the claim back, it checks the assignment again. The store orders all writes, so if the partition is reassigned at
 // the same time, either this worker sees the new assignment or the new owner sees the claim and waits.
 type partitions struct {
 	worker     string
@@ -35,7 +35,7 @@ type partition struct {
 
 type claim struct {
 	partition route.Partition
-	confirmed bool // the claim is in the topic, and the partition was still assigned to this worker after it
+	confirmed bool // the claim is stored, and the partition was still assigned to this worker after it
 }
 
 type transition struct {

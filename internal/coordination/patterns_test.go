@@ -19,10 +19,9 @@ func TestIgnoredPatternsFollowAReloadOfAnotherNode(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	join := func(id string, patterns ...string) *Node {
-		cfg := DefaultNodeConfig()
-		cfg.Cluster.Bootstrap, cfg.Group, cfg.ID, cfg.Candidate = c.ListenAddrs(), "group", id, true
-		n, err := NewNode(t.Context(), cfg, nil, hclog.NewNullLogger())
-		require.NoError(t, err)
+		cfg, group := DefaultNodeConfig(), DefaultKafkaGroup()
+		group.Cluster.Bootstrap, group.Name, cfg.ID, cfg.Candidate = c.ListenAddrs(), "group", id, true
+		n := NewNode(t.Context(), cfg, nil, group, hclog.NewNullLogger())
 		t.Cleanup(n.Close)
 		n.SetTopics(patterns)
 		n.Join()

@@ -24,7 +24,7 @@ const (
 	keyDraining = "draining/" // present while the worker is drained
 	keyCommand  = "commands/" // by topic/partition: storedCommand
 
-	// Plain keys. Worker IDs can be new at every start, so these keys must not leave anything in the topic.
+	// Plain keys. Worker IDs can be new at every start, so these keys must not leave anything in the store.
 	keyWorker = "workers/" // storedWorker
 	keyView   = "views/"   // by topic/worker: storedView
 	keyReset  = "resets/"  // by topic/worker: the partitions that must leave the state Failed
@@ -93,8 +93,8 @@ func (s singles) addStates(to Assignment, worker string, states map[string][]int
 	}
 }
 
-// group lists the partitions that have each value, in ascending order.
-func group(byPartition map[int32]string) map[string][]int32 {
+// groupByValue lists the partitions that have each value, in ascending order.
+func groupByValue(byPartition map[int32]string) map[string][]int32 {
 	grouped := map[string][]int32{}
 	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
 		grouped[byPartition[p]] = append(grouped[byPartition[p]], p)
@@ -131,7 +131,7 @@ type storedCommand struct {
 	Rejection string            `json:"rejection,omitempty"`
 }
 
-// pending returns the command unless it is done. A command that this release cannot read stays in the topic for a
+// pending returns the command unless it is done. A command that this release cannot read stays in the store for a
 // worker of a newer release.
 func (s *storedCommand) pending() (control.Command, bool) {
 	if s == nil || s.Done {

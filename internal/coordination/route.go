@@ -15,7 +15,7 @@ type RouteStore interface {
 	// more than once. A missing record is treated as the zero Route. UpdateRoute may be called before Campaign or Run,
 	// and it waits until the backend is reachable.
 	UpdateRoute(ctx context.Context, change func(*Route) error) error
-	// RouteLocation describes the location of the record for an operator, such as "the file state/route.json".
+	// RouteLocation describes the location of the record for an operator, such as "the record routes/default/route in directory state".
 	RouteLocation() string
 }
 
@@ -25,7 +25,7 @@ type Route struct {
 	SourceID string `json:"source_cluster_id,omitempty"` // the Kafka cluster ID
 	TargetID string `json:"target_cluster_id,omitempty"`
 	Group    string `json:"offsets_group,omitempty"` // identifies this route's checkpoints in a store that several routes share
-	ID       string `json:"route_id,omitempty"`      // route.id; recorded only with the Kafka backend
+	ID       string `json:"route_id,omitempty"`      // route.id; not recorded in ZooKeeper
 	Rename   string `json:"rename,omitempty"`        // the topic rename pattern, with the cluster names filled in
 	// SourceBootstrap and TargetBootstrap are comma-separated bootstrap addresses. A controller stores its addresses
 	// here after it has read the Kafka cluster ID. While Kafka is unreachable, a controller compares these addresses
@@ -90,7 +90,7 @@ func (e *RouteMismatchError) Error() string {
 		return fmt.Sprintf("the configuration is for another route than %s: %s. %s", e.Location, strings.Join(shown, "; "), e.Hint)
 	}
 	return fmt.Sprintf("the configuration is for another route than the recorded one: %s. Correct the configuration, or give "+
-		"this route its own coordination.cluster (in standalone mode, its own state directory). To change the recorded route "+
+		"this route its own coordination.cluster. To change the recorded route "+
 		"on purpose, stop all of its processes and delete %s. A different Kafka cluster also needs new checkpoints: see "+
 		"docs/operations.md", strings.Join(shown, "; "), e.Location)
 }

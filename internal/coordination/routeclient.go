@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
 // settleDelay is the minimum time between two snapshots, and between two reports of a worker. With a snapshot for each
@@ -31,7 +31,7 @@ type RouteClient struct {
 	node    *Node
 	prefix  string
 	log     hclog.Logger
-	watch   *statelog.Watch
+	watch   kv.Watch
 	stop    func()
 	running sync.WaitGroup
 
@@ -90,7 +90,7 @@ func (r *RouteClient) refresh() *snapshot {
 	}
 	var err error
 	if r.current, err = r.current.next(changes, status.roster); err != nil {
-		r.log.Error("the state topic has unreadable records", "error", err)
+		r.log.Error("the stored state has unreadable records", "store", r.node.state.String(), "error", err)
 	}
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -106,7 +106,7 @@ func (r *RouteClient) snapshot() (*snapshot, <-chan struct{}) {
 
 // sync returns a snapshot that includes every write that completed before the call.
 func (r *RouteClient) sync(ctx context.Context) (*snapshot, error) {
-	if err := r.node.state.Sync(ctx); err != nil {
+	if _, err := r.node.state.Get(ctx); err != nil {
 		return nil, err
 	}
 	return r.refresh(), nil
@@ -123,7 +123,7 @@ func (r *RouteClient) put(ctx context.Context, values map[string][]byte) error {
 }
 
 // update changes versioned JSON records of a route with compare-and-set. In the argument and the result of change, nil
-// stands for an absent record. See statelog.Log.Update.
+// stands for an absent record. See kv.Store.Update.
 func update[V any](ctx context.Context, r *RouteClient, keys []string, change func(key string, old *V) (*V, error)) error {
 	defer r.refresh()
 	prefixed := make([]string, len(keys))
@@ -154,7 +154,7 @@ func (r *RouteClient) UpdateRoute(ctx context.Context, change func(*Route) error
 			}
 			return record, change(record)
 		})
-		if !errors.Is(err, statelog.ErrUnavailable) || !backoff.Sleep(ctx, retryDelay) {
+		if !errors.Is(err, kv.ErrUnavailable) || !backoff.Sleep(ctx, retryDelay) {
 			return err
 		}
 	}

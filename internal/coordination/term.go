@@ -45,8 +45,8 @@ func (t *term) awaitEnd() {
 	}
 }
 
-// write is like update, but only for the current leader. The leader record is checked after the process has read the
-// topic to its end, so a leader that was paused and replaced writes nothing. A write that was already sent can still
+// write is like update, but only for the current leader. The leader record is checked after the process has seen all
+// completed writes, so a leader that was paused and replaced writes nothing. A write that was already sent can still
 // succeed, but only for a key that the new leader has not changed.
 func write[V any](ctx context.Context, t *term, keys []string, change func(key string, old *V) (*V, error)) error {
 	if err := t.check(t.route.refresh()); err != nil {

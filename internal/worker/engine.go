@@ -38,7 +38,6 @@ type Deps struct {
 	Events         *events.Log
 	Handler        *handler.Handler
 	Admit          connector.AdmitFunc
-	Shared         bool // true if the route's partitions may be spread over several workers
 	// Resources is the route's share of the process's memory and spill limits. If it is nil, the route has them to itself.
 	Resources *Share
 }
@@ -59,7 +58,7 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Share = deps.Shared
+	cfg.Share = true
 	share := cmp.Or(deps.Resources, &Share{})
 	c, err := connector.New(cfg, connector.Deps{
 		Log: deps.Log, Registerer: deps.Registerer, Route: f.RouteName(), Worker: worker, Source: deps.Source, Target: deps.Target,

@@ -1,3 +1,3 @@
-// Package kvstore stores the checkpoints of a route in a compacted Kafka topic, through package statelog. Several routes
-// and the coordination backend can share one topic. docs/formats.md describes the keys.
+// Package kvstore stores the checkpoints, documents and events of a route in a kv.Store. All routes and the coordination
+// backend share one kv.Store. docs/formats.md describes the keys.
 package kvstore

@@ -12,14 +12,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Store is an offsets.Store for one route. It is safe for concurrent use.
 type Store struct {
-	log    *statelog.Log
+	state  kv.Store
 	prefix string
 }
 
@@ -28,22 +28,25 @@ var (
 	_ offsets.EventReader = (*Store)(nil)
 )
 
-// New returns the store of the route with the given name. The caller remains responsible for closing the log.
-func New(log *statelog.Log, routeName string) *Store {
-	return &Store{log: log, prefix: "offsets/" + routeName + "/"}
+// New returns the store of the route with the given name. The caller remains responsible for closing state.
+func New(state kv.Store, routeName string) *Store {
+	return &Store{state: state, prefix: "offsets/" + routeName + "/"}
 }
 
-// Close does nothing, because the log may be shared.
+// Close does nothing, because the kv.Store is shared.
 func (*Store) Close() error { return nil }
 
-// LastError returns the reason why the state topic is unusable at the moment, or nil.
-func (s *Store) LastError() error { return classify(s.log.Problem()) }
+// LastError returns the reason why the store is unusable at the moment, or nil.
+func (s *Store) LastError() error { return s.classify(s.state.Problem()) }
 
-// classify adds the matching error of package offsets to an error of the log. A damaged topic makes the whole store
+// classify adds the matching error of package offsets to an error of the kv.Store. Damage makes the whole store
 // unavailable. offsets.ErrCorrupt would describe single checkpoints, and would make running partitions halt.
-func classify(err error) error {
-	if errors.Is(err, statelog.ErrUnavailable) || errors.Is(err, statelog.ErrDamaged) {
+func (s *Store) classify(err error) error {
+	switch {
+	case errors.Is(err, kv.ErrUnavailable), errors.Is(err, kv.ErrDamaged):
 		return fmt.Errorf("%w: %w", offsets.ErrUnavailable, err)
+	case errors.Is(err, kv.ErrWriteFailed):
+		return &offsets.StorageError{Op: "store checkpoints", Path: s.state.String(), Err: err}
 	}
 	return err
 }
@@ -61,7 +64,7 @@ func (s *Store) decode(key string, value []byte, into any) error {
 		err = json.Unmarshal(value, into)
 	}
 	if err != nil {
-		return fmt.Errorf("key %s of %s: %w: %w", key, s.log, offsets.ErrCorrupt, err)
+		return fmt.Errorf("key %s of %s: %w: %w", key, s.state, offsets.ErrCorrupt, err)
 	}
 	return nil
 }
@@ -72,9 +75,9 @@ func (s *Store) Load(ctx context.Context, parts []route.Partition) (map[route.Pa
 	for i, p := range parts {
 		keys[i] = s.checkpointKey(p)
 	}
-	entries, err := s.log.Get(ctx, keys...)
+	entries, err := s.state.Get(ctx, keys...)
 	if err != nil {
-		return nil, classify(err)
+		return nil, s.classify(err)
 	}
 	found := make(map[route.Partition]offsets.Checkpoint, len(entries))
 	var errs []error
@@ -107,7 +110,7 @@ func (s *Store) write(ctx context.Context, all []offsets.Checkpoint, decide func
 		return err
 	}
 	reasons := make([]error, len(all))
-	err := s.log.Update(ctx, slices.Collect(maps.Keys(byKey)), func(key string, old []byte) ([]byte, error) {
+	err := s.state.Update(ctx, slices.Collect(maps.Keys(byKey)), func(key string, old []byte) ([]byte, error) {
 		var stored *offsets.Checkpoint
 		if old != nil {
 			stored = &offsets.Checkpoint{}
@@ -128,7 +131,7 @@ func (s *Store) write(ctx context.Context, all []offsets.Checkpoint, decide func
 		return json.Marshal(stored)
 	})
 	if err != nil {
-		return classify(err)
+		return s.classify(err)
 	}
 	var rejected []offsets.Rejection
 	for i, reason := range reasons {
@@ -176,16 +179,16 @@ func (s *Store) decodeRoute(value []byte) (offsets.Route, error) {
 
 // Route implements offsets.Store.
 func (s *Store) Route(ctx context.Context) (offsets.Route, error) {
-	entries, err := s.log.Get(ctx, s.prefix+"route")
+	entries, err := s.state.Get(ctx, s.prefix+"route")
 	if err != nil {
-		return offsets.NoRoute(), classify(err)
+		return offsets.NoRoute(), s.classify(err)
 	}
 	return s.decodeRoute(entries[s.prefix+"route"].Value)
 }
 
 // SaveRoute implements offsets.Store.
 func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
-	return classify(s.log.Update(ctx, []string{s.prefix + "route"}, func(_ string, old []byte) ([]byte, error) {
+	return s.classify(s.state.Update(ctx, []string{s.prefix + "route"}, func(_ string, old []byte) ([]byte, error) {
 		now, err := s.decodeRoute(old)
 		if err != nil {
 			return nil, err
@@ -201,13 +204,13 @@ func (s *Store) SaveRoute(ctx context.Context, r offsets.Route) error {
 // Document implements offsets.DocumentStore.
 func (s *Store) Document(ctx context.Context, name string) ([]byte, error) {
 	key := s.prefix + "documents/" + name
-	entries, err := s.log.Get(ctx, key)
-	return bytes.Clone(entries[key].Value), classify(err)
+	entries, err := s.state.Get(ctx, key)
+	return bytes.Clone(entries[key].Value), s.classify(err)
 }
 
 // SwapDocument implements offsets.DocumentStore.
 func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
-	return classify(s.log.Update(ctx, []string{s.prefix + "documents/" + name}, func(_ string, now []byte) ([]byte, error) {
+	return s.classify(s.state.Update(ctx, []string{s.prefix + "documents/" + name}, func(_ string, now []byte) ([]byte, error) {
 		if !bytes.Equal(now, old) {
 			return nil, fmt.Errorf("write document %s: %w", name, offsets.ErrConflict)
 		}
@@ -217,7 +220,7 @@ func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte)
 
 // Inventory lists the contents of the store.
 func (s *Store) Inventory(ctx context.Context) (all offsets.Inventory, err error) {
-	keys, err := s.log.Keys(ctx, s.prefix)
+	keys, err := s.state.Keys(ctx, s.prefix)
 	for _, key := range keys {
 		switch kind, name, _ := strings.Cut(key, "/"); kind {
 		case "documents":
@@ -226,17 +229,17 @@ func (s *Store) Inventory(ctx context.Context) (all offsets.Inventory, err error
 			topic, number, _ := strings.Cut(name, "/")
 			n, err := strconv.ParseInt(number, 10, 32)
 			if err != nil {
-				return all, fmt.Errorf("key %s of %s: %w: %w", s.prefix+key, s.log, offsets.ErrCorrupt, err)
+				return all, fmt.Errorf("key %s of %s: %w: %w", s.prefix+key, s.state, offsets.ErrCorrupt, err)
 			}
 			all.Partitions = append(all.Partitions, route.Partition{Topic: topic, Partition: int32(n)})
 		}
 	}
-	return all, classify(err)
+	return all, s.classify(err)
 }
 
 // storedEvent is the value of an event key.
 type storedEvent struct {
-	Replaces int64           `json:"replaces"` // the offset of the overwritten event, or 0; it makes the value differ even if the events are equal
+	Replaces int64           `json:"replaces"` // the revision of the overwritten event, or 0; it makes the value differ even if the events are equal
 	Event    json.RawMessage `json:"event"`
 }
 
@@ -256,19 +259,19 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 	}
 	keys := s.eventKeys()
 	for {
-		entries, err := s.log.Get(ctx, keys...)
+		entries, err := s.state.Get(ctx, keys...)
 		if err != nil {
-			return classify(err)
+			return s.classify(err)
 		}
-		oldest := slices.MinFunc(keys, func(a, b string) int { return cmp.Compare(entries[a].Offset, entries[b].Offset) })
-		err = s.log.Update(ctx, []string{oldest}, func(_ string, now []byte) ([]byte, error) {
+		oldest := slices.MinFunc(keys, func(a, b string) int { return cmp.Compare(entries[a].Revision, entries[b].Revision) })
+		err = s.state.Update(ctx, []string{oldest}, func(_ string, now []byte) ([]byte, error) {
 			if !bytes.Equal(now, entries[oldest].Value) {
 				return nil, offsets.ErrConflict // another process has just stored an event under this key
 			}
-			return fmt.Appendf(nil, `{"replaces":%d,"event":%s}`, entries[oldest].Offset, event), nil
+			return fmt.Appendf(nil, `{"replaces":%d,"event":%s}`, entries[oldest].Revision, event), nil
 		})
 		if !errors.Is(err, offsets.ErrConflict) {
-			return classify(err)
+			return s.classify(err)
 		}
 	}
 }
@@ -283,22 +286,22 @@ func (s *Store) Events(ctx context.Context) ([][]byte, error) {
 // empty cursor returns all events. With another cursor, the latest events may be left for the next call, because every
 // process polls every route, and a read that is certain to be current writes a record to the state topic.
 func (s *Store) EventsAfter(ctx context.Context, cursor string) (events [][]byte, next string, err error) {
-	after, _ := strconv.ParseInt(cursor, 10, 64) // an empty cursor is offset 0, which never holds an event
-	get := s.log.Peek
+	after, _ := strconv.ParseInt(cursor, 10, 64) // an empty cursor is 0, which is lower than every revision
+	get := s.state.Peek
 	if cursor == "" {
-		get = s.log.Get
+		get = s.state.Get
 	}
 	entries, err := get(ctx, s.eventKeys()...)
 	if err != nil {
-		return nil, "", classify(err)
+		return nil, "", s.classify(err)
 	}
-	maps.DeleteFunc(entries, func(_ string, e statelog.Entry) bool { return e.Offset <= after })
-	for _, key := range slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return cmp.Compare(entries[a].Offset, entries[b].Offset) }) {
+	maps.DeleteFunc(entries, func(_ string, e kv.Entry) bool { return e.Revision <= after })
+	for _, key := range slices.SortedFunc(maps.Keys(entries), func(a, b string) int { return cmp.Compare(entries[a].Revision, entries[b].Revision) }) {
 		var stored storedEvent
 		if err := s.decode(key, entries[key].Value, &stored); err != nil {
 			return nil, "", err
 		}
-		events, after = append(events, stored.Event), entries[key].Offset
+		events, after = append(events, stored.Event), entries[key].Revision
 	}
 	return events, strconv.FormatInt(after, 10), nil
 }

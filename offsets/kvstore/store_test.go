@@ -1,6 +1,7 @@
 package kvstore_test
 
 import (
+	"context"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
@@ -28,12 +30,39 @@ type owningStore struct {
 
 // Close implements offsets.Store.
 func (s owningStore) Close() error {
-	s.log.Close()
-	return nil
+	return s.log.Close()
+}
+
+func TestConformanceInADirectory(t *testing.T) {
+	t.Parallel()
+	storetest.Run(t, func(t *testing.T) storetest.Open {
+		t.Helper()
+		dir := t.TempDir()
+		return func() offsets.Store {
+			s, err := storetest.OpenDir(dir)
+			require.NoError(t, err)
+			return s
+		}
+	})
+}
+
+// fullDisk is a kv.Store whose file cannot be written.
+type fullDisk struct{ kv.Store }
+
+func (fullDisk) String() string { return "directory state" }
+
+func (fullDisk) Update(context.Context, []string, kv.Change) error { return kv.ErrWriteFailed }
+
+// The data path stops after an offsets.StorageError, and would retry offsets.ErrUnavailable forever.
+func TestFullDiskIsAStorageError(t *testing.T) {
+	t.Parallel()
+	err := kvstore.New(fullDisk{}, "default").Begin(t.Context(), nil, storetest.Checkpoint("orders", 0, 1))
+	require.ErrorAs(t, err, new(*offsets.StorageError))
+	require.NotErrorIs(t, err, offsets.ErrUnavailable)
 }
 
 // All cases run as different routes in one topic, which the log cleaner compacts as early as it can.
-func TestConformance(t *testing.T) {
+func TestConformanceInKafka(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	cfg := statelog.DefaultConfig()

@@ -142,19 +142,15 @@ func startLeader(ctx context.Context, f *fleet, source simulatedSource) (*largeL
 	if err != nil {
 		return nil, err
 	}
-	group := f.group
-	group.ID, group.Candidate = "controller", true
-	node, err := coordination.NewNode(ctx, group, state, log)
-	if err != nil {
-		state.Close()
-		return nil, err
-	}
+	self := coordination.DefaultNodeConfig()
+	self.ID, self.Candidate = "controller", true
+	node := coordination.NewNode(ctx, self, state, f.group, log)
 	large, registry, name := node.Route(largeRoute), prometheus.NewRegistry(), route.Route{Source: "source", Target: "target"}
 	cfg := controller.DefaultConfig()
 	cfg.Rebalance.SettleTime, cfg.Discovery.SkipReason = 0, func(string) string { return "" } // as in `causeway run`
 	c, err := controller.New(cfg, controller.Deps{
-		Log: log, Registerer: registry, Route: name, ID: group.ID, Coordinator: large, Source: source, Workload: source,
-		Events: events.NewLog(name, group.ID, 1000, log, registry),
+		Log: log, Registerer: registry, Route: name, ID: self.ID, Coordinator: large, Source: source, Workload: source,
+		Events: events.NewLog(name, self.ID, 1000, log, registry),
 	})
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

@@ -30,7 +30,7 @@ const (
 // docs/formats.md describes. Fifty real workers would need fifty copies of the route's state on one machine.
 type fleet struct {
 	topic   statelog.Config
-	group   coordination.NodeConfig
+	group   coordination.KafkaGroup
 	state   *statelog.Log
 	running sync.WaitGroup
 	nodes   map[string]*coordination.Node // of the live workers
@@ -46,11 +46,11 @@ type fleet struct {
 // openFleet creates the state topic. The caller must cancel ctx and then call close.
 func openFleet(ctx context.Context, bootstrap []string, name string) (*fleet, error) {
 	f := &fleet{
-		topic: statelog.DefaultConfig(), group: coordination.DefaultNodeConfig(), nodes: map[string]*coordination.Node{}, sessions: map[string]string{},
+		topic: statelog.DefaultConfig(), group: coordination.DefaultKafkaGroup(), nodes: map[string]*coordination.Node{}, sessions: map[string]string{},
 		assigned: map[string]map[string]map[string][]int32{}, counts: map[string]int{},
 	}
 	f.topic.Cluster, f.topic.Topic = cluster.Config{Name: "target", Bootstrap: bootstrap}, name
-	f.group.Cluster, f.group.Group = f.topic.Cluster, name
+	f.group.Cluster, f.group.Name = f.topic.Cluster, name
 	var err error
 	if f.state, err = statelog.Open(ctx, f.topic, hclog.NewNullLogger()); err != nil {
 		return nil, err
@@ -73,12 +73,9 @@ func (f *fleet) join(ctx context.Context, n int) error {
 	members := map[string]coordination.Member{}
 	for range n {
 		f.started++
-		cfg := f.group
+		cfg := coordination.DefaultNodeConfig()
 		cfg.ID, cfg.Worker, cfg.Address = fmt.Sprintf("worker-%03d", f.started), true, "http://simulated"
-		node, err := coordination.NewNode(ctx, cfg, f.state, hclog.NewNullLogger())
-		if err != nil {
-			return err
-		}
+		node := coordination.NewNode(ctx, cfg, f.state, f.group, hclog.NewNullLogger())
 		lobby := node.Route(lobbyRoute)
 		member := lobby.Member()
 		members[cfg.ID], f.nodes[cfg.ID] = member, node

@@ -16,15 +16,15 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // editCheckpoint changes the stored checkpoint of a one-partition topic while the process is stopped. Moving the
 // checkpoint past the mirrored records simulates a target that has lost the end of its log.
 func (m *mirrorProcess) editCheckpoint(t *testing.T, topic string, change func(*offsets.Checkpoint)) {
 	t.Helper()
-	s, err := bolt.Open(m.state())
+	s, err := storetest.OpenDir(m.state())
 	require.NoError(t, err)
 	defer s.Close()
 	key := route.Partition{Topic: topic}

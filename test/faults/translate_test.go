@@ -14,8 +14,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // translated is an offset translation in an API response.
@@ -50,7 +50,7 @@ func (m *mirrorProcess) requireExact(t *testing.T, topic string, rows map[int64]
 // removeOffsetMap changes the checkpoint of a stopped process into one that an older release could have written.
 func (m *mirrorProcess) removeOffsetMap(t *testing.T, topic string) {
 	t.Helper()
-	store, err := bolt.Open(m.state())
+	store, err := storetest.OpenDir(m.state())
 	require.NoError(t, err)
 	p := route.Partition{Topic: topic}
 	stored, err := store.Load(t.Context(), []route.Partition{p})

@@ -13,15 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // wrapSoon sets the stored sequence numbers of a topic to just below the point where they wrap around. No record of the
 // topic may have been mirrored yet.
 func wrapSoon(t *testing.T, m *mirrorProcess, topic string, parts int) {
 	t.Helper()
-	s, err := bolt.Open(m.state())
+	s, err := storetest.OpenDir(m.state())
 	require.NoError(t, err)
 	defer s.Close()
 	for p := range parts {

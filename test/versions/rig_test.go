@@ -22,8 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 const (
@@ -73,7 +73,7 @@ func (r *rig) partition() route.Partition { return route.Partition{Topic: r.sour
 func (r *rig) start() {
 	t := r.t
 	t.Helper()
-	store, err := bolt.Open(r.state)
+	store, err := storetest.OpenDir(r.state)
 	require.NoError(t, err)
 	hc := handler.DefaultConfig()
 	hc.Rename = "{topic}-copy"

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/hashicorp/go-hclog"
@@ -10,7 +11,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	engine "github.com/causeway-mirror/causeway/internal/worker"
 )
 
@@ -19,10 +19,13 @@ type Deployment struct {
 	*process.Process
 
 	Host  *routes.Host
-	Kafka *Kafka // nil on the other backends
+	State *State // nil on ZooKeeper
 	// Resources are the memory and spill limits that the workers of all routes share. It is nil without workers.
 	Resources *engine.Resources
 }
+
+// Roles are the roles of a process in its deployment.
+type Roles struct{ Worker, Controller bool }
 
 // Config describes the routes of a process.
 type Config struct {
@@ -37,16 +40,22 @@ type Config struct {
 // Connect connects the process to its backend, and returns the deployment's catalog. It succeeds even if the backend is
 // down. The caller must have called Listen if the process serves HTTP.
 func (d *Deployment) Connect(ctx context.Context, f *config.File, roles Roles) (_ coordination.Catalog, err error) {
-	switch {
-	case roles.Standalone:
-		return &local.Catalog{Dir: f.Offsets.Dir}, nil
-	case !f.OnKafka():
+	if f.OnZooKeeper() {
 		return zooKeeperCatalog(d.Process, f)
 	}
-	if d.Kafka, err = openKafka(ctx, d.Process, f, roles); err != nil {
+	node := coordination.NodeConfig{ID: d.ID(), Address: d.Address(), Worker: roles.Worker, Candidate: roles.Controller}
+	if d.State, err = OpenState(ctx, f, node, d.Log); err != nil {
 		return nil, err
 	}
-	return d.Kafka.catalog, nil
+	d.OnClose(d.State.Close)
+	return d.State.Catalog, nil
+}
+
+// StateRoute returns a route's part of the state, which closes together with the route.
+func (d *Deployment) StateRoute(p *process.Route) *StateRoute {
+	r := d.State.Route(p.Name().Key())
+	p.OnClose(func() error { r.Close(); return nil })
+	return r
 }
 
 // Open connects the process to its backend, and builds the routes of the configuration file. The function cfg.Build may
@@ -58,15 +67,15 @@ func (d *Deployment) Open(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
-	if d.Kafka != nil {
-		cfg.OfOthers = d.Kafka.node.RoutesOfOthers
+	if d.State != nil {
+		cfg.OfOthers = d.State.RoutesOfOthers
 	}
-	if cfg.Roles.Worker || cfg.Roles.Standalone {
+	if cfg.Roles.Worker {
 		d.Resources, cfg.CheckCount = engine.NewResources(cfg.File), cfg.File.CheckMemory
 	}
 	d.Host = routes.New(d.Process, cfg.Config)
-	if d.Kafka != nil {
-		d.Host.OnReload(d.Kafka.setPatterns)
+	if d.State != nil {
+		d.Host.OnReload(d.State.SetPatterns)
 	}
 	cfg.API.Routes = d.Host
 	if err = d.Serve(cfg.API); err != nil {
@@ -79,10 +88,16 @@ func (d *Deployment) Open(ctx context.Context, cfg Config) error {
 // program.ErrInternal if it is an internal error of the process.
 func (d *Deployment) Run(ctx context.Context) error {
 	return d.Process.Run(ctx, func(ctx context.Context) error {
-		if d.Kafka != nil {
-			defer d.Kafka.node.Close() // the next leader need not wait for the process to exit
+		if d.State == nil {
+			return d.Host.Run(ctx)
 		}
-		return d.Host.Run(ctx)
+		defer d.State.Node.Close() // the next leader need not wait for the process to exit
+		ctx, cancel := context.WithCancel(ctx)
+		failure := make(chan error, 1)
+		go func() { failure <- d.State.Monitor(ctx); cancel() }() // this function waits for the goroutine
+		err := d.Host.Run(ctx)
+		cancel()
+		return cmp.Or(err, <-failure)
 	})
 }
 

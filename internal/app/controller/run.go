@@ -86,7 +86,7 @@ func open(ctx context.Context, s *settings, served api.Deps, log hclog.Logger) (
 	d.Deployment = backend.NewDeployment(process.Config{Role: "controller", ID: s.coordination.Name, Hostname: f.Compat.Hostname}, f, log)
 	err := d.Listen(ctx)
 	if err == nil {
-		if !f.OnKafka() {
+		if f.OnZooKeeper() {
 			d.elect(f)
 		}
 		err = d.Open(ctx, backend.Config{
@@ -172,8 +172,8 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 
 // connect returns the parts of a route's controller that depend on the backend.
 func (d *deployment) connect(ctx context.Context, p *process.Route, s *settings) (Deps, error) {
-	if d.Kafka != nil {
-		return OnKafka(p, d.Kafka.Route(p)), nil
+	if d.State != nil {
+		return OnState(p, d.State, d.StateRoute(p)), nil
 	}
 	labelled := prometheus.WrapRegistererWith(prometheus.Labels{"route": s.route.String()}, p.Registry)
 	coordinator := zookeeper.NewCoordinator(s.coordination, p.Address(), p.Log.Named("helix"), labelled)
@@ -195,8 +195,8 @@ func (d *deployment) connect(ctx context.Context, p *process.Route, s *settings)
 	return deps, nil
 }
 
-// OnKafka returns the dependencies of a controller on the Kafka backend, and makes the process follow the stored events.
-func OnKafka(p *process.Route, kafka *backend.KafkaRoute) Deps {
-	p.Go(func(ctx context.Context) { p.History.Follow(ctx, kafka.Store, pollInterval) })
-	return Deps{Coordinator: kafka.Coordinator, Checkpoints: kafka.Store, Backend: kafka, IgnoredPatterns: kafka.IgnoredPatterns}
+// OnState returns the dependencies of a controller on a kv.Store, and makes the process follow the stored events.
+func OnState(p *process.Route, state *backend.State, stored *backend.StateRoute) Deps {
+	p.Go(func(ctx context.Context) { p.History.Follow(ctx, stored.Store, pollInterval) })
+	return Deps{Coordinator: stored, Checkpoints: stored.Store, Backend: state, IgnoredPatterns: stored.IgnoredPatterns}
 }

@@ -67,7 +67,7 @@ func read(p options.Program, args []string) (settings, error) {
 func fromFile(path string) (settings, error) {
 	f := config.Default()
 	fileErr := f.Load(path)
-	validationErr := errors.Join(f.ValidateRoute(), f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper), f.ValidateController(), f.ValidateServer(), f.ValidateLog())
+	validationErr := errors.Join(f.ValidateRoute(), f.ValidateCoordination(), f.ValidateOffsets(), f.ValidateController(), f.ValidateServer(), f.ValidateLog())
 	if err := config.JoinFileErrors(path, fileErr, validationErr); err != nil {
 		return settings{file: &f}, err
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
 // emptySource is a source cluster that lists no offsets.
@@ -31,8 +31,7 @@ func (s emptySource) LogEnds(ctx context.Context, parts []route.Partition) (map[
 // to be skipped if the route had a temporary problem that disappeared before the API read the status.
 func TestSkippedTargetCheckIsNotASuccess(t *testing.T) {
 	t.Parallel()
-	backend, err := local.Open("")
-	require.NoError(t, err)
+	backend := coordinationtest.NewLocal(t, coordinationtest.OpenStore(t, t.TempDir()))
 	log, registry := hclog.NewNullLogger(), prometheus.NewRegistry()
 	cfg := controller.DefaultConfig()
 	cfg.Discovery.Interval = 0

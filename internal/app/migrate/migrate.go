@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 
@@ -15,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
 // ErrNoState means that the old side has never mirrored anything, which suggests a wrong configuration.
@@ -42,11 +41,14 @@ func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result R
 	if result.From == result.To {
 		return result, errors.New("--from and --to both store their checkpoints in " + result.From)
 	}
+	if from.OnDisk() && !bolt.Exists(from.Offsets.Dir) {
+		return result, fmt.Errorf("%s: %w", result.From, ErrNoState)
+	}
 	old, err := connect(ctx, from, log)
-	defer func() { err = errors.Join(err, old.Close()) }()
 	if err != nil {
 		return result, err
 	}
+	defer func() { err = errors.Join(err, old.close()) }()
 	pairs, err := old.pairRoutes(ctx, to)
 	if err != nil {
 		return result, err
@@ -74,7 +76,7 @@ func (d *deployment) pairRoutes(ctx context.Context, to *config.File) ([]pair, e
 	for i, spec := range slices.Concat(active, slices.DeleteFunc(stored.Removed, inFile)) {
 		p, err := pairRoute(from, to, spec)
 		if err != nil && i >= len(active) { // for example, its cluster is no longer in the files
-			d.Log.Warn("the checkpoints of a removed route are not copied", "route", spec.Name, "error", err)
+			d.log.Warn("the checkpoints of a removed route are not copied", "route", spec.Name, "error", err)
 			continue
 		}
 		if err == nil {
@@ -110,7 +112,7 @@ func (m *migration) close() error {
 	if m.next == nil {
 		return nil
 	}
-	return m.next.Close()
+	return m.next.close()
 }
 
 // run copies every route, and then the list of the routes that were added at run time. A route that has mirrored nothing
@@ -145,11 +147,6 @@ func (m *migration) copyRoutes(ctx context.Context, pairs []pair) (skipped []pai
 }
 
 func (m *migration) copyRoute(ctx context.Context, p pair) error {
-	if p.from.Offsets.Store == config.StoreFile { // opening the store would create it
-		if _, err := os.Stat(filepath.Join(p.from.Offsets.Dir, bolt.FileName)); errors.Is(err, os.ErrNotExist) {
-			return ErrNoState
-		}
-	}
 	return m.old.asLeader(ctx, p.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
 		all, err := old.export(ctx, oldCluster, m.result.Routes > 0)
 		if err != nil {
@@ -159,7 +156,7 @@ func (m *migration) copyRoute(ctx context.Context, p pair) error {
 		m.result.Settings += len(all.settings)
 		m.result.Commands += len(all.commands)
 		if m.next == nil {
-			if m.next, err = connect(ctx, m.to, m.old.Log); err != nil {
+			if m.next, err = connect(ctx, m.to, m.old.log); err != nil {
 				return err
 			}
 		}
@@ -186,10 +183,11 @@ func requireNoSpill(dir string) error {
 
 func (d *deployment) asLeader(ctx context.Context, f *config.File, do func(context.Context, *side, coordination.Cluster) error) error {
 	s, err := d.open(ctx, f)
-	if err == nil {
-		err = s.lead(ctx, func(ctx context.Context, c coordination.Cluster) error { return do(ctx, s, c) })
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, s.Close())
+	err = s.lead(ctx, func(ctx context.Context, c coordination.Cluster) error { return do(ctx, s, c) })
+	return errors.Join(err, s.close())
 }
 
 // export reads the state of the old side. Unless mayBeUnused is set, both the checkpoints and the coordination state must
@@ -233,7 +231,7 @@ func (s *side) add(ctx context.Context, c coordination.Cluster, all *state) erro
 
 // identity returns the part of the route record that follows from the side's configuration.
 func (s *side) identity() coordination.Route {
-	return routecheck.New(s.coordinator, s.file, nil, s.Log).Route
+	return routecheck.New(s.coordinator, s.file, nil, s.log).Route
 }
 
 func (*side) merge(record *coordination.Route, other coordination.Route) error {
@@ -247,7 +245,7 @@ func (*side) merge(record *coordination.Route, other coordination.Route) error {
 
 // forBackend returns a stored route without the fields that the backend of f does not have.
 func forBackend(spec control.RouteSpec, f *config.File) control.RouteSpec {
-	if f.Offsets.Store != config.StoreZooKeeper {
+	if !f.OnZooKeeper() {
 		spec.OffsetsGroup = ""
 	}
 	return spec

@@ -15,10 +15,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -26,8 +26,9 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 
 func directory(t *testing.T) *config.File {
 	t.Helper()
-	f := config.Default()
-	f.Offsets.Store, f.Offsets.Dir = config.StoreFile, t.TempDir()
+	f := config.DefaultForRun()
+	f.Offsets.Dir = t.TempDir()
+	f.SelectBackend()
 	return &f
 }
 
@@ -37,7 +38,7 @@ func example(t *testing.T) *state {
 	to, err := control.ParseOffsetSpec("earliest")
 	require.NoError(t, err)
 	return &state{
-		record:      coordination.Route{SourceID: "a", TargetID: "b", Rename: "{topic}", Topics: map[string]string{"orders": "orders"}},
+		record:      coordination.Route{SourceID: "a", TargetID: "b", ID: "1", Rename: "{topic}", Topics: map[string]string{"orders": "orders"}},
 		route:       offsets.Route{SourceCluster: "a", TargetCluster: "b", ProducerID: 7, Version: 1},
 		checkpoints: map[route.Partition]offsets.Checkpoint{p: {Partition: p, SourceOffset: 5, TargetOffset: 4, Sequence: 4, ProducerID: 7}},
 		documents:   map[string][]byte{"groups-07": []byte(`{"v":1,"rows":{}}`)},
@@ -50,10 +51,10 @@ func example(t *testing.T) *state {
 
 func asLeader(ctx context.Context, f *config.File, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {
 	d, err := connect(ctx, f, log)
-	if err == nil {
-		err = d.asLeader(ctx, f, do)
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, d.Close())
+	return errors.Join(d.asLeader(ctx, f, do), d.close())
 }
 
 func fill(t *testing.T, f *config.File, all *state) {
@@ -92,9 +93,7 @@ func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	t.Parallel()
 	from, to, log := directory(t), directory(t), hclog.NewNullLogger()
 	back := &control.RouteSpec{Name: "back", Source: "target", Target: "source"}
-	require.NoError(t, (&local.Catalog{Dir: from.Offsets.Dir}).Update(t.Context(), func([]byte) ([]byte, error) {
-		return json.Marshal(map[string]any{"v": 1, "routes": []any{back}})
-	}))
+	writeCatalog(t, from, map[string]any{"v": 1, "routes": []any{back}})
 	old, err := from.ForRoute(back)
 	require.NoError(t, err)
 	fill(t, from, example(t))
@@ -103,7 +102,9 @@ func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	result, err := Run(t.Context(), from, to, log)
 	require.NoError(t, err)
 	require.Equal(t, 2, result.Routes)
-	stored, err := coordination.ReadRoutes(t.Context(), &local.Catalog{Dir: to.Offsets.Dir})
+	file := coordinationtest.OpenStore(t, to.Offsets.Dir)
+	stored, err := coordination.ReadRoutes(t.Context(), coordination.NewCatalog(file))
+	require.NoError(t, file.Close())
 	require.NoError(t, err)
 	require.Equal(t, []control.RouteSpec{*back}, stored.Routes)
 	next, err := to.ForRoute(back)
@@ -141,12 +142,19 @@ func TestUnsafeMigrationsAreRefused(t *testing.T) {
 	require.NoError(t, os.RemoveAll(spilled))
 
 	if !testing.Short() { // opening a locked store waits for bolt.LockTimeout
-		running, err := bolt.Open(from.Offsets.Dir)
+		running, err := storetest.OpenDir(from.Offsets.Dir)
 		require.NoError(t, err)
 		defer running.Close()
 		_, err = Run(t.Context(), from, directory(t), log)
 		require.ErrorIs(t, err, ErrRunning)
 	}
+}
+
+func writeCatalog(t *testing.T, f *config.File, content any) {
+	t.Helper()
+	file := coordinationtest.OpenStore(t, f.Offsets.Dir)
+	require.NoError(t, coordination.NewCatalog(file).Update(t.Context(), func([]byte) ([]byte, error) { return json.Marshal(content) }))
+	require.NoError(t, file.Close())
 }
 
 // storeRoutes writes a catalog, and gives each of its routes the corresponding state.
@@ -159,9 +167,7 @@ func storeRoutes(t *testing.T, f *config.File, key string, states map[*control.R
 		require.NoError(t, err)
 		fill(t, one, all)
 	}
-	require.NoError(t, (&local.Catalog{Dir: f.Offsets.Dir}).Update(t.Context(), func([]byte) ([]byte, error) {
-		return json.Marshal(map[string]any{"v": 1, key: specs})
-	}))
+	writeCatalog(t, f, map[string]any{"v": 1, key: specs})
 }
 
 func stateOf(t *testing.T, f *config.File, spec *control.RouteSpec) (got *state) {
@@ -217,7 +223,8 @@ func TestRouteWithAnOffsetsGroupCanLeaveZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, spec.OffsetsGroup, p.from.Group())
 
-	old, next := &local.Catalog{Dir: t.TempDir()}, &local.Catalog{Dir: to.Offsets.Dir}
+	old := coordination.NewCatalog(coordinationtest.OpenStore(t, t.TempDir()))
+	next := coordination.NewCatalog(coordinationtest.OpenStore(t, to.Offsets.Dir))
 	require.NoError(t, old.Update(t.Context(), func([]byte) ([]byte, error) {
 		return json.Marshal(map[string]any{"v": 1, "routes": []any{spec}})
 	}))

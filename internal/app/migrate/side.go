@@ -10,18 +10,17 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/app/backend"
-	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/local"
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
 // leaderPollInterval is how often a side is checked for another leader.
@@ -37,21 +36,22 @@ type store interface {
 
 // side is the coordination state and the checkpoint store of one route in one backend.
 type side struct {
-	*process.Route
-
+	id          string // of this process
+	log         hclog.Logger
 	file        *config.File
 	location    string // for messages
 	store       store
 	coordinator coordination.Coordinator
 	problem     func() error // why the backend is unusable at the moment
+	close       func() error
 }
 
 // location describes where a configuration stores its checkpoints.
 func location(f *config.File) string {
-	switch f.Offsets.Store {
-	case config.StoreKafka:
+	switch {
+	case f.OnKafka():
 		return fmt.Sprintf("topic %s on %s", f.StateName(), f.StateCluster().Bootstrap)
-	case config.StoreFile:
+	case f.OnDisk():
 		dir, _ := filepath.Abs(f.Offsets.Dir) // empty after an error
 		return "directory " + cmp.Or(dir, f.Offsets.Dir)
 	}
@@ -60,67 +60,65 @@ func location(f *config.File) string {
 
 // deployment is the backend of one configuration file.
 type deployment struct {
-	*backend.Deployment
-
+	id      string // of this process
+	log     hclog.Logger
 	file    *config.File
+	state   *backend.State // nil on ZooKeeper
 	catalog coordination.Catalog
+	close   func() error
 }
 
-// connect connects to a backend. The caller must call Close, even after an error.
+// connect connects to a backend. The caller must close the result.
 func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment, error) {
-	id := "state-migrate-" + time.Now().Format("150405.000000")
-	d := &deployment{Deployment: backend.NewDeployment(process.Config{ID: id}, f, log), file: f}
-	var err error
-	d.catalog, err = d.Connect(ctx, f, backend.Roles{Controller: true, Standalone: !f.Clustered()})
-	return d, err
+	d := &deployment{id: "state-migrate-" + time.Now().Format("150405.000000"), log: log, file: f}
+	if f.OnZooKeeper() {
+		trees, err := f.ZooKeeperTrees()
+		if err != nil {
+			return nil, err
+		}
+		catalog := zookeeper.NewCatalog(helix.Config{
+			ZooKeeper: f.Coordination.ZooKeeper, Cluster: helix.Cluster(f.Coordination.Cluster),
+			Security: trees.Coordination.Security, SessionTimeout: f.Coordination.SessionTimeout.Duration(),
+		}, log)
+		d.catalog, d.close = catalog, func() error { catalog.Close(); return nil }
+		return d, nil
+	}
+	state, err := backend.OpenState(ctx, f, coordination.NodeConfig{ID: d.id, Candidate: true}, log)
+	if errors.Is(err, bolt.ErrLocked) {
+		err = fmt.Errorf("%w: %w", ErrRunning, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.state, d.catalog, d.close = state, state.Catalog, state.Close
+	return d, nil
 }
 
-// open connects to the side of the route that f describes. The caller must call Close, even after an error.
+// open connects to the side of the route that f describes. The caller must close the result.
 func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
-	id, log := d.ID(), d.Log
-	s := &side{Route: d.NewRoute(f), file: f, location: location(d.file), problem: func() error { return nil }}
-	if d.Kafka != nil {
-		kafka := d.Kafka.Route(s.Route)
-		s.store, s.coordinator, s.problem = kafka.Store, kafka.Coordinator, kafka.Problem
+	s := &side{id: d.id, log: d.log, file: f, location: location(d.file)}
+	if d.state != nil {
+		stored := d.state.Route(f.RouteName().Key())
+		s.store, s.coordinator, s.problem = stored.Store, stored, d.state.Problem
+		s.close = func() error { stored.Close(); return nil }
 		return s, nil
 	}
 	trees, err := f.ZooKeeperTrees()
-	if err == nil {
-		err = s.openStore(ctx, trees)
-	}
 	if err != nil {
-		return s, err
+		return nil, err
 	}
-	if !f.Clustered() {
-		files, err := local.Open(f.Offsets.Dir)
-		if err == nil {
-			s.coordinator = files.Coordinator(id, "")
-		}
-		return s, err
+	checkpoints := zkoffsets.DefaultConfig()
+	checkpoints.Address, checkpoints.Group, checkpoints.Security = f.OffsetsZooKeeper(), f.Group(), trees.Offsets.Security
+	if s.store, err = zkoffsets.Open(ctx, checkpoints, d.log); err != nil {
+		return nil, err
 	}
 	cfg := helix.DefaultControllerConfig()
-	cfg.Name, cfg.ZooKeeper, cfg.Cluster = id, f.Coordination.ZooKeeper, helix.Cluster(f.Coordination.Cluster)
+	cfg.Name, cfg.ZooKeeper, cfg.Cluster = d.id, f.Coordination.ZooKeeper, helix.Cluster(f.Coordination.Cluster)
 	cfg.SessionTimeout, cfg.Security = f.Coordination.SessionTimeout.Duration(), trees.Coordination.Security
-	coordinator := zookeeper.NewCoordinator(cfg, "", log, s.Registry)
-	s.OnClose(func() error { coordinator.Close(); return nil })
-	s.coordinator = coordinator
+	coordinator := zookeeper.NewCoordinator(cfg, "", d.log, prometheus.NewRegistry())
+	s.coordinator, s.problem = coordinator, func() error { return nil }
+	s.close = func() error { coordinator.Close(); return s.store.Close() }
 	return s, nil
-}
-
-func (s *side) openStore(ctx context.Context, trees config.ZooKeeperTrees) (err error) {
-	if s.file.Offsets.Store == config.StoreFile {
-		if s.store, err = bolt.Open(s.file.Offsets.Dir); errors.Is(err, bolt.ErrLocked) {
-			return fmt.Errorf("%w: %w", ErrRunning, err)
-		}
-	} else {
-		cfg := zkoffsets.DefaultConfig()
-		cfg.Address, cfg.Group, cfg.Security = s.file.OffsetsZooKeeper(), s.file.Group(), trees.Offsets.Security
-		s.store, err = zkoffsets.Open(ctx, cfg, s.Log)
-	}
-	if err == nil {
-		s.OnClose(s.store.Close)
-	}
-	return err
 }
 
 // lead calls do once, as the leader of the side. It returns ErrRunning if the side has another leader or a live worker.
@@ -131,7 +129,7 @@ func (s *side) lead(ctx context.Context, do func(context.Context, coordination.C
 	watching.Go(func() {
 		for backoff.Sleep(ctx, leaderPollInterval) {
 			leader, err := s.coordinator.Leader(ctx)
-			if leader.ID != "" && leader.ID != s.ID() {
+			if leader.ID != "" && leader.ID != s.id {
 				running = fmt.Errorf("%s: %s is the leader: %w", s.location, leader.ID, ErrRunning)
 				cancel()
 			} else if ctx.Err() == nil {

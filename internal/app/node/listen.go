@@ -22,6 +22,9 @@ const probeTimeout = 10 * time.Second
 // deploymentID is equal for processes with the same name and the same bootstrap addresses. It is a hash, because
 // GET /healthz needs no token.
 func deploymentID(f *config.File) string {
+	if f.OnDisk() {
+		return "" // no other process can join
+	}
 	sorted := func(c cluster.Config) []string { return slices.Sorted(slices.Values(c.Bootstrap)) }
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", f.Coordination.Name, sorted(f.Route.Source), sorted(f.Route.Target), sorted(f.StateCluster())))
 	return hex.EncodeToString(sum[:])

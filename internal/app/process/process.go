@@ -24,7 +24,7 @@ const maxWorkerConnections = 32
 
 // Config describes a process.
 type Config struct {
-	Role string // standalone, worker or controller
+	Role string // worker or controller
 	ID   string
 	// Route is the metric label of the process's own metrics, such as those of its listener.
 	Route    route.Route
@@ -96,9 +96,7 @@ func (p *Process) ListenURL() string {
 // deps. Call it after Listen, and before Route.Serve.
 func (p *Process) Serve(deps api.Deps) (err error) {
 	deps.Log, deps.Registry, deps.Identity, deps.Peers = p.Log.Named("api"), p.Registry, p.identity(p.cfg.Route), p.peers
-	if p.cfg.Role != "standalone" {
-		deps.Address = p.Address()
-	}
+	deps.Address = p.Address()
 	p.server, err = api.New(APIConfig(p.cfg.Server), deps)
 	return err
 }

@@ -39,12 +39,13 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 		Store: store, Route: coordination.Route{Rename: f.RenamePattern()}, Log: log,
 		Source: ClusterID(f.Route.Source), Target: ClusterID(f.Route.Target),
 	}
-	if f.OnKafka() {
-		c.Route.ID = f.Route.ID
-		c.Hint = "Correct the configuration, or give this route its own coordination.name (--name). To change a route on " +
-			"purpose, stop all of its processes, and start them with a new name and with route.start (--start) set to target"
-	} else if f.Offsets.Store != config.StoreFile {
+	switch {
+	case f.OnZooKeeper():
 		c.Route.Group = f.Group()
+	case f.OnDisk():
+		c.Route.ID, c.Hint = f.Route.ID, mismatchHint("state directory (--state)")
+	default:
+		c.Route.ID, c.Hint = f.Route.ID, mismatchHint("coordination.name (--name)")
 	}
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
 	c.TargetTopic = func(topic string) string {
@@ -56,6 +57,12 @@ func New(store coordination.RouteStore, f *config.File, h *handler.Handler, log 
 		return h.TargetName(topic)
 	}
 	return c
+}
+
+// mismatchHint returns the advice for a process that has found the state of another route. setting selects the state.
+func mismatchHint(setting string) string {
+	return "Correct the configuration, or give this route its own " + setting + ". To change a route on purpose, stop " +
+		"all of its processes, and start them with a new " + setting + " and with route.start (--start) set to target"
 }
 
 // ForController is like New, for a process that can become the leader of a cluster.

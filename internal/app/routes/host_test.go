@@ -16,8 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/coordination/local"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -55,7 +55,7 @@ func start(t *testing.T, f *config.File, run func(ctx context.Context, name stri
 		r.Serve(api.Deps{Mirror: idleMirror{}})
 		return Instance{Component: r, Run: func(ctx context.Context, drained func()) error { return run(ctx, r.Name().Key(), drained) }}, r.LoadHandler(f)
 	}
-	h := New(p, Config{File: f, Catalog: &local.Catalog{Dir: t.TempDir()}, Build: build})
+	h := New(p, Config{File: f, Catalog: coordination.NewCatalog(coordinationtest.OpenStore(t, t.TempDir())), Build: build})
 	require.NoError(t, p.Serve(api.Deps{Routes: h}))
 	require.NoError(t, h.Open(t.Context()))
 	ctx, stop := context.WithCancel(t.Context())
@@ -130,7 +130,7 @@ func TestCheckRejectsARouteThatExceedsTheLimit(t *testing.T) {
 	t.Parallel()
 	f, tooMany := fileWith("one"), errors.New("too many routes")
 	p := process.New(process.Config{ID: "p1", Server: f.Server}, hclog.NewNullLogger())
-	h := New(p, Config{File: f, Catalog: &local.Catalog{Dir: t.TempDir()}, CheckCount: func(int) error { return tooMany }})
+	h := New(p, Config{File: f, Catalog: coordination.NewCatalog(coordinationtest.OpenStore(t, t.TempDir())), CheckCount: func(int) error { return tooMany }})
 	back := control.RouteSpec{Name: "back", Source: "west", Target: "east"}
 	require.ErrorIs(t, h.Add(t.Context(), back), tooMany)
 	require.ErrorIs(t, h.Check(t.Context(), back), tooMany)
@@ -166,10 +166,9 @@ func TestNewTopicThatTwoRoutesSelectIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, fileWith("ord.*", ".*ers"), untilStopped)
-		files, err := local.Open("")
-		require.NoError(t, err)
-		check := coordination.RouteCheck{Store: files}
-		_, err = check.Admit(t.Context(), "s", "t", map[string]string{"ordered-users": "ordered-users"})
+		record := coordinationtest.NewLocal(t, coordinationtest.OpenStore(t, t.TempDir())).Coordinator("c1", "")
+		check := coordination.RouteCheck{Store: record}
+		_, err := check.Admit(t.Context(), "s", "t", map[string]string{"ordered-users": "ordered-users"})
 		require.NoError(t, err)
 		check.Overlaps = h.Component("a").(*process.Route).Overlaps
 		rejected, err := check.Admit(t.Context(), "s", "t", map[string]string{"orders": "orders", "ordinals": "ordinals", "ordered-users": "ordered-users"})

@@ -23,7 +23,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	engine "github.com/causeway-mirror/causeway/internal/worker"
-	"github.com/causeway-mirror/causeway/offsets/bolt"
 )
 
 // minStoreSession is the minimum ZooKeeper session timeout for the checkpoint store. The store has no ephemeral nodes,
@@ -79,7 +78,7 @@ func setUp(ctx context.Context, s *settings, log hclog.Logger) (*backend.Deploym
 				return routes.Instance{}, err
 			}
 		}
-		deps, err := connect(ctx, p, &own, d.Kafka)
+		deps, err := connect(ctx, p, &own, d)
 		if err = errors.Join(err, p.LoadHandler(&own.File)); err != nil {
 			return routes.Instance{}, err
 		}
@@ -96,13 +95,13 @@ func setUp(ctx context.Context, s *settings, log hclog.Logger) (*backend.Deploym
 	return d, nil
 }
 
-// connect returns the parts of a route's worker that depend on the backend. kafka is nil on ZooKeeper.
-func connect(ctx context.Context, p *process.Route, s *settings, kafka *backend.Kafka) (Deps, error) {
-	if kafka == nil {
+// connect returns the parts of a route's worker that depend on the backend.
+func connect(ctx context.Context, p *process.Route, s *settings, d *backend.Deployment) (Deps, error) {
+	if d.State == nil {
 		return onZooKeeper(ctx, p, s)
 	}
-	route := kafka.Route(p)
-	return Deps{Store: route.Store, Member: route.Coordinator.Member()}, nil
+	route := d.StateRoute(p)
+	return Deps{Store: route.Store, Member: route.Member()}, nil
 }
 
 func onZooKeeper(ctx context.Context, p *process.Route, s *settings) (Deps, error) {
@@ -126,14 +125,6 @@ func onZooKeeper(ctx context.Context, p *process.Route, s *settings) (Deps, erro
 }
 
 func openStore(ctx context.Context, p *process.Route, s *settings, security zkconn.Security) (Store, error) {
-	if s.Offsets.Store == config.StoreFile {
-		store, err := bolt.Open(s.Offsets.Dir)
-		if err != nil {
-			return nil, config.InvalidValue("offsets.dir", s.Offsets.Dir, err.Error())
-		}
-		p.OnClose(store.Close)
-		return store, nil
-	}
 	cfg := zkoffsets.DefaultConfig()
 	cfg.Address, cfg.Group, cfg.Security = s.OffsetsZooKeeper(), s.Group(), security
 	cfg.SessionTimeout = max(s.Coordination.SessionTimeout.Duration(), minStoreSession)

@@ -37,7 +37,7 @@ func fromFile(path string) (settings, error) {
 	s := settings{File: config.Default()}
 	fileErr := s.Load(path)
 	validationErr := errors.Join(s.ValidateRoute(), s.ValidateWorker(), s.ValidateCoordination(),
-		s.ValidateOffsets(config.StoreZooKeeper, config.StoreFile), s.ValidateServer(), s.ValidateLog())
+		s.ValidateOffsets(), s.ValidateServer(), s.ValidateLog())
 	s.id = s.WorkerID("worker")
 	s.reload = func() (*config.File, error) {
 		next, err := fromFile(path)

@@ -40,8 +40,6 @@ type Store interface {
 type Deps struct {
 	Store  Store
 	Member coordination.Member
-	// Standalone is true if the route has no other worker, and its controller runs in this process.
-	Standalone bool
 	// WithController is true if a controller of the cluster runs in this process. That controller checks the route and
 	// reads the stored events.
 	WithController bool
@@ -79,7 +77,7 @@ func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
 	route := routecheck.New(deps.Member, f, p.Handler, p.Log)
 	route.Overlaps = p.Overlaps
 	e, err := engine.New(f, p.ID(), engine.Deps{
-		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit, Shared: !deps.Standalone,
+		Log: p.Log, Registerer: p.Registry, Store: deps.Store, Events: p.Events, Handler: p.Handler, Admit: route.Admit,
 		Resources: share, Source: source, Target: target,
 	})
 	if err != nil {
@@ -91,7 +89,7 @@ func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
 		model:     statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: e, Events: p.Events, Log: p.Log.Named("states")}),
 	}
 	p.Registry.MustRegister(engine.NewCertificates(f.RouteName().String(), f.Route.Source, f.Route.Target))
-	if f.Offsets.Store == config.StoreFile {
+	if f.OnDisk() {
 		p.Registry.MustRegister(engine.NewDisk(f.RouteName().String(), f.Offsets.Dir))
 	}
 	for _, c := range []cluster.Config{f.Route.Source, f.Route.Target} {
@@ -106,13 +104,11 @@ func New(p *process.Route, f *config.File, deps Deps) (*Worker, error) {
 			p.Log.Error("error events are no longer stored", "error", err)
 		}
 	})
-	if !deps.Standalone {
-		p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled, events.OffsetsDiverged) // stored so that the controller can read them
-		if !deps.WithController {
-			p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
-		}
-		w.watchMappingFile(p, f, source.Control)
+	p.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled, events.OffsetsDiverged) // stored so that the controller can read them
+	if !deps.WithController {
+		p.Go(func(ctx context.Context) { p.History.LoadWhenAvailable(ctx, deps.Store) })
 	}
+	w.watchMappingFile(p, f, source.Control)
 	return w, nil
 }
 
@@ -134,7 +130,7 @@ func (w *Worker) Run(ctx context.Context) error {
 // join checks that the cluster belongs to this worker's route, and then takes part in the cluster until ctx ends.
 func (w *Worker) join(ctx context.Context) error {
 	member := func(ctx context.Context) error { return w.deps.Member.Run(ctx, newHandler(w.model, w.engine, w.log)) }
-	if w.deps.Standalone || w.deps.WithController { // the process has checked the route before it started its controller
+	if w.deps.WithController { // the process has checked the route before it started its controller
 		return member(ctx)
 	}
 	return routecheck.Run(ctx, &w.route, member)

@@ -63,7 +63,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	switch {
 	case p.file.OnKafka():
 		p.checkStateTopic(ctx, source, target)
-	case p.file.Clustered():
+	case p.file.OnZooKeeper():
 		p.checkZooKeeperTrees(ctx)
 	default:
 		p.checkStateDir(p.file.Offsets.Dir)

@@ -21,7 +21,7 @@ func (p *checker) checkSpill() {
 	info, err := os.Stat(cfg.Dir)
 	missing := errors.Is(err, os.ErrNotExist)
 	switch {
-	case missing && p.file.Clustered():
+	case missing && !p.file.OnDisk():
 		at.Reason = "does not exist on this host; run the check on a worker's host to check the free space"
 	case err != nil && !missing:
 		at.Severity, at.Reason, at.Fix = Error, err.Error(), "set it to a directory that the mirror's user can read and write"

@@ -116,7 +116,7 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 // have written those records in an earlier run that used a different state directory.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	s := p.file
-	if _, err := os.Stat(s.Offsets.Dir); p.file.Clustered() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(s.Offsets.Dir); !p.file.OnDisk() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
 		return
 	}
 	var topics []*topicInfo

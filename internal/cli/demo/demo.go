@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/standalone"
+	"github.com/causeway-mirror/causeway/internal/app/node"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
 )
@@ -81,8 +81,8 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	}
 	f.Offsets.Dir = filepath.Join(dir, "state")
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = started.addresses()
-	cfg := standalone.Config{File: f, StateKey: "--dir", ResetError: errSharedEpoch}
-	mirror, err := standalone.Open(ctx, cfg, out.Log)
+	cfg := node.Config{File: f, ResetError: errSharedEpoch}
+	mirror, err := node.Open(ctx, cfg, out.Log)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -15,13 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv"
 )
-
-// ErrUnavailable means that the state topic cannot be used at the moment. A write may or may not have been applied.
-var ErrUnavailable = errors.New("the state topic is unavailable")
-
-// ErrDamaged means that the state topic has lost records or holds a foreign record.
-var ErrDamaged = errors.New("the state topic is damaged")
 
 // Config describes a state topic.
 type Config struct {
@@ -43,8 +37,7 @@ func DefaultConfig() Config {
 	return Config{Timeout: 30 * time.Second, InspectInterval: 3 * time.Second}
 }
 
-// Log is one process's connection to a state topic. It is safe for concurrent use. Callers must not modify the values
-// that it returns.
+// Log is one process's connection to a state topic. It implements kv.Store.
 type Log struct {
 	cfg     Config
 	log     hclog.Logger
@@ -59,7 +52,7 @@ type Log struct {
 	writer writer
 	// pending holds the versioned writes of this process that wait to be read back, and whether they were accepted.
 	pending  map[proposal]bool
-	watches  map[*Watch]bool
+	watches  map[*watch]bool
 	position int64 // the offset of the next record to read
 	gaps     int   // how often the reader has skipped offsets that the log cleaner had removed
 	// complete is false from a gap until the reader has reached the high watermark. In between, the table may lack a
@@ -71,9 +64,11 @@ type Log struct {
 	unusable error            // the result of the latest inspection
 	foreign  map[string]error // by Kafka record key: foreign records that have no tombstone yet
 	progress chan struct{}    // closed and replaced whenever one of the fields above changes
-	barrier  *barrier         // the round trip that new callers of Sync share; it has not started yet
+	barrier  *barrier         // the round trip that new callers of sync share; it has not started yet
 	syncing  sync.Mutex       // held during the round trip of a barrier
 }
+
+var _ kv.Store = (*Log)(nil)
 
 // proposal identifies a versioned write.
 type proposal struct {
@@ -111,7 +106,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	l := &Log{
 		cfg: cfg, log: log, client: client, admin: cluster.NewAdmin(cfg.Cluster, log), stop: cancel, table: newTable(),
 		writer:  writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
-		pending: map[proposal]bool{}, watches: map[*Watch]bool{}, foreign: map[string]error{}, progress: make(chan struct{}),
+		pending: map[proposal]bool{}, watches: map[*watch]bool{}, foreign: map[string]error{}, progress: make(chan struct{}),
 	}
 	l.admin.SetBootstrapTopic(cfg.Topic)
 	l.running.Go(func() { l.read(ctx) })
@@ -124,18 +119,19 @@ const (
 )
 
 // Close stops reading and closes the connections. It may be called more than once.
-func (l *Log) Close() {
+func (l *Log) Close() error {
 	l.stop()
-	l.update(func() { l.damage = fmt.Errorf("%w: the connection is closed", ErrUnavailable) })
+	l.update(func() { l.damage = fmt.Errorf("%w: the connection is closed", kv.ErrUnavailable) })
 	l.client.Close()
 	l.running.Wait()
 	_ = l.admin.Close() // nothing is buffered
+	return nil
 }
 
 // String names the topic and its cluster for an operator.
 func (l *Log) String() string { return "topic " + l.cfg.Topic + " on " + l.cfg.Cluster.Label() }
 
-// Problem returns the reason why the topic is unusable at the moment, or nil. It does no I/O.
+// Problem implements kv.Store.
 func (l *Log) Problem() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,7 +151,7 @@ func (l *Log) damageLocked() error {
 }
 
 func (l *Log) unavailable(cause error) error {
-	return fmt.Errorf("%w: %s: %w", ErrUnavailable, l, cause)
+	return fmt.Errorf("%w: %s: %w", kv.ErrUnavailable, l, cause)
 }
 
 // update changes the state under the lock, and wakes all waiting calls.

@@ -2,7 +2,6 @@ package statelog_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"strconv"
 	"testing"
@@ -15,8 +14,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kvtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -33,15 +34,8 @@ func open(t *testing.T, cfg statelog.Config) *statelog.Log {
 	t.Helper()
 	l, err := statelog.Open(t.Context(), cfg, hclog.NewNullLogger())
 	require.NoError(t, err)
-	t.Cleanup(l.Close)
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	return l
-}
-
-func increment(ctx context.Context, l *statelog.Log, keys ...string) error {
-	return l.Update(ctx, keys, func(_ string, old []byte) ([]byte, error) {
-		n, _ := strconv.Atoi(string(old)) // an absent key counts as 0
-		return strconv.AppendInt(nil, int64(n+1), 10), nil
-	})
 }
 
 func value(t *testing.T, l *statelog.Log, key string) string {
@@ -49,6 +43,13 @@ func value(t *testing.T, l *statelog.Log, key string) string {
 	found, err := l.Get(t.Context(), key)
 	require.NoError(t, err)
 	return string(found[key].Value)
+}
+
+// synchronize waits until the process has read all completed writes.
+func synchronize(t *testing.T, l *statelog.Log) error {
+	t.Helper()
+	_, err := l.Get(t.Context())
+	return err
 }
 
 // awaitDamage waits until an operation reports the damage. No operation may return a wrong value before that.
@@ -59,10 +60,10 @@ func awaitDamage(t *testing.T, l *statelog.Log) {
 		if err == nil && string(found["n"].Value) != "1" {
 			t.Error("lost state was reported as absent")
 		}
-		return errors.Is(err, statelog.ErrDamaged)
+		return errors.Is(err, kv.ErrDamaged)
 	}, timeout, poll)
-	require.ErrorIs(t, increment(t.Context(), l, "n"), statelog.ErrDamaged)
-	require.ErrorIs(t, l.Problem(), statelog.ErrDamaged)
+	require.ErrorIs(t, kvtest.Increment(t.Context(), l, "n"), kv.ErrDamaged)
+	require.ErrorIs(t, l.Problem(), kv.ErrDamaged)
 }
 
 func TestCompetingWritersLoseNoUpdateWhileTheLogCleanerRuns(t *testing.T) {
@@ -73,16 +74,16 @@ func TestCompetingWritersLoseNoUpdateWhileTheLogCleanerRuns(t *testing.T) {
 	cfg.TopicConfigs = map[string]string{"segment.ms": "100", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0"}
 	cfg.TopicConfigs["min.compaction.lag.ms"] = "2000" // a writer that falls behind the cleaner would get an unknown outcome
 	writers, total := []*statelog.Log{open(t, cfg), open(t, cfg), open(t, cfg)}, 0
-	require.NoError(t, writers[0].Sync(t.Context()))
+	require.NoError(t, synchronize(t, writers[0]))
 	// Compete until the cleaner has removed most records. Each round ends with a new process that reads the whole topic.
 	for deadline := time.Now().Add(timeout); ; {
 		var group errgroup.Group
 		for i := range 12 {
-			group.Go(func() error { return increment(t.Context(), writers[i%len(writers)], "a", "b") })
+			group.Go(func() error { return kvtest.Increment(t.Context(), writers[i%len(writers)], "a", "b") })
 		}
 		require.NoError(t, group.Wait())
 		total += 12
-		writers[0].Close()
+		require.NoError(t, writers[0].Close())
 		writers = append(writers[1:], open(t, cfg))
 		for _, l := range writers {
 			require.Equal(t, strconv.Itoa(total), value(t, l, "a"))
@@ -96,13 +97,24 @@ func TestCompetingWritersLoseNoUpdateWhileTheLogCleanerRuns(t *testing.T) {
 	}
 }
 
+func TestConformance(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	kvtest.Run(t, func(t *testing.T) func() kv.Store {
+		t.Helper()
+		cfg := config(t, k.Bootstrap())
+		return func() kv.Store { return open(t, cfg) }
+	})
+}
+
 func TestWatchSeesWritesAndDeletionsOfAnotherProcess(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, kafkatest.Shared(t, kafkatest.Kafka3).Bootstrap())
 	writer, reader, ctx := open(t, cfg), open(t, cfg), t.Context()
-	require.NoError(t, increment(ctx, writer, "r/versioned", "other"))
+	require.NoError(t, kvtest.Increment(ctx, writer, "r/versioned", "other"))
 	require.NoError(t, writer.Put(ctx, map[string][]byte{"r/plain": []byte("x")}))
-	require.NoError(t, reader.Sync(ctx))
+	require.NoError(t, synchronize(t, reader))
 	watch := reader.Watch("r/")
 	defer watch.Close()
 	<-watch.Ready()
@@ -110,10 +122,10 @@ func TestWatchSeesWritesAndDeletionsOfAnotherProcess(t *testing.T) {
 
 	require.NoError(t, writer.Update(ctx, []string{"r/versioned"}, func(string, []byte) ([]byte, error) { return nil, nil }))
 	require.NoError(t, writer.Put(ctx, map[string][]byte{"r/plain": nil}))
-	require.NoError(t, reader.Sync(ctx))
+	require.NoError(t, synchronize(t, reader))
 	<-watch.Ready()
 	require.Equal(t, map[string][]byte{"versioned": nil, "plain": nil}, watch.Take())
-	require.NoError(t, increment(ctx, reader, "r/versioned"))
+	require.NoError(t, kvtest.Increment(ctx, reader, "r/versioned"))
 	require.Equal(t, "1", value(t, writer, "r/versioned"))
 }
 
@@ -125,7 +137,7 @@ func TestDamagedTopicIsNeverReadAsEmpty(t *testing.T) {
 		t.Helper()
 		cfg := config(t, k.Bootstrap())
 		l := open(t, cfg)
-		require.NoError(t, increment(t.Context(), l, "n"))
+		require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
 		return cfg, l
 	}
 	t.Run("truncated", func(t *testing.T) {
@@ -159,7 +171,7 @@ func TestDamagedTopicIsNeverReadAsEmpty(t *testing.T) {
 		awaitDamage(t, l)
 		awaitDamage(t, open(t, cfg))
 		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: []byte("typo")}).FirstErr())
-		require.Eventually(t, func() bool { return l.Sync(t.Context()) == nil }, timeout, poll)
+		require.Eventually(t, func() bool { return synchronize(t, l) == nil }, timeout, poll)
 		require.Equal(t, "1", value(t, open(t, cfg), "n"))
 	})
 }
@@ -174,7 +186,7 @@ func TestUnsafeTopicIsNotUsed(t *testing.T) {
 			cfg := config(t, k.Bootstrap())
 			cfg.Timeout = time.Second
 			k.CreateTopic(t, cfg.Topic, partitions, map[string]string{"cleanup.policy": policy})
-			require.ErrorIs(t, increment(t.Context(), open(t, cfg), "n"), statelog.ErrUnavailable)
+			require.ErrorIs(t, kvtest.Increment(t.Context(), open(t, cfg), "n"), kv.ErrUnavailable)
 			require.Empty(t, kafkatest.Records(t, k.Bootstrap(), cfg.Topic)[0])
 		})
 	}
@@ -190,10 +202,10 @@ func TestWritesResumeAfterAnOutage(t *testing.T) {
 	write := func() error {
 		return l.Update(t.Context(), []string{"k"}, func(string, []byte) ([]byte, error) { return large, nil })
 	}
-	require.Eventually(t, func() bool { return l.Sync(t.Context()) == nil }, timeout, poll)
+	require.Eventually(t, func() bool { return synchronize(t, l) == nil }, timeout, poll)
 	k.Broker(0).Proxy().Refuse()
-	require.ErrorIs(t, write(), statelog.ErrUnavailable)
-	require.ErrorIs(t, l.Problem(), statelog.ErrUnavailable)
+	require.ErrorIs(t, write(), kv.ErrUnavailable)
+	require.ErrorIs(t, l.Problem(), kv.ErrUnavailable)
 	require.NoError(t, k.Broker(0).Proxy().Heal())
 	require.Eventually(t, func() bool { return write() == nil && l.Problem() == nil }, timeout, poll)
 }

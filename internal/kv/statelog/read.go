@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
 // read prepares the topic and then applies its records until ctx ends.
@@ -71,7 +72,7 @@ func (l *Log) applyRecordLocked(k *kgo.Record) {
 	r, err := decode(k)
 	if err != nil {
 		l.foreign[string(k.Key)] = fmt.Errorf("%w: %s: the record at offset %d with the key %.300q cannot be read: %w; "+
-			"if it is not Causeway's, produce a tombstone for that key", ErrDamaged, l, k.Offset, k.Key, err)
+			"if it is not Causeway's, produce a tombstone for that key", kv.ErrDamaged, l, k.Offset, k.Key, err)
 		return
 	}
 	delete(l.foreign, string(k.Key))
@@ -94,34 +95,27 @@ const recovery = "stop all processes, delete the topic, and start them again wit
 
 // lost returns the error for a topic that no longer has all of its records.
 func (l *Log) lost() error {
-	return fmt.Errorf("%w: %s was truncated or recreated, so checkpoints and settings are lost; %s", ErrDamaged, l, recovery)
+	return fmt.Errorf("%w: %s was truncated or recreated, so checkpoints and settings are lost; %s", kv.ErrDamaged, l, recovery)
 }
 
-// Entry is the current value of a key.
-type Entry struct {
-	Value  []byte
-	Offset int64 // of the record in the topic, which orders the writes to different keys
-}
-
-// Get returns the current entries of the keys that exist. The result includes every write that completed, in any
-// process, before the call.
-func (l *Log) Get(ctx context.Context, keys ...string) (map[string]Entry, error) {
-	if err := l.Sync(ctx); err != nil {
+// Get implements kv.Store.
+func (l *Log) Get(ctx context.Context, keys ...string) (map[string]kv.Entry, error) {
+	if err := l.sync(ctx); err != nil {
 		return nil, err
 	}
 	return l.Peek(ctx, keys...)
 }
 
-// Peek is like Get, without a round trip to the topic. It can therefore miss the latest writes of other processes.
-func (l *Log) Peek(ctx context.Context, keys ...string) (map[string]Entry, error) {
-	found := map[string]Entry{}
+// Peek implements kv.Store. It makes no round trip to the topic.
+func (l *Log) Peek(ctx context.Context, keys ...string) (map[string]kv.Entry, error) {
+	found := map[string]kv.Entry{}
 	err := l.await(ctx, func() bool {
 		if !l.complete {
 			return false
 		}
 		for _, key := range keys {
 			if value := l.table.value(key); value != nil {
-				found[key] = Entry{Value: value, Offset: l.table.current[key].offset}
+				found[key] = kv.Entry{Value: value, Revision: l.table.current[key].offset}
 			}
 		}
 		return true
@@ -129,9 +123,9 @@ func (l *Log) Peek(ctx context.Context, keys ...string) (map[string]Entry, error
 	return found, err
 }
 
-// Keys lists the existing keys that have a prefix, without that prefix. The result is as current as that of Get.
+// Keys implements kv.Store.
 func (l *Log) Keys(ctx context.Context, prefix string) (keys []string, err error) {
-	if err = l.Sync(ctx); err != nil {
+	if err = l.sync(ctx); err != nil {
 		return nil, err
 	}
 	err = l.await(ctx, func() bool {
@@ -148,17 +142,17 @@ func (l *Log) Keys(ctx context.Context, prefix string) (keys []string, err error
 	return keys, err
 }
 
-// Watch collects the changes to the keys that have one prefix.
-type Watch struct {
+// watch implements kv.Watch.
+type watch struct {
 	log     *Log
 	prefix  string
 	ready   chan struct{}
 	changed map[string]bool // guarded by log.mu
 }
 
-// Watch starts to collect changes. All existing keys count as changed. The caller must call Watch.Close.
-func (l *Log) Watch(prefix string) *Watch {
-	w := &Watch{log: l, prefix: prefix, ready: make(chan struct{}, 1), changed: map[string]bool{}}
+// Watch implements kv.Store.
+func (l *Log) Watch(prefix string) kv.Watch {
+	w := &watch{log: l, prefix: prefix, ready: make(chan struct{}, 1), changed: map[string]bool{}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key := range l.table.current {
@@ -171,7 +165,7 @@ func (l *Log) Watch(prefix string) *Watch {
 	return w
 }
 
-func (w *Watch) notifyLocked() {
+func (w *watch) notifyLocked() {
 	if len(w.changed) > 0 {
 		select {
 		case w.ready <- struct{}{}:
@@ -180,13 +174,12 @@ func (w *Watch) notifyLocked() {
 	}
 }
 
-// Ready receives a value when Take may have changes to return.
-func (w *Watch) Ready() <-chan struct{} { return w.ready }
+// Ready implements kv.Watch.
+func (w *watch) Ready() <-chan struct{} { return w.ready }
 
-// Take returns the keys that have changed since the last call, without the prefix, and their current values. A deleted
-// key has a nil value. All values are from the same position in the topic. Take returns nothing while the process is
-// still reading a compacted part of the topic, or while the topic is damaged.
-func (w *Watch) Take() map[string][]byte {
+// Take implements kv.Watch. It returns nothing while the process is still reading a compacted part of the topic, or
+// while the topic is damaged.
+func (w *watch) Take() map[string][]byte {
 	l := w.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -201,8 +194,8 @@ func (w *Watch) Take() map[string][]byte {
 	return values
 }
 
-// Close stops collecting changes.
-func (w *Watch) Close() {
+// Close implements kv.Watch.
+func (w *watch) Close() {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
 	delete(w.log.watches, w)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
 // maxReplicas is the replication factor of the state topic on a cluster with at least that many brokers.
@@ -131,7 +132,7 @@ func (l *Log) inspect(ctx context.Context) {
 	case err != nil || !ok:
 	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition): // not permanent, because the broker's metadata may be stale
 		l.update(func() {
-			l.unusable = fmt.Errorf("%w: %s no longer exists; if it was deleted, %s", ErrDamaged, l, recovery)
+			l.unusable = fmt.Errorf("%w: %s no longer exists; if it was deleted, %s", kv.ErrDamaged, l, recovery)
 		})
 	case topic.Err != nil:
 	case !l.acceptID(topic.ID):

@@ -8,20 +8,21 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// barrier is one round trip through the topic, which concurrent callers of Sync share.
+// barrier is one round trip through the topic, which concurrent callers of sync share.
 type barrier struct {
 	done chan struct{}
 	err  error // valid after done is closed
 }
 
-// Sync waits until this process has read every write that completed before the call.
+// sync waits until this process has read every write that completed before the call.
 //
 // It appends a record and waits to read it back. Asking for the log end offset would not work: a broker that has lost
 // its leadership can still respond with an old offset, and the last offsets of a compacted topic may have no record.
-func (l *Log) Sync(ctx context.Context) error {
+func (l *Log) sync(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -115,8 +116,7 @@ func checkKey(key string) error {
 	return nil
 }
 
-// Put writes plain keys, and returns when this process has read them back. A nil value deletes the key. After an error,
-// any of the keys may have been written.
+// Put implements kv.Store. It returns when this process has read the keys back.
 func (l *Log) Put(ctx context.Context, values map[string][]byte) error {
 	records := make([]record, 0, len(values))
 	for key, value := range values {
@@ -131,15 +131,8 @@ func (l *Log) Put(ctx context.Context, values map[string][]byte) error {
 	return l.roundTrip(ctx, records)
 }
 
-// Change returns the new value of a key. nil stands for an absent key, in both the argument and the result.
-type Change func(key string, old []byte) (next []byte, err error)
-
-// Update changes versioned keys with compare-and-set. It calls change for each distinct key, and calls it again for the
-// keys that another writer changed first. An unchanged value is not written. If change returns an error, Update returns
-// that error and writes no further key.
-//
-// Each key changes atomically, but the keys do not change together: after an error, any of them may have been written.
-func (l *Log) Update(ctx context.Context, keys []string, change Change) error {
+// Update implements kv.Store.
+func (l *Log) Update(ctx context.Context, keys []string, change kv.Change) error {
 	open := make(map[string]bool, len(keys))
 	for _, key := range keys {
 		if err := checkKey(key); err != nil {
@@ -147,7 +140,7 @@ func (l *Log) Update(ctx context.Context, keys []string, change Change) error {
 		}
 		open[key] = true
 	}
-	if err := l.Sync(ctx); err != nil {
+	if err := l.sync(ctx); err != nil {
 		return err
 	}
 	for len(open) > 0 {
@@ -163,7 +156,7 @@ func (l *Log) Update(ctx context.Context, keys []string, change Change) error {
 var errOutcomeUnknown = errors.New("the process fell behind the log cleaner, so the outcome of its write is unknown")
 
 // attempt makes one compare-and-set on each open key, and removes the keys that need no further attempt.
-func (l *Log) attempt(ctx context.Context, open map[string]bool, change Change) error {
+func (l *Log) attempt(ctx context.Context, open map[string]bool, change kv.Change) error {
 	before := make(map[string]record, len(open))
 	err := l.await(ctx, func() bool {
 		for key := range open {

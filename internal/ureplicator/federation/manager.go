@@ -65,7 +65,7 @@ func (m *Manager) Open(ctx context.Context, f *config.File, routes Routes, log h
 	if f.Clusters, err = m.cfg.Clusters.Configs(names, nil); err != nil {
 		return err
 	}
-	if err := errors.Join(f.ValidateRoute(), f.ValidateOffsets(config.StoreZooKeeper)); err != nil {
+	if err := errors.Join(f.ValidateRoute(), f.ValidateOffsets()); err != nil {
 		return err
 	}
 	session, err := connect(ctx, f, m.log)

@@ -136,7 +136,7 @@ func convertRouteController(v *values, f *config.File) error {
 		return err
 	}
 	// ValidateController is too strict for these options, because an interval of 0 turns the measurement of lag off.
-	return errors.Join(f.ValidateCoordination(), f.ValidateOffsets(config.StoreZooKeeper),
+	return errors.Join(f.ValidateCoordination(), f.ValidateOffsets(),
 		config.PrefixEach(f.ControllerConfig(nil).Validate(), "controller."))
 }
 

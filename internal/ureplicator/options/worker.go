@@ -85,7 +85,7 @@ func (r *workerReader) read() error {
 }
 
 func (r *workerReader) validate() error {
-	return errors.Join(r.Route.Topics.Validate(), r.ValidateWorker(), r.ValidateCoordination(), r.ValidateOffsets(config.StoreZooKeeper))
+	return errors.Join(r.Route.Topics.Validate(), r.ValidateWorker(), r.ValidateCoordination(), r.ValidateOffsets())
 }
 
 // readServer reads the options of the HTTP server.

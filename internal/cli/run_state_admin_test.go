@@ -14,14 +14,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 )
 
-func TestStandaloneSupportsEveryAdminCommand(t *testing.T) {
+func TestRunWithStateSupportsEveryAdminCommand(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders", "clicks", "audit"), embedded(t)
 	fill(t, source, "audit", sampleRecords()...)
 	dir := t.TempDir()
 	clusters := []string{"--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0]}
 	args := append([]string{
-		"standalone", "--listen", "127.0.0.1:0", "--state", filepath.Join(dir, "state"), "--topics", "orders,clicks",
+		"run", "--listen", "127.0.0.1:0", "--state", filepath.Join(dir, "state"), "--topics", "orders,clicks",
 		"--config", writeFile(t, "worker: {id: w1, commit_interval: 50ms}"),
 	}, clusters...)
 	var r runningRoute
@@ -44,7 +44,7 @@ func TestStandaloneSupportsEveryAdminCommand(t *testing.T) {
 		"backup --output "+backup, "topics remove audit")
 	require.NotContains(t, run("topics list"), "audit")
 	require.Contains(t, run("workers list"), "w1")
-	require.Contains(t, run("status -o json"), `"role": "standalone"`)
+	require.Contains(t, run("status -o json"), `"role": "controller"`)
 	run("restore "+backup, "topics remove clicks", "wait", "partitions pause --topic orders --partition 1")
 	require.Contains(t, run("partitions reset --topic orders --partition 1 --to earliest", "events"), events.CheckpointOverridden,
 		"a paused partition is reset at once")
@@ -64,12 +64,12 @@ func TestStandaloneSupportsEveryAdminCommand(t *testing.T) {
 	require.Equal(t, exitOK, code, stdout+stderr)
 }
 
-func TestStandaloneReloadsOnSIGHUP(t *testing.T) {
+func TestRunWithStateReloadsOnSIGHUP(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders", "clicks", "secret"), embedded(t)
 	fill(t, source, "clicks", sampleRecords()...)
 	path := writeFile(t, "route: {topics: {include: [orders]}}")
-	p := launch(t, "standalone", "--config", path, "--exclude", "secret", "--listen", "127.0.0.1:0", "--state", t.TempDir(),
+	p := launch(t, "run", "--config", path, "--exclude", "secret", "--listen", "127.0.0.1:0", "--state", t.TempDir(),
 		"--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0])
 	r := runningRoute{api: p.api(t)}
 	reload := func(text string, outcome events.Type, successful int) {
@@ -111,7 +111,7 @@ func TestStandaloneReloadsOnSIGHUP(t *testing.T) {
 
 func TestSIGHUPWithoutAFileIsIgnored(t *testing.T) {
 	t.Parallel()
-	p := launch(t, "standalone", "--topics", "orders", "--listen", "127.0.0.1:0", "--state", t.TempDir(),
+	p := launch(t, "run", "--topics", "orders", "--listen", "127.0.0.1:0", "--state", t.TempDir(),
 		"--source", "127.0.0.1:1", "--target", "127.0.0.1:2")
 	p.api(t)
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGHUP))

@@ -1,31 +1,84 @@
 package bolt
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/test/kvtest"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
-
-	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"golang.org/x/sync/errgroup"
 )
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	storetest.Run(t, func(t *testing.T) storetest.Open {
+	kvtest.Run(t, func(t *testing.T) func() kv.Store {
 		t.Helper()
 		dir := filepath.Join(t.TempDir(), "state")
-		return func() offsets.Store {
-			s, err := Open(dir)
-			require.NoError(t, err)
-			return s
-		}
+		return func() kv.Store { return open(t, dir) }
 	})
+}
+
+func open(t *testing.T, dir string) *Store {
+	t.Helper()
+	s, err := Open(dir)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
+	return s
+}
+
+func TestConcurrentWritesShareOneTransaction(t *testing.T) {
+	t.Parallel()
+	const writes = 1000
+	s := open(t, t.TempDir())
+	transaction := func() (id int) {
+		require.NoError(t, s.file.db.View(func(tx *bbolt.Tx) error { id = tx.ID(); return nil }))
+		return id
+	}
+	before := transaction()
+	s.committing.Lock() // like a transaction that waits for a slow disk
+	var writers errgroup.Group
+	for i := range writes {
+		writers.Go(func() error { return kvtest.Increment(t.Context(), s, key(i)) })
+	}
+	require.Eventually(t, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return len(s.queue) == writes
+	}, time.Minute, time.Millisecond)
+	s.committing.Unlock()
+	require.NoError(t, writers.Wait())
+	require.Equal(t, before+1, transaction())
+	require.Len(t, kvtest.All(t, s, ""), writes)
+}
+
+func TestFailedWriteIsNotVisibleAndEndsTheStore(t *testing.T) {
+	t.Parallel()
+	s := open(t, t.TempDir())
+	w := s.Watch("")
+	defer w.Close()
+	require.NoError(t, s.file.db.Close())
+	require.ErrorIs(t, kvtest.Increment(t.Context(), s, "n"), kv.ErrWriteFailed)
+	require.Empty(t, w.Take())
+	require.ErrorIs(t, s.Problem(), kv.ErrWriteFailed)
+	_, err := s.Get(t.Context(), "n")
+	require.ErrorIs(t, err, kv.ErrWriteFailed)
+}
+
+func TestCrashDuringTheFirstStartLeavesNoDamage(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, FileName+".new"), []byte("incomplete"), 0o600))
+	require.False(t, Exists(dir))
+	require.Zero(t, count(t, dir))
+	require.True(t, Exists(dir))
 }
 
 func TestFileModes(t *testing.T) {
@@ -49,27 +102,13 @@ func TestSecondProcessIsRejected(t *testing.T) {
 	require.NoError(t, err)
 	start := time.Now()
 	_, err = Open(dir)
-	var storage *offsets.StorageError
-	require.ErrorAs(t, err, &storage)
 	require.ErrorIs(t, err, ErrLocked)
-	require.Equal(t, "open state in "+dir+": another process is using this directory", err.Error())
 	require.Less(t, time.Since(start), 3*LockTimeout)
 
 	require.NoError(t, s.Close())
 	s, err = Open(dir)
 	require.NoError(t, err, "Close releases the lock")
 	require.NoError(t, s.Close())
-}
-
-func TestClosedStoreReturnsAnError(t *testing.T) {
-	t.Parallel()
-	s, err := Open(t.TempDir())
-	require.NoError(t, err)
-	require.NoError(t, s.Close())
-	var storage *offsets.StorageError
-	require.ErrorAs(t, s.Begin(t.Context(), nil, storetest.Checkpoint("a", 0, 1)), &storage)
-	_, err = s.Route(t.Context())
-	require.ErrorAs(t, err, &storage)
 }
 
 func TestCopiedDirectory(t *testing.T) {
@@ -99,6 +138,7 @@ func TestDamagedFile(t *testing.T) {
 	}
 	rows := []row{
 		{"text", func([]byte) []byte { return []byte("this is not a database, but it is long enough to be read as one") }, true, 0},
+		{"empty", func([]byte) []byte { return nil }, true, 0},
 		{"zeros", func(b []byte) []byte { clear(b); return b }, true, 0},
 		{"both meta pages", func(b []byte) []byte { clear(b[:2*page]); return b }, true, 0},
 		{"one meta page", func(b []byte) []byte { clear(b[:page]); return b }, false, 1},
@@ -128,78 +168,76 @@ func TestDamagedFile(t *testing.T) {
 				require.GreaterOrEqual(t, count(t, damaged), n-r.lost)
 				return
 			}
-			var storage *offsets.StorageError
-			require.ErrorAs(t, err, &storage)
-			require.Equal(t, path, storage.Path)
-			require.ErrorIs(t, err, offsets.ErrCorrupt)
+			require.ErrorContains(t, err, path)
+			require.ErrorIs(t, err, kv.ErrDamaged)
 			start := time.Now()
 			_, err = Open(damaged)
-			require.ErrorIs(t, err, offsets.ErrCorrupt, "a failed Open releases the lock")
+			require.ErrorIs(t, err, kv.ErrDamaged, "a failed Open releases the lock")
 			require.Less(t, time.Since(start), LockTimeout)
 		})
 	}
 }
 
-func TestChecksumDetectsChangedDigit(t *testing.T) {
+func TestChangedOrLostKeyIsDetected(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	fill(t, dir, 3)
-	change(t, dir, func(tx *bbolt.Tx) error {
-		b, key := tx.Bucket(checkpointsBucket()), partitionKey(route.Partition{Topic: "topic", Partition: 1})
-		value := append([]byte(nil), b.Get(key)...)
-		for i, c := range value {
-			if c == '1' {
-				value[i] = '2'
-			}
-		}
-		return b.Put(key, value)
-	})
-	_, err := Open(dir)
-	require.ErrorIs(t, err, offsets.ErrCorrupt)
-	require.ErrorContains(t, err, "checkpoint of topic-1")
+	name := []byte(key(1))
+	for want, damage := range map[string]func(*bbolt.Bucket) error{
+		key(1): func(b *bbolt.Bucket) error {
+			return b.Put(name, bytes.ReplaceAll(b.Get(name), []byte("100"), []byte("200")))
+		},
+		"found 2 keys, expected 3": func(b *bbolt.Bucket) error { return b.Delete(name) },
+		summaryKey:                 func(b *bbolt.Bucket) error { return b.Delete([]byte(summaryKey)) },
+	} {
+		dir := t.TempDir()
+		fill(t, dir, 3)
+		change(t, dir, func(tx *bbolt.Tx) error { return damage(tx.Bucket([]byte(bucketName))) })
+		_, err := Open(dir)
+		require.ErrorIs(t, err, kv.ErrDamaged)
+		require.ErrorContains(t, err, want)
+	}
 }
 
 func TestUnsupportedVersionIsRejected(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	fill(t, dir, 1)
-	change(t, dir, func(tx *bbolt.Tx) error { return put(tx.Bucket(metaBucket()), layoutKey(), []byte("2")) })
+	change(t, dir, func(tx *bbolt.Tx) error {
+		name := []byte(summaryKey)
+		return tx.Bucket([]byte(bucketName)).Put(name, encodeEntry(name, kv.Entry{Value: []byte(`{"v":2}`)}))
+	})
 	_, err := Open(dir)
-	var version *offsets.VersionError
-	require.ErrorAs(t, err, &version)
-	require.Equal(t, 2, version.Got)
+	require.ErrorIs(t, err, ErrVersion)
 	require.ErrorContains(t, err, filepath.Join(dir, FileName))
+}
 
-	dir = t.TempDir()
-	fill(t, dir, 1)
-	change(t, dir, func(tx *bbolt.Tx) error { return put(tx.Bucket(routeBucket()), stateKey(), []byte(`{"v":9}`)) })
-	_, err = Open(dir)
-	require.ErrorAs(t, err, &version)
-	require.Equal(t, 9, version.Got)
+func key(n int) string { return "topic/" + strconv.Itoa(n) }
+
+// value has about the size of a checkpoint.
+func value() []byte { return bytes.Repeat([]byte("100,"), 50) }
+
+func add(ctx context.Context, s *Store, n int) error {
+	return s.Put(ctx, map[string][]byte{key(n): value()})
 }
 
 func fill(t *testing.T, dir string, n int) {
 	t.Helper()
-	s, err := Open(dir)
-	require.NoError(t, err)
+	s := open(t, dir)
 	for i := range n {
-		require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("topic", int32(i), 100)))
+		require.NoError(t, add(t.Context(), s, i))
 	}
 	require.NoError(t, s.Close())
 }
 
+// count returns the number of keys in a directory that fill has written, and checks their values.
 func count(t *testing.T, dir string) int {
 	t.Helper()
-	s, err := Open(dir)
-	require.NoError(t, err)
-	parts := stored(t, s)
-	found, err := s.Load(t.Context(), parts)
-	require.NoError(t, err)
+	s := open(t, dir)
+	all := kvtest.All(t, s, "")
 	require.NoError(t, s.Close())
-	for p, c := range found {
-		require.True(t, c.Equal(storetest.Checkpoint("topic", p.Partition, 100)))
+	for i := range len(all) {
+		require.Equal(t, string(value()), all[key(i)])
 	}
-	return len(found)
+	return len(all)
 }
 
 func change(t *testing.T, dir string, write func(*bbolt.Tx) error) {
@@ -215,35 +253,4 @@ func copyFile(t *testing.T, from, to string) {
 	content, err := os.ReadFile(from)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(to, content, 0o600))
-}
-
-func BenchmarkSave1000(b *testing.B) {
-	s, err := Open(b.TempDir())
-	require.NoError(b, err)
-	defer func() { require.NoError(b, s.Close()) }()
-	checkpoints := make([]offsets.Checkpoint, 1000)
-	for i := range checkpoints {
-		checkpoints[i] = storetest.Checkpoint("topic", int32(i), 0)
-		require.NoError(b, s.Begin(b.Context(), nil, checkpoints[i]))
-	}
-	b.ReportAllocs()
-	for b.Loop() {
-		for i := range checkpoints {
-			checkpoints[i].SourceOffset++
-		}
-		require.NoError(b, s.Save(b.Context(), checkpoints))
-	}
-}
-
-// stored lists the partitions that have a checkpoint.
-func stored(t *testing.T, s *Store) (parts []route.Partition) {
-	t.Helper()
-	require.NoError(t, s.view(t.Context(), "list checkpoints", func(tx *bbolt.Tx) error {
-		return tx.Bucket(checkpointsBucket()).ForEach(func(key, _ []byte) error {
-			p, err := parsePartitionKey(key)
-			parts = append(parts, p)
-			return err
-		})
-	}))
-	return parts
 }

@@ -66,13 +66,13 @@ func get(t *testing.T, url string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
+func TestRunWithStateMirrorsStopsAndResumes(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders", "secret"), embedded(t)
 	fill(t, source, "orders", sampleRecords()...)
 	clusters := []string{"--source", strings.Join(source.ListenAddrs(), ","), "--target", strings.Join(target.ListenAddrs(), ",")}
 	args := append([]string{
-		"standalone", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--topics", ".*,absent",
+		"run", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--topics", ".*,absent",
 		"--exclude", "secret", "--rename", "{source}.{topic}",
 	}, clusters...)
 	for round := range 3 {
@@ -103,12 +103,12 @@ func TestStandaloneMirrorsStopsAndResumes(t *testing.T) {
 }
 
 // A topic is reported as halted if its name is too long after renaming. The other topics are still mirrored.
-func TestStandaloneHaltsTopicsWithInvalidTargetName(t *testing.T) {
+func TestRunWithStateHaltsTopicsWithInvalidTargetName(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("l", 245)
 	source, target := embedded(t, "orders", long), embedded(t)
 	fill(t, source, "orders", sampleRecords()...)
-	p := start(t, "standalone", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--topics", ".*", "--rename", "{source}.{topic}",
+	p := start(t, "run", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--topics", ".*", "--rename", "{source}.{topic}",
 		"--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0])
 	api := p.api(t)
 	code, stdout, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "30s", "--api", api)
@@ -130,7 +130,7 @@ func TestStartLatestAppliesToFirstTopicsOnly(t *testing.T) {
 	source, target := embedded(t, "orders"), embedded(t)
 	fill(t, source, "orders", sampleRecords()...)
 	config := writeFile(t, "route: {topics: {include: [.*], discover_interval: 50ms}, start: latest}")
-	p := start(t, "standalone", "--config", config, "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"),
+	p := start(t, "run", "--config", config, "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"),
 		"--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0])
 	api := p.api(t)
 	code, _, stderr := command(t.Context(), "wait", "--topic", "orders", "--api", api)
@@ -150,14 +150,14 @@ func TestStartLatestAppliesToFirstTopicsOnly(t *testing.T) {
 	require.Equal(t, int64(3), ends("later"), "a topic found later is copied from its beginning")
 }
 
-func TestStandaloneRetriesUnreachableSource(t *testing.T) {
+func TestRunWithStateRetriesUnreachableSource(t *testing.T) {
 	t.Parallel()
 	reserved, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	address := reserved.Addr().String()
 	require.NoError(t, reserved.Close())
 	target := embedded(t)
-	p := start(t, "standalone", "--topics", "orders", "--source", address, "--target", target.ListenAddrs()[0],
+	p := start(t, "run", "--topics", "orders", "--source", address, "--target", target.ListenAddrs()[0],
 		"--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"))
 	api := p.api(t)
 	require.Eventually(t, func() bool {
@@ -240,7 +240,7 @@ func TestEndlessDemoEndsCleanly(t *testing.T) {
 	require.Equal(t, 0, p.end(t), p.errs.String())
 }
 
-func TestStandaloneRefusesTheStateDirectoryOfAnotherRoute(t *testing.T) {
+func TestRunWithStateRefusesTheStateDirectoryOfAnotherRoute(t *testing.T) {
 	t.Parallel()
 	source, target, state := embedded(t), embedded(t), t.TempDir()
 	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID("other-cluster"))
@@ -250,7 +250,7 @@ func TestStandaloneRefusesTheStateDirectoryOfAnotherRoute(t *testing.T) {
 	fill(t, source, "orders", sampleRecords()...)
 	args := func(to *kfake.Cluster, more ...string) []string {
 		return append([]string{
-			"standalone", "--topics", "orders", "--source", source.ListenAddrs()[0], "--target", to.ListenAddrs()[0],
+			"run", "--topics", "orders", "--source", source.ListenAddrs()[0], "--target", to.ListenAddrs()[0],
 			"--listen", "127.0.0.1:0", "--state", state,
 		}, more...)
 	}

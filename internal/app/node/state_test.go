@@ -1,4 +1,4 @@
-package standalone
+package node
 
 import (
 	"context"
@@ -12,21 +12,23 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 )
 
 func unreachable(t *testing.T) Config {
 	t.Helper()
-	f := config.Default()
+	f := config.DefaultForRun()
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = []string{"127.0.0.1:1"}, []string{"127.0.0.1:2"}
 	f.Route.Topics.Include = []string{"orders"}
-	f.Server.Listen, f.Offsets.Store, f.Offsets.Dir = "127.0.0.1:0", config.StoreFile, t.TempDir()
+	f.Server.Listen, f.Offsets.Dir = "127.0.0.1:0", t.TempDir()
+	f.SelectBackend()
 	return Config{File: &f}
 }
 
-func TestUnreadableSettingsStopTheStartAndReleaseTheStateDirectory(t *testing.T) {
+func TestDamagedFileStopsTheStartAndReleasesTheStateDirectory(t *testing.T) {
 	t.Parallel()
 	cfg := unreachable(t)
-	path := filepath.Join(cfg.File.Offsets.Dir, "settings.json")
+	path := filepath.Join(cfg.File.Offsets.Dir, bolt.FileName)
 	require.NoError(t, os.WriteFile(path, []byte("{"), 0o600))
 	_, err := Open(t.Context(), cfg, hclog.NewNullLogger())
 	require.ErrorContains(t, err, path)

@@ -13,16 +13,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/test/kvtest"
 	"github.com/stretchr/testify/require"
-
-	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
-// partitionsPerSave is the number of partitions that the child process writes in each save. After the child is killed,
-// all those partitions must have the same offset.
-const partitionsPerSave = 40
+// keysPerSave is the number of keys that the child process writes in each save. After the child is killed,
+// all those keys must have the same value.
+const keysPerSave = 40
 
 func child(mode, dir string) error {
 	switch mode {
@@ -39,37 +37,26 @@ func child(mode, dir string) error {
 	return fmt.Errorf("unknown child mode %q", mode)
 }
 
-// childSave runs in the child process. It saves checkpoints in a loop and prints the offset of each completed save.
+// childSave runs in the child process. It increments its keys in a loop, and prints their value after each write.
 func childSave(dir string) error {
 	ctx := context.Background()
 	s, err := Open(dir)
 	if err != nil {
 		return err
 	}
-	for offset := route.Offset(0); ; offset++ {
-		checkpoints := make([]offsets.Checkpoint, partitionsPerSave)
-		for i := range checkpoints {
-			checkpoints[i] = storetest.Checkpoint("topic", int32(i), offset)
-		}
-		if offset == 0 {
-			now, err := s.Load(ctx, []route.Partition{checkpoints[0].Partition})
-			if err != nil {
-				return err
-			}
-			if c, ok := now[checkpoints[0].Partition]; ok {
-				offset = c.SourceOffset
-				continue
-			}
-			for _, c := range checkpoints {
-				if err := s.Begin(ctx, nil, c); err != nil {
-					return err
-				}
-			}
-		}
-		if err := s.Save(ctx, checkpoints); err != nil {
+	keys := make([]string, keysPerSave)
+	for i := range keys {
+		keys[i] = key(i)
+	}
+	for {
+		if err := kvtest.Increment(ctx, s, keys...); err != nil {
 			return err
 		}
-		fmt.Println(offset)
+		found, err := s.Get(ctx, keys[0])
+		if err != nil {
+			return err
+		}
+		fmt.Println(string(found[keys[0]].Value))
 	}
 }
 
@@ -84,35 +71,33 @@ func startChild(t *testing.T, mode, dir string) (*exec.Cmd, *bufio.Scanner) {
 	return cmd, bufio.NewScanner(out)
 }
 
-// readSome reads a random number of output lines from the child process, at least one, and returns the offset in the
+// readSome reads a random number of output lines from the child process, at least one, and returns the value in the
 // last line.
-func readSome(t *testing.T, lines *bufio.Scanner) route.Offset {
+func readSome(t *testing.T, lines *bufio.Scanner) int {
 	t.Helper()
-	last := route.NoOffset
+	last := 0
 	for range 1 + rand.IntN(30) {
 		require.True(t, lines.Scan(), "the child process exited")
 		n, err := strconv.Atoi(lines.Text())
 		require.NoError(t, err)
-		last = route.Offset(n)
+		last = n
 	}
 	return last
 }
 
-// storedOffset checks that all partitions have the same stored offset, and returns that offset.
-func storedOffset(t *testing.T, dir string) route.Offset {
+// storedValue checks that all keys have the same value, and returns that value.
+func storedValue(t *testing.T, dir string) int {
 	t.Helper()
-	s, err := Open(dir)
-	require.NoError(t, err)
-	defer func() { require.NoError(t, s.Close()) }()
-	parts := stored(t, s)
-	require.Len(t, parts, partitionsPerSave)
-	found, err := s.Load(t.Context(), parts)
-	require.NoError(t, err)
-	first := found[parts[0]].SourceOffset
-	for _, c := range found {
-		require.Equal(t, first, c.SourceOffset, "a save was only partly stored")
+	s := open(t, dir)
+	all := kvtest.All(t, s, "")
+	require.NoError(t, s.Close())
+	require.Len(t, all, keysPerSave)
+	for _, text := range all {
+		require.Equal(t, all[key(0)], text, "a save was only partly stored")
 	}
-	return first
+	n, err := strconv.Atoi(all[key(0)])
+	require.NoError(t, err)
+	return n
 }
 
 func TestKilledInTheMiddleOfSaves(t *testing.T) {
@@ -123,7 +108,7 @@ func TestKilledInTheMiddleOfSaves(t *testing.T) {
 		acknowledged := readSome(t, lines)
 		require.NoError(t, cmd.Process.Kill())
 		_ = cmd.Wait()
-		require.GreaterOrEqual(t, storedOffset(t, dir), acknowledged, "an acknowledged save was lost")
+		require.GreaterOrEqual(t, storedValue(t, dir), acknowledged, "an acknowledged save was lost")
 	}
 }
 
@@ -137,7 +122,7 @@ func TestCopyOfPausedProcess(t *testing.T) {
 		waitStopped(t, cmd.Process.Pid)
 		copied := t.TempDir()
 		copyFile(t, filepath.Join(dir, FileName), filepath.Join(copied, FileName))
-		require.GreaterOrEqual(t, storedOffset(t, copied), acknowledged)
+		require.GreaterOrEqual(t, storedValue(t, copied), acknowledged)
 		require.NoError(t, cmd.Process.Signal(syscall.SIGCONT))
 	}
 	require.NoError(t, cmd.Process.Kill())
@@ -159,14 +144,14 @@ func waitStopped(t *testing.T, pid int) {
 	require.True(t, status.Stopped())
 }
 
-// saveUntilFull adds partitions until the disk is full, and returns the number of successful writes.
+// saveUntilFull adds keys until the disk is full, and returns the number of successful writes.
 func saveUntilFull(ctx context.Context, dir string) (int, error) {
 	s, err := Open(dir)
 	if err != nil {
 		return 0, err
 	}
 	for n := range 100_000 {
-		if err := s.Begin(ctx, nil, storetest.Checkpoint("topic", int32(n), 100)); err != nil {
+		if err := add(ctx, s, n); err != nil {
 			return n, errors.Join(err, s.Close())
 		}
 	}
@@ -182,7 +167,7 @@ func TestFileSizeLimit(t *testing.T) {
 	var exit *exec.ExitError
 	require.ErrorAs(t, err, &exit, "%s", out)
 	require.Equal(t, 1, exit.ExitCode(), "the child must exit with an error, not a signal or a panic: %s", out)
-	require.Equal(t, "write checkpoint in "+filepath.Join(dir, FileName)+": "+
+	require.Equal(t, "the state file cannot be written: "+filepath.Join(dir, FileName)+": "+
 		"file resize error: truncate "+filepath.Join(dir, FileName)+": file too large\n", string(out))
 	require.Positive(t, count(t, dir), "acknowledged checkpoints must be preserved")
 }
@@ -192,13 +177,14 @@ func TestFullDisk(t *testing.T) {
 	dir := mountSmall(t)
 	acknowledged, err := saveUntilFull(t.Context(), dir)
 	requireStorage(t, err, filepath.Join(dir, FileName), syscall.ENOSPC)
+	require.ErrorIs(t, err, kv.ErrWriteFailed)
 	require.GreaterOrEqual(t, acknowledged, 10)
 	require.Equal(t, acknowledged, count(t, dir), "acknowledged checkpoints must be preserved")
 
 	require.NoError(t, syscall.Mount("", dir, "", syscall.MS_REMOUNT, "size=8m"))
 	s, err := Open(dir)
 	require.NoError(t, err)
-	require.NoError(t, s.Begin(t.Context(), nil, storetest.Checkpoint("topic", int32(acknowledged), 100)), "writes succeed once there is free space")
+	require.NoError(t, add(t.Context(), s, acknowledged), "writes succeed once there is free space")
 	require.NoError(t, s.Close())
 	require.Equal(t, acknowledged+1, count(t, dir))
 }
@@ -214,9 +200,6 @@ func TestReadOnlyDisk(t *testing.T) {
 
 func requireStorage(t *testing.T, err error, path string, cause syscall.Errno) {
 	t.Helper()
-	var storage *offsets.StorageError
-	require.ErrorAs(t, err, &storage)
-	require.Equal(t, path, storage.Path)
 	require.ErrorIs(t, err, cause)
 	require.ErrorContains(t, err, path)
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"regexp"
@@ -22,15 +23,64 @@ const (
 // OnKafka reports whether the processes coordinate through Kafka, and store their checkpoints there.
 func (f *File) OnKafka() bool { return f.Coordination.Backend == BackendKafka }
 
+// OnDisk reports whether one process holds the whole state in the directory offsets.dir.
+func (f *File) OnDisk() bool { return f.Coordination.Backend == BackendLocal }
+
+// OnZooKeeper reports whether the processes coordinate through ZooKeeper, and store their checkpoints there.
+func (f *File) OnZooKeeper() bool { return !f.OnKafka() && !f.OnDisk() }
+
 // UseKafka selects the Kafka backend and sets the defaults that differ for that backend.
 func (f *File) UseKafka() {
 	f.Coordination.Backend, f.Coordination.SessionTimeout, f.Offsets.Store = BackendKafka, conf.Duration(10*time.Second), StoreKafka
 	f.Controller.Rebalance.SettleTime = 0 // a process that joins gets its share at once
 }
 
+// defaultStateDir is offsets.dir if the configuration selects the local backend without naming a directory.
+const defaultStateDir = "./causeway-state"
+
+// DefaultForRun returns the defaults of `causeway run`. They leave the backend open, so call SelectBackend after the
+// file and the flags have been applied.
+func DefaultForRun() File {
+	f := Default()
+	f.UseKafka()
+	f.Coordination.Backend, f.Offsets.Store, f.Server.Listen = "", "", "127.0.0.1:8080"
+	return f
+}
+
+// SelectBackend fills in coordination.backend and the keys that follow from it, unless they are set. Anything that
+// refers to a state directory or to ZooKeeper selects that backend. A mirror that started with empty state in Kafka
+// instead would halt or copy its topics again.
+func (f *File) SelectBackend() {
+	c, o := &f.Coordination, &f.Offsets
+	switch {
+	case c.Backend != "":
+	case c.ZooKeeper != "":
+		c.Backend = BackendZooKeeper
+	case o.Dir != "" || o.Store == StoreFile:
+		c.Backend = BackendLocal
+	default:
+		c.Backend = BackendKafka
+	}
+	o.Store = cmp.Or(o.Store, f.store())
+	if f.OnDisk() {
+		o.Dir = cmp.Or(o.Dir, defaultStateDir)
+	}
+}
+
+// store returns the only value of offsets.store that the backend supports.
+func (f *File) store() string {
+	switch {
+	case f.OnKafka():
+		return StoreKafka
+	case f.OnDisk():
+		return StoreFile
+	}
+	return StoreZooKeeper
+}
+
 // ClusterName returns the name that the workers and controllers of a route have in common.
 func (f *File) ClusterName() string {
-	if f.OnKafka() {
+	if !f.OnZooKeeper() {
 		return f.Coordination.Name
 	}
 	return f.Coordination.Cluster
@@ -72,6 +122,11 @@ func (f *File) StateOnSource() bool {
 
 // processID returns the configured ID, or the default for the backend. With Kafka, each call returns a new default.
 func (f *File) processID(configured, fallback string) string {
+	if f.OnDisk() {
+		// The stored assignment names the worker. With the same ID, a restarted process resumes its partitions at once,
+		// even if the host name has changed, as it does for a container.
+		return cmp.Or(configured, BackendLocal)
+	}
 	id := HostName(configured, fallback)
 	if configured == "" && f.OnKafka() {
 		id += "-" + strings.ToLower(rand.Text()[:6])
@@ -82,8 +137,9 @@ func (f *File) processID(configured, fallback string) string {
 // stateName matches the names that can be part of a topic name, or of a key in the state topic.
 var stateName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
 
-// validateKafkaBackend validates the settings of the Kafka backend, and rejects the settings that it does not support.
-func (f *File) validateKafkaBackend() error {
+// ValidateBackend validates the settings of the Kafka backend or the local backend, and rejects the settings that these
+// backends do not support.
+func (f *File) ValidateBackend() error {
 	const stateNameRule = "must be 1 to 200 letters, digits, dots, underscores or hyphens"
 	c := &f.Coordination
 	var errs []error
@@ -95,17 +151,16 @@ func (f *File) validateKafkaBackend() error {
 	rejectIf(!stateName.MatchString(c.Name), "coordination.name", c.Name, stateNameRule)
 	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id", f.Worker.ID, stateNameRule)
 	clusters := f.NamedClusters()
-	if _, known := clusters[f.stateClusterName()]; !known {
+	if _, known := clusters[f.stateClusterName()]; !known && f.OnKafka() {
 		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, clusters))
 	}
 
-	const unsupported = "is not supported with coordination.backend: kafka"
+	unsupported := "is not supported with coordination.backend: " + c.Backend
 	defaults := Default()
 	rejectIf(c.ZooKeeper != "", "coordination.zookeeper", c.ZooKeeper, unsupported+"; remove it, or run causeway-worker and causeway-controller on ZooKeeper")
-	rejectIf(c.Auth != ZooKeeperAuth{} || c.TLS.On(), "coordination.auth, coordination.tls", "", unsupported+", which uses the settings of its cluster")
+	rejectIf(c.Auth != ZooKeeperAuth{} || c.TLS.On(), "coordination.auth, coordination.tls", "", unsupported+", because they are for ZooKeeper")
 	rejectIf(c.Cluster != defaults.Coordination.Cluster, "coordination.cluster", c.Cluster, unsupported+"; use coordination.name")
-	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper, unsupported+", which stores checkpoints in the state topic")
+	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper, unsupported+", which stores the checkpoints itself")
 	rejectIf(f.Offsets.Group != "", "offsets.group", f.Offsets.Group, unsupported+"; use coordination.name")
-	rejectIf(f.Offsets.Dir != defaults.Offsets.Dir, "offsets.dir", f.Offsets.Dir, unsupported+", which stores checkpoints in the state topic")
 	return errors.Join(errs...)
 }
