@@ -365,7 +365,7 @@ func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 	return nil
 }
 
-// follow expands a topic to the source's partition count and reports whether it did. It never removes partitions: a source
+// follow expands a topic to the source's partition count. It never removes partitions: a source
 // topic with fewer partitions was recreated.
 func (t *Term) follow(ctx context.Context, topic coordination.Topic, count int32) error {
 	if count <= topic.Partitions || !t.discovery.config.Load().Expand {

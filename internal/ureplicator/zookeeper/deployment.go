@@ -1,0 +1,216 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
+)
+
+const (
+	// minStoreSession is the minimum ZooKeeper session timeout for the checkpoint store. The store has no ephemeral
+	// nodes, so a short timeout has no benefit.
+	minStoreSession = 10 * time.Second
+	// campaignRetryDelay is the pause after a failed election of the deployment's leader.
+	campaignRetryDelay = 5 * time.Second
+)
+
+// Process identifies a worker or a controller. With this backend, no process is both.
+type Process struct {
+	ID         string
+	Address    string // base URL of the API; empty if the process serves no API
+	Controller bool   // false for a worker
+}
+
+// Deployment is the connection of one process to a deployment on ZooKeeper.
+type Deployment struct {
+	*Election // nil in a worker
+
+	// Catalog holds the routes that were added at run time. It is nil with config.Compat.NoCatalog.
+	Catalog coordination.Catalog
+
+	process Process
+	log     hclog.Logger
+	// idle takes part in the election if the deployment has no default route, whose controller would do that.
+	idle    coordination.Coordinator
+	closers []func()
+}
+
+// NewDeployment returns the deployment that f describes. It does no network I/O. The caller must call Close.
+func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, error) {
+	trees, err := f.ZooKeeperTrees()
+	if err != nil {
+		return nil, err
+	}
+	d, cfg := &Deployment{process: p, log: log}, helixConfig(f, trees)
+	if p.Controller {
+		d.Election = NewElection()
+	}
+	if p.Controller && !f.HasRoute(route.DefaultName) {
+		coordinator, err := d.newCoordinator(cfg, prometheus.NewRegistry(), log)
+		if err != nil {
+			return nil, err
+		}
+		d.idle, d.closers = d.Main(coordinator), append(d.closers, coordinator.Close)
+	}
+	if !f.Compat.NoCatalog {
+		catalog := NewCatalog(cfg, log.Named("routes"))
+		d.Catalog, d.closers = catalog, append(d.closers, catalog.Close)
+	}
+	return d, nil
+}
+
+func helixConfig(f *config.File, trees config.ZooKeeperTrees) helix.Config {
+	return helix.Config{
+		ZooKeeper: f.Coordination.ZooKeeper, Cluster: helix.Cluster(f.Coordination.Cluster),
+		Security: trees.Coordination.Security, SessionTimeout: f.Coordination.SessionTimeout.Duration(),
+	}
+}
+
+func (d *Deployment) newCoordinator(common helix.Config, reg prometheus.Registerer, log hclog.Logger) (*Coordinator, error) {
+	cfg := helix.DefaultControllerConfig()
+	cfg.Config, cfg.Name = common, d.process.ID
+	if err := cfg.Validate(); err != nil {
+		return nil, config.PrefixEach(err, "coordination.")
+	}
+	return NewCoordinator(cfg, d.process.Address, log.Named("helix"), reg), nil
+}
+
+// Run takes part in the election of the deployment's leader until ctx ends. It returns at once in a worker, and if the
+// controller of the default route takes part instead.
+func (d *Deployment) Run(ctx context.Context) {
+	lead := func(term context.Context, _ coordination.Cluster) error { <-term.Done(); return nil }
+	for again := d.idle != nil; again; again = backoff.Sleep(ctx, campaignRetryDelay) {
+		if err := d.idle.Campaign(ctx, lead); err != nil && ctx.Err() == nil {
+			d.log.Error("leader election failed; retrying", "error", err, "backoff", campaignRetryDelay)
+		}
+	}
+}
+
+// Close closes the ZooKeeper sessions of the deployment. Each Route has its own sessions.
+func (d *Deployment) Close() error {
+	for _, closeSession := range d.closers {
+		closeSession()
+	}
+	return nil
+}
+
+// Route is the connection of one process to the Helix cluster and the checkpoints of one route.
+type Route struct {
+	Store       *zkoffsets.Store         // nil with config.Compat.NoCheckpoints
+	Coordinator coordination.Coordinator // nil in a worker
+	Member      coordination.Member      // nil in a controller
+
+	own   *Coordinator // the coordinator that Coordinator wraps
+	trees config.ZooKeeperTrees
+	log   hclog.Logger
+}
+
+// Route connects to the route that f describes. It succeeds even if ZooKeeper is down. The caller must call Close.
+func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.Registerer, log hclog.Logger) (*Route, error) {
+	trees, err := f.ZooKeeperTrees()
+	if err != nil {
+		return nil, err
+	}
+	r, name := &Route{trees: trees, log: log}, f.RouteName()
+	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.String()}, reg)
+	if d.process.Controller {
+		if r.own, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
+			return nil, err
+		}
+		if r.Coordinator = d.Follow(r.own); name.Key() == route.DefaultName {
+			r.Coordinator = d.Main(r.own)
+		}
+	} else {
+		cfg := helix.DefaultParticipantConfig()
+		cfg.Config, cfg.Instance = helixConfig(f, trees), d.process.ID
+		if err = cfg.Validate(); err != nil {
+			return nil, config.PrefixEach(err, "coordination: ")
+		}
+		r.Member = NewMember(cfg, d.process.Address, log, reg)
+	}
+	if trees.Offsets.Address == "" {
+		return r, nil
+	}
+	cfg := zkoffsets.DefaultConfig()
+	cfg.Address, cfg.Group, cfg.Security = trees.Offsets.Address, f.Group(), trees.Offsets.Security
+	cfg.SessionTimeout = max(f.Coordination.SessionTimeout.Duration(), minStoreSession)
+	if r.Store, err = zkoffsets.Open(ctx, cfg, log.Named("offsets")); err != nil {
+		return nil, config.PrefixEach(err, "offsets.") // the coordinator and the member have not connected yet
+	}
+	return r, nil
+}
+
+// Run warns about znodes of the route that have an open ACL. It returns at the latest when ctx ends.
+func (r *Route) Run(ctx context.Context) {
+	zkconn.Audit(ctx, r.log.Named("zookeeper"), r.trees.InUse()...)
+}
+
+// Close closes the ZooKeeper sessions of the route.
+func (r *Route) Close() error {
+	if r.own != nil {
+		r.own.Close()
+	}
+	if r.Store != nil {
+		return r.Store.Close()
+	}
+	return nil
+}
+
+// Secure applies the configured ACL to the znodes that hold the coordination data and the offsets of all routes, and
+// calls secured for each tree. It fails if the ACL cannot be applied to one of those trees.
+func Secure(ctx context.Context, f *config.File, oldPassword string, secured func(zkconn.Tree, zkconn.Report)) error {
+	trees, err := f.ZooKeeperTrees()
+	if err != nil {
+		return err
+	}
+	var errs []error
+	done := map[[2]string]bool{}
+	secure := func(trees ...zkconn.Tree) {
+		for _, tree := range trees {
+			if done[[2]string{tree.Address, tree.Path}] {
+				continue
+			}
+			done[[2]string{tree.Address, tree.Path}] = true
+			if report, err := tree.Secure(ctx, oldPassword); err != nil {
+				errs = append(errs, fmt.Errorf("failed to secure %s in ZooKeeper %s: %w", tree.Path, tree.Address, err))
+			} else {
+				secured(tree, report)
+			}
+		}
+	}
+	// The deployment's own tree comes first. It holds the routes that were added at run time, and after a password change
+	// it is unreadable until it has the new ACL.
+	specs := f.RouteSpecs()
+	if secure(trees.Coordination); len(errs) == 0 {
+		catalog := NewCatalog(helixConfig(f, trees), hclog.NewNullLogger())
+		defer catalog.Close()
+		readCtx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		stored, err := coordination.ReadRoutes(readCtx, catalog)
+		specs, errs = append(specs, stored.Routes...), append(errs, err)
+	}
+	for i := range specs {
+		one, err := f.ForRoute(&specs[i])
+		if err == nil {
+			trees, err = one.ZooKeeperTrees()
+		}
+		if err != nil {
+			errs = append(errs, config.PrefixEach(err, "route "+specs[i].Name+": "))
+			continue
+		}
+		secure(trees.InUse()...)
+	}
+	return errors.Join(errs...)
+}
