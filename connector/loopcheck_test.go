@@ -53,6 +53,9 @@ func failCoordinator(k *kfake.Cluster) {
 		k.KeepControl()
 		resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 		resp.ErrorCode, resp.NodeID = kerr.CoordinatorNotAvailable.Code, -1
+		for _, key := range req.(*kmsg.FindCoordinatorRequest).CoordinatorKeys { // since version 4 (KIP-699)
+			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, ErrorCode: resp.ErrorCode})
+		}
 		return resp, nil, true
 	})
 }
