@@ -48,7 +48,7 @@ type Job struct {
 	Interval time.Duration // 0 disables the job
 	// Start is called at the start of each term, with a context that ends with the term. It must not block. The returned
 	// function is called immediately and then periodically. Its errors are logged and counted.
-	Start func(ctx context.Context, t *Term) func(context.Context) error
+	Start func(ctx context.Context) func(context.Context) error
 }
 
 // Controller takes part in leader election and manages the route while it is the leader.
@@ -171,7 +171,7 @@ func (t *Term) run(ctx context.Context) {
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
 	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)
 	for _, job := range t.deps.Jobs {
-		start(job.Name, 0, job.Interval, true, job.Start(ctx, t))
+		start(job.Name, 0, job.Interval, true, job.Start(ctx))
 	}
 }
 

@@ -20,8 +20,7 @@ import (
 
 // Cluster reads the logs of a Kafka cluster.
 type Cluster struct {
-	// Metadata returns a client and the metadata of the named topics.
-	Metadata func(ctx context.Context, topics ...string) (*wire.Client, *wire.Metadata, error)
+	Client *wire.Client
 	// The following fields describe how the route reads this cluster. They are set only for the source.
 	ReadCommitted bool
 	// Records returns the filter and transform of a topic, or nil. The field may be nil.
@@ -61,7 +60,8 @@ func (l *logs) missing(p route.Partition) bool {
 func (c *Cluster) describe(ctx context.Context, topics []string, timeout time.Duration) *logs {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	client, m, err := c.Metadata(ctx, topics...)
+	client := c.Client
+	m, err := client.Metadata(ctx, topics...)
 	if err != nil {
 		return &logs{err: err}
 	}
@@ -86,11 +86,7 @@ func (c *Cluster) describe(ctx context.Context, topics []string, timeout time.Du
 }
 
 func (c *Cluster) open(ctx context.Context, p route.Partition, committed bool) (logscan.Log, error) {
-	client, _, err := c.Metadata(ctx, p.Topic)
-	if err != nil {
-		return logscan.Log{}, err
-	}
-	return logscan.Open(ctx, client, p, committed)
+	return logscan.Open(ctx, c.Client, p, committed)
 }
 
 // endOfCopies returns the target offset after the records that directly follow a checkpoint and have its producer ID.

@@ -280,11 +280,8 @@ func (r *run) findTails(ctx context.Context, parts []Partition) (map[string]row,
 func (t *term) seed(ctx context.Context, seeds []offsets.Checkpoint) error {
 	id := int64(-1)
 	if !t.cfg.AtLeastOnce {
-		client, _, err := t.deps.Target.Metadata(ctx)
-		if err == nil {
-			id, _, err = client.InitProducerID(ctx)
-		}
-		if err != nil {
+		var err error
+		if id, _, err = t.deps.Target.Client.InitProducerID(ctx); err != nil {
 			return fmt.Errorf("allocate a producer ID for the reverse route: %w", err)
 		}
 	}

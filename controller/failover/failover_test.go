@@ -46,10 +46,7 @@ func newCluster(t *testing.T, n, size int) *Cluster {
 	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	return &Cluster{ReadCommitted: true, Metadata: func(ctx context.Context, topics ...string) (*wire.Client, *wire.Metadata, error) {
-		m, err := client.Metadata(ctx, topics...)
-		return client, m, err
-	}}
+	return &Cluster{ReadCommitted: true, Client: client}
 }
 
 // fakeRoute is the durable state of a route. It implements Store and Mirror, and calls wrote after each write.

@@ -23,10 +23,8 @@ func (c *Cluster) activeProducers(ctx context.Context, l *logs, wanted map[route
 		}
 	}
 	for leader, parts := range byLeader {
-		if client, _, err := c.Metadata(ctx, parts[0].Topic); err == nil {
-			found, _ := client.DescribeProducers(ctx, leader, parts)
-			maps.Copy(all, found)
-		}
+		found, _ := c.Client.DescribeProducers(ctx, leader, parts)
+		maps.Copy(all, found)
 	}
 	return all
 }

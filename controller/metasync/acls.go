@@ -87,7 +87,7 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 	}
 	in := &aclInput{
 		source: source.All, target: target.All, sourceID: now.source.ClusterID, targetID: now.target.ClusterID,
-		topics: now.topics, origins: now.origins(), principal: s.deps.Principal(), dropLoops: s.cfg.DropLoops,
+		topics: now.topics, origins: now.origins(), principal: s.deps.Target.Config.Identity().Principal, dropLoops: s.cfg.DropLoops,
 		literalOnly: target.LiteralOnly,
 	}
 	if in.owned, err = s.readOwned(ctx); err != nil {
@@ -146,7 +146,7 @@ func (s *Syncer) targetPrefixes(ctx context.Context, source []cluster.Binding) (
 	if len(probes) == 0 {
 		return prefixes, nil
 	}
-	meta, err := s.deps.Target.Client.Metadata(ctx, slices.Compact(slices.Sorted(maps.Values(probes)))...)
+	meta, err := s.deps.Target.Control.Metadata(ctx, slices.Compact(slices.Sorted(maps.Values(probes)))...)
 	if err != nil {
 		return nil, err
 	}

@@ -64,7 +64,7 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot) (round, erro
 	// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could be
 	// taken for those of the old topic.
 	var err error
-	if now.source, err = s.deps.Source.metadata(ctx, now.sourceNames()); err != nil {
+	if now.source, err = metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
 		return nil, err
 	}
 	r := &configRound{Syncer: s, now: now, inputs: map[string]*topicConfigs{}, records: map[string]topicconfig.Record{}}

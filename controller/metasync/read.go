@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -49,14 +50,14 @@ func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) 
 		}
 	}
 	now.topics = groupByTarget(slices.Concat(s.deps.Topics(), promoted))
-	if now.source, err = s.deps.Source.metadata(ctx, now.sourceNames()); err != nil {
+	if now.source, err = metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
 		return nil, err
 	}
 	targets := now.targetNames()
 	if s.cfg.ACLs { // a prefixed ACL also applies to the topics of others
 		targets = nil
 	}
-	if now.target, err = s.deps.Target.metadata(ctx, targets); err != nil {
+	if now.target, err = metadata(ctx, s.deps.Target, targets); err != nil {
 		return nil, err
 	}
 	if s.deps.Store == nil {
@@ -67,8 +68,8 @@ func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) 
 
 // metadata returns those of the named topics that exist and that the principal may describe. nil names all topics. A
 // route requests only its own topics if possible, because many routes may share a large cluster.
-func (c Cluster) metadata(ctx context.Context, names []string) (*wire.Metadata, error) {
-	m, err := c.Client.Metadata(ctx, names...)
+func metadata(ctx context.Context, c *clients.Set, names []string) (*wire.Metadata, error) {
+	m, err := c.Control.Metadata(ctx, names...)
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -41,12 +40,6 @@ type Topic struct {
 	Promoted bool
 }
 
-// Cluster holds the clients of one Kafka cluster.
-type Cluster struct {
-	Client *wire.Client
-	Admin  *cluster.Admin
-}
-
 // Store is the route's checkpoint store. offsets.Store implements it.
 type Store interface {
 	offsets.DocumentStore
@@ -61,14 +54,12 @@ type Deps struct {
 	Events         *events.Log
 	Registerer     prometheus.Registerer
 	Route          route.Route
-	Source, Target Cluster
+	Source, Target *clients.Set
 	Store          Store
 	// Topics lists the mirrored topics, sorted by source topic. It does no I/O.
 	Topics func() []Topic
 	// TargetName returns the name that a source topic would have on the target, or "" if it is unknown.
 	TargetName func(source string) string
-	// Principal returns the mirror's principal on the target.
-	Principal func() string
 }
 
 // Syncer syncs the topic configs and the ACLs of one route. It is safe for concurrent use.

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -60,20 +60,16 @@ func (s *faultyStore) SwapDocument(ctx context.Context, name string, old, next [
 
 func newFixture(t *testing.T, cfg Config, source, target map[string]string) *fixture {
 	t.Helper()
-	connect := func(id string, configs map[string]string) (*kfake.Cluster, Cluster) {
+	connect := func(role, id string, configs map[string]string) (*kfake.Cluster, *clients.Set) {
 		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id))
 		require.NoError(t, err)
 		t.Cleanup(fake.Close)
 		require.NoError(t, fake.CreateTopic("orders", 1, configs))
 		at := cluster.Config{Name: id, Bootstrap: fake.ListenAddrs()}
-		client, err := wire.NewClient(at, hclog.NewNullLogger())
+		set, err := clients.New(role, at, hclog.NewNullLogger())
 		require.NoError(t, err)
-		admin := cluster.NewAdmin(at, hclog.NewNullLogger())
-		t.Cleanup(func() {
-			client.Close()
-			require.NoError(t, admin.Close())
-		})
-		return fake, Cluster{Client: client, Admin: admin}
+		t.Cleanup(set.Close)
+		return fake, set
 	}
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
@@ -83,10 +79,10 @@ func newFixture(t *testing.T, cfg Config, source, target map[string]string) *fix
 		Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry(), Store: f.store,
 		Events:     events.NewLog(route.Route{}, "", 1000, hclog.NewNullLogger(), prometheus.NewRegistry()),
 		Topics:     func() []Topic { return []Topic{{Source: "orders", Target: "orders", Partitions: 1}} },
-		TargetName: func(name string) string { return name }, Principal: func() string { return "User:mirror" },
+		TargetName: func(name string) string { return name },
 	}
-	f.source, deps.Source = connect("a", source)
-	f.target, deps.Target = connect("b", target)
+	f.source, deps.Source = connect(cluster.RoleSource, "a", source)
+	f.target, deps.Target = connect(cluster.RoleTarget, "b", target)
 	cfg.Interval, cfg.Timeout = time.Hour, time.Minute
 	f.Syncer = New(cfg, deps)
 	return f
@@ -108,7 +104,7 @@ func (f *fixture) targetConfigs() map[string]string {
 	return all["orders"]
 }
 
-func (f *fixture) grant(on Cluster, text string) {
+func (f *fixture) grant(on *clients.Set, text string) {
 	f.t.Helper()
 	require.Empty(f.t, on.Admin.CreateBindings(f.t.Context(), acls(text)))
 }

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/controller/fleet"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
-	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -74,7 +74,7 @@ func planOffline(ctx context.Context, path, route string) (metasync.Plan, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.SyncPlanTimeout)
 	defer cancel()
-	return controller.PlanSync(ctx, one)
+	return fleet.PlanSync(ctx, one)
 }
 
 // fetchSyncPlan requests the largest page size, because the server reads both clusters again for every page.

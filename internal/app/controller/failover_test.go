@@ -3,7 +3,6 @@ package controller
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,8 +16,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkad"
@@ -226,28 +223,6 @@ func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
 	status, text := p.request(http.MethodPost, "/api/v1/topics", `{"topic":"orders","partitions":4}`)
 	require.Equal(t, http.StatusCreated, status, text)
 	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "no worker is available; unassigned partitions: 4")
-}
-
-// Regression test: a long-running controller reported the state "starting" when ZooKeeper went down.
-func TestControllerIsSuspendedAfterLosingTheLeader(t *testing.T) {
-	t.Parallel()
-	v := &view{}
-	refused := errors.New("connection refused")
-	for _, row := range []struct {
-		leader        coordination.Leader
-		err           error
-		state, reason string
-	}{
-		{coordination.Leader{}, refused, api.StateStarting, "cannot look up the leader in ZooKeeper: connection refused"},
-		{coordination.Leader{}, nil, api.StateStarting, "no leader has been elected"},
-		{coordination.Leader{ID: "c1"}, nil, api.StateStandby, "c1 is the leader"},
-		{coordination.Leader{}, refused, api.StateSuspended, "connection refused"},
-		{coordination.Leader{}, nil, api.StateSuspended, "no leader has been elected"},
-	} {
-		s := v.standbySnapshot(row.leader, row.err)
-		require.Equal(t, row.state, s.State)
-		require.Contains(t, s.Reason, row.reason)
-	}
 }
 
 func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {

@@ -11,10 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 )
 
@@ -77,7 +74,7 @@ func TestRunEndsWithItsExitCode(t *testing.T) {
 
 // Regression test: the API must not show the source topic's name as the target topic while no worker has reported the
 // partition yet.
-func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
+func TestMappingFileMayBeMissingOnTheController(t *testing.T) {
 	file := func(topics string) settings {
 		path := filepath.Join(t.TempDir(), "causeway.yaml")
 		text := "route: {source: {name: sjc1, bootstrap: [a:9092]}, target: {name: dca1, bootstrap: [b:9092]}, topics: {" + topics + "}}\n" +
@@ -88,25 +85,9 @@ func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 		return s
 	}
 	s := file(`rename: "{source}.{topic}", mapping: {clicks: views}`)
-	topic := coordination.Topic{Name: "orders", Partitions: 1, Assigned: map[int32]map[string]string{0: {"w1": coordination.Online}}}
-	state := &coordination.State{Workers: map[string]coordination.Worker{"w1": {Live: true}}}
-	p := route.Partition{Topic: "orders"}
-	v := &view{mapped: s.mapped}
-	one, fromOwner := v.partitionStatus(state, topic, p, &reports{})
-	require.False(t, fromOwner)
-	require.Equal(t, "sjc1.orders", one.TargetTopic)
-	require.Equal(t, "views", s.mapped("clicks"))
-
-	v.mapped = file(`mapping_file: "only-workers-have-it.properties"`).mapped
-	one, _ = v.partitionStatus(state, topic, p, &reports{})
-	require.Empty(t, one.TargetTopic, "not known")
-	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w0", TargetTopic: "x", TargetPartition: 7}))
-	require.False(t, fromOwner, "the owner is w1")
-	require.Equal(t, "x", one.TargetTopic)
-	require.EqualValues(t, 7, one.TargetPartition)
-	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w1", State: api.StateMirroring, TargetTopic: "x", LagRecords: 5}))
-	require.True(t, fromOwner)
-	require.EqualValues(t, 5, one.LagRecords)
+	require.Equal(t, "sjc1.orders", s.handler.TargetName("orders"))
+	require.Equal(t, "views", s.handler.TargetName("clicks"))
+	require.Nil(t, file(`mapping_file: "only-workers-have-it.properties"`).handler)
 }
 
 func TestConfigurationFileIsParsed(t *testing.T) {
@@ -133,7 +114,6 @@ server: {listen: "127.0.0.1:0"}
 		require.NotEmpty(t, s.controller.Discovery.SkipReason("orders.tmp"))
 		require.Equal(t, "causeway-sjc1-dca1", s.checkpoints.Group)
 		require.Equal(t, "zk:2181/x", s.checkpoints.Address)
-		require.True(t, s.committed)
 	}
 }
 

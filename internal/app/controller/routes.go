@@ -2,40 +2,38 @@ package controller
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
 
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/fleet"
+	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/routecheck"
 	"github.com/causeway-mirror/causeway/internal/app/routes"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
-// Routes gives the controller of one route access to the other routes of its deployment. *routes.Host documents the
-// methods.
-type Routes interface {
-	Entries() []control.RouteEntry
-	Check(ctx context.Context, spec control.RouteSpec) error
-	Add(ctx context.Context, spec control.RouteSpec) error
-	Update(ctx context.Context, name string, change func(*control.RouteSpec)) error
-	Remove(ctx context.Context, name string) error
-	// Controller returns the controller of a route that runs in this process. One process leads all routes, but the term
-	// of each route starts separately.
-	Controller(name string) (*Controller, bool)
-}
-
 // RoutesOf returns the Routes of a process.
-func RoutesOf(h *routes.Host) Routes { return hostedRoutes{h} }
+func RoutesOf(h *routes.Host) fleet.Routes { return hostedRoutes{h} }
 
 type hostedRoutes struct{ *routes.Host }
 
 // Controller implements Routes.
-func (h hostedRoutes) Controller(name string) (*Controller, bool) {
-	c, ok := h.Component(name).(*Controller)
+func (h hostedRoutes) Controller(name string) (*fleet.Controller, bool) {
+	c, ok := h.Component(name).(*fleet.Controller)
 	return c, ok
 }
 
 // Instance returns the instance that checks the route, and then runs the controller together with the route's worker.
 // worker is nil if the process has no worker.
 func (c *Controller) Instance(check routecheck.Checker, worker func(context.Context) error) routes.Instance {
-	return routes.Instance{Component: c, Run: func(ctx context.Context, drained func()) error {
+	return routes.Instance{Component: c.Controller, Run: func(ctx context.Context, drained func()) error {
 		return routecheck.Run(ctx, &check, func(ctx context.Context) error {
 			return c.RunWith(ctx, func(ctx context.Context) error {
 				defer drained()
@@ -47,4 +45,67 @@ func (c *Controller) Instance(check routecheck.Checker, worker func(context.Cont
 			})
 		})
 	}}
+}
+
+const (
+	// pollInterval is the interval at which the stored events are polled.
+	pollInterval = 5 * time.Second
+)
+
+// Deps are the parts of a controller that depend on the coordination backend. The caller closes them.
+type Deps = fleet.Deps
+
+// Pool balances the routes of a process over the same workers.
+type Pool = controller.Pool
+
+// Controller is the controller of a route in a process.
+type Controller struct{ *fleet.Controller }
+
+// New adds a controller to a process. The caller must have set p.Handler and validated f.
+func New(p *process.Route, f *config.File, deps Deps) (_ *Controller, err error) {
+	deps.Log, deps.Registry, deps.Events, deps.ID, deps.Handler, deps.Transport = p.Log, p.Registry, p.Events, p.ID(), p.Handler, p.Workers()
+	p.OnClose(func() error { deps.Source.Close(); deps.Target.Close(); return nil })
+	if f.Route.Source.Known() {
+		if deps.Source, err = clients.New(cluster.RoleSource, f.Route.Source, p.Log); err != nil {
+			return nil, err
+		}
+	}
+	if f.Route.Target.Known() {
+		if deps.Target, err = clients.New(cluster.RoleTarget, f.Route.Target, p.Log); err != nil {
+			return nil, err
+		}
+	}
+	c, err := fleet.New(f, deps)
+	if err != nil {
+		return nil, err
+	}
+	p.OnReload(c.Reconfigure)
+	p.Go(c.Monitor)
+	return &Controller{c}, nil
+}
+
+// RunWith takes part in leader election while the given worker runs. The controller gives up leadership only after the
+// worker has stopped, so that the API shows the partitions while they drain. Unreachable services are retried, so any
+// error of the controller other than coordination.ErrRefused is an internal error.
+func (c *Controller) RunWith(ctx context.Context, worker func(context.Context) error) error {
+	leading, resign := context.WithCancel(context.WithoutCancel(ctx))
+	defer resign()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, c.SetDraining)
+	var leadErr error
+	var leader sync.WaitGroup
+	leader.Go(func() {
+		if leadErr = c.Controller.Run(leading); leadErr != nil && !errors.Is(leadErr, coordination.ErrRefused) {
+			leadErr = fmt.Errorf("%w: %w", program.ErrInternal, leadErr)
+		}
+		cancel()
+	})
+	err := worker(ctx)
+	resign()
+	leader.Wait()
+	if errors.Is(err, coordination.ErrRefused) {
+		return err // the controller was refused for the same reason
+	}
+	return errors.Join(err, leadErr)
 }

@@ -132,7 +132,7 @@ func routeChecker(store coordination.RouteStore, s *settings, log hclog.Logger) 
 			return nil
 		}
 		return func(ctx context.Context) (string, error) {
-			cfg, err := at.config(ctx)
+			cfg, err := at.cluster.Resolve(ctx)
 			if err != nil {
 				return "", err
 			}
@@ -160,14 +160,14 @@ func (d *deployment) build(ctx context.Context, p *process.Route, f *config.File
 		return routes.Instance{}, err
 	}
 	deps.Routes, deps.Pool = RoutesOf(d.Host), &d.pool
-	c, err := newController(p, s, deps)
+	c, err := New(p, s.file, deps)
 	if err != nil {
 		return routes.Instance{}, err
 	}
 	served := c.API()
 	served.Fallback = rest.NewController(rest.ConfigOf(f), c.Term, p.Log.Named("api"))
 	p.Serve(served)
-	return c.Instance(routeChecker(c.coordinator, s, p.Log), nil), nil
+	return c.Instance(routeChecker(deps.Coordinator, s, p.Log), nil), nil
 }
 
 // connect returns the parts of a route's controller that depend on the backend.
@@ -188,7 +188,7 @@ func (d *deployment) connect(ctx context.Context, p *process.Route, s *settings)
 		if err != nil {
 			return Deps{}, fmt.Errorf("open the checkpoint store: %w", err)
 		}
-		deps.Checkpoints = store
+		deps.Store = store
 		p.OnClose(store.Close)
 		p.Go(func(ctx context.Context) { p.History.Follow(ctx, store, pollInterval) })
 	}
@@ -198,5 +198,5 @@ func (d *deployment) connect(ctx context.Context, p *process.Route, s *settings)
 // OnState returns the dependencies of a controller on a kv.Store, and makes the process follow the stored events.
 func OnState(p *process.Route, state *backend.State, stored *backend.StateRoute) Deps {
 	p.Go(func(ctx context.Context) { p.History.Follow(ctx, stored.Store, pollInterval) })
-	return Deps{Coordinator: stored, Checkpoints: stored.Store, Backend: state, IgnoredPatterns: stored.IgnoredPatterns}
+	return Deps{Coordinator: stored, Store: stored.Store, Backend: state, IgnoredPatterns: stored.IgnoredPatterns}
 }

@@ -23,11 +23,6 @@ type settings struct {
 	coordination   helix.ControllerConfig
 	route          route.Route
 	source, target endpoint
-	mapped         func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
-	deadLetter     string                    // pattern of the dead-letter topics' names
-	progressGroup  string                    // the group on the source to which the progress is committed, or ""
-	dropsLoops     bool                      // true if the setting route.loops is "drop"
-	committed      bool                      // lag is measured against the last stable offset
 	controller     controller.Config
 	checkpoints    zkoffsets.Config // if no address is set, lag is not measured
 	trees          config.ZooKeeperTrees
@@ -102,14 +97,9 @@ func fileSettings(f *config.File, id string) (settings, error) {
 
 // routeSettings returns the settings that do not depend on the coordination backend. h may be nil.
 func routeSettings(f *config.File, h *handler.Handler) settings {
-	mapped := noTargetName
-	if h != nil {
-		mapped = h.TargetName
-	}
 	return settings{
-		file: f, handler: h, mapped: mapped, route: f.RouteName(), controller: f.ControllerConfig(h),
-		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target}, progressGroup: f.Route.ProgressGroup,
-		deadLetter: f.Route.DeadLetter.Topic, dropsLoops: f.Route.Loops == config.LoopsDrop, committed: f.Route.Isolation != "read_uncommitted",
+		file: f, handler: h, route: f.RouteName(), controller: f.ControllerConfig(h),
+		source: endpoint{cluster: f.Route.Source}, target: endpoint{cluster: f.Route.Target},
 	}
 }
 
@@ -120,10 +110,6 @@ func (s *settings) secureZooKeeper(f *config.File) (err error) {
 	s.coordination.Security, s.checkpoints.Security = s.trees.Coordination.Security, s.trees.Offsets.Security
 	return err
 }
-
-// noTargetName returns "" for every topic. It is used as settings.mapped if the controller does not know the topic
-// mapping.
-func noTargetName(string) string { return "" }
 
 // validate validates the configurations of the components.
 func (s *settings) validate() error {

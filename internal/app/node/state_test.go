@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller/fleet"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/controller"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 )
@@ -45,7 +45,7 @@ func TestRouteIsStartingAndNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- m.Run(ctx) }() // the test waits for this goroutine
-	<-m.Host.Component("default").(*controller.Controller).Elected()
+	<-m.Host.Component("default").(*fleet.Controller).Elected()
 	_, ok, err := m.Route.WaitCaughtUp(ctx, "", 0)
 	require.False(t, ok, "unknown topics are not the same as no lag")
 	require.Error(t, err)

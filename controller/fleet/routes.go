@@ -1,4 +1,4 @@
-package controller
+package fleet
 
 import (
 	"context"
@@ -7,15 +7,33 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
+
+// Routes gives the controller of one route access to the other routes of its deployment. The wiring implements it.
+type Routes interface {
+	Entries() []control.RouteEntry
+	Check(ctx context.Context, spec control.RouteSpec) error
+	Add(ctx context.Context, spec control.RouteSpec) error
+	Update(ctx context.Context, name string, change func(*control.RouteSpec)) error
+	Remove(ctx context.Context, name string) error
+	// Controller returns the controller of a route that runs in this process. One process leads all routes, but the term
+	// of each route starts separately.
+	Controller(name string) (*Controller, bool)
+}
 
 // reverseRoutes implements failover.Routes.
 type reverseRoutes struct {
-	routes   Routes
-	settings *settings
+	routes       Routes
+	own          route.Route
+	clustersOnly bool // see config.Compat
 }
 
 func (r reverseRoutes) entry(name string) (control.RouteEntry, bool) {
@@ -29,7 +47,7 @@ func (r reverseRoutes) entry(name string) (control.RouteEntry, bool) {
 // Choose implements failover.Routes. It prefers the route that has promoted the topics before, because that route has
 // the settings with which the operator wants them mirrored.
 func (r reverseRoutes) Choose(ctx context.Context, requested string, mapping map[string]string) (string, error) {
-	if r.routes == nil || r.settings.file.Compat.ClustersOnly {
+	if r.routes == nil || r.clustersOnly {
 		return "", errors.New("a failback needs a controller with a YAML configuration file")
 	}
 	if requested != "" {
@@ -46,7 +64,7 @@ func (r reverseRoutes) Choose(ctx context.Context, requested string, mapping map
 		}
 	}
 	for n := 1; name == ""; n++ {
-		name = r.settings.route.Target + "-" + r.settings.route.Source
+		name = r.own.Target + "-" + r.own.Source
 		if n > 1 {
 			name += "-" + strconv.Itoa(n)
 		}
@@ -58,7 +76,7 @@ func (r reverseRoutes) Choose(ctx context.Context, requested string, mapping map
 }
 
 func (r reverseRoutes) opposite(e *control.RouteEntry) bool {
-	return e.Source == r.settings.route.Target && e.Target == r.settings.route.Source
+	return e.Source == r.own.Target && e.Target == r.own.Source
 }
 
 func (r reverseRoutes) hasPromoted(name string, mapping map[string]string) bool {
@@ -83,7 +101,7 @@ func (r reverseRoutes) check(ctx context.Context, name string, mapping map[strin
 		if reason := c.Exclusion(topic); reason != "" {
 			return fmt.Errorf("route %s cannot mirror topic %s: %s", name, topic, reason)
 		}
-		if target := c.view.mapped(topic); target != mapping[topic] && e.Origin != control.OriginAPI {
+		if target := c.targetName(topic); target != mapping[topic] && e.Origin != control.OriginAPI {
 			return fmt.Errorf("route %s mirrors topic %s to topic %q instead of %s", name, topic, target, mapping[topic])
 		}
 	}
@@ -92,8 +110,7 @@ func (r reverseRoutes) check(ctx context.Context, name string, mapping map[strin
 
 // spec defines a new reverse route. It has no topic patterns, so it mirrors only the topics of failbacks.
 func (r reverseRoutes) spec(name string, mapping map[string]string) control.RouteSpec {
-	own := r.settings.route
-	spec := control.RouteSpec{Name: name, Source: own.Target, Target: own.Source, Like: own.Key(), Mapping: maps.Clone(mapping)}
+	spec := control.RouteSpec{Name: name, Source: r.own.Target, Target: r.own.Source, Like: r.own.Key(), Mapping: maps.Clone(mapping)}
 	maps.DeleteFunc(spec.Mapping, func(from, to string) bool { return from == to })
 	return spec
 }
@@ -108,7 +125,7 @@ func (r reverseRoutes) Prepare(ctx context.Context, name string, mapping map[str
 	}
 	c, running := r.routes.Controller(name)
 	missing := maps.Clone(mapping)
-	maps.DeleteFunc(missing, func(from, to string) bool { return running && c.view.mapped(from) == to })
+	maps.DeleteFunc(missing, func(from, to string) bool { return running && c.targetName(from) == to })
 	if len(missing) == 0 {
 		return nil
 	}
@@ -124,6 +141,45 @@ func (r reverseRoutes) Prepare(ctx context.Context, name string, mapping map[str
 func (r reverseRoutes) Manager(name string) *failover.Manager {
 	if c, running := r.routes.Controller(name); running {
 		return c.cutovers
+	}
+	return nil
+}
+
+const (
+	// otherTermsTimeout limits the wait for the terms of the other routes, which start separately after an election.
+	otherTermsTimeout = 5 * time.Second
+	otherTermsPoll    = 20 * time.Millisecond
+)
+
+// manualTopicsOfOthers implements controller.Deps.TakenTopics. The workers detect overlapping patterns from the
+// configuration, but only the leader knows the topics that were added by hand.
+func (c *Controller) manualTopicsOfOthers(ctx context.Context) map[string]string {
+	if c.deps.Routes == nil || c.deps.Handler == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, otherTermsTimeout)
+	defer cancel()
+	taken, entries := map[string]string{}, c.deps.Routes.Entries()
+	for i := range entries {
+		other, running := c.deps.Routes.Controller(entries[i].Name)
+		if !running || other == c || other.deps.Handler == nil || !other.file.SameClusters(c.file) {
+			continue
+		}
+		for name, topic := range topicsOnceLeading(ctx, other.Controller) {
+			if topic.Origin != coordination.OriginDiscovered && other.targetName(name) == c.targetName(name) {
+				taken[name] = entries[i].Name
+			}
+		}
+	}
+	return taken
+}
+
+// topicsOnceLeading waits for the term of a controller, and returns its topics. It returns nil if ctx ends first.
+func topicsOnceLeading(ctx context.Context, c *controller.Controller) map[string]coordination.Topic {
+	for again := true; again; again = backoff.Sleep(ctx, otherTermsPoll) {
+		if term, err := c.Term(); err == nil {
+			return term.State().Topics
+		}
 	}
 	return nil
 }

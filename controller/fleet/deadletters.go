@@ -1,4 +1,4 @@
-package controller
+package fleet
 
 import (
 	"context"
@@ -7,21 +7,19 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/loops"
 )
 
-// deadLetterStore lists and retries dead letters. It opens new Kafka connections for each API request, because these
-// requests are rare.
+// deadLetterStore lists and retries dead letters.
 type deadLetterStore struct {
 	mirrored func(topic string) error // returns an error if the topic is not mirrored
-	target   endpoint
-	pattern  string // name pattern of the dead-letter topics
+	target   *clients.Set             // may be nil
+	pattern  string                   // name pattern of the dead-letter topics
 	route    string
 	// drops is true if the setting route.loops is "drop". The route in the opposite direction must then recognize
 	// replayed dead letters as records of this route, or it would copy them back to their source.
@@ -30,7 +28,7 @@ type deadLetterStore struct {
 	replaying chan struct{}
 }
 
-func newDeadLetterStore(s *settings, c *controller.Controller, log hclog.Logger) *deadLetterStore {
+func (c *Controller) newDeadLetterStore() *deadLetterStore {
 	mirrored := func(topic string) error {
 		t, err := c.Term()
 		if err != nil {
@@ -39,7 +37,10 @@ func newDeadLetterStore(s *settings, c *controller.Controller, log hclog.Logger)
 		_, _, err = t.Topic(topic)
 		return err
 	}
-	return &deadLetterStore{mirrored: mirrored, target: s.target, pattern: s.deadLetter, route: s.route.String(), drops: s.dropsLoops, log: log, replaying: make(chan struct{}, 1)}
+	return &deadLetterStore{
+		mirrored: mirrored, target: c.deps.Target, pattern: c.file.Route.DeadLetter.Topic, route: c.file.RouteName().String(),
+		drops: c.file.Route.Loops == config.LoopsDrop, log: c.deps.Log.Named("letters"), replaying: make(chan struct{}, 1),
+	}
 }
 
 // RetryDeadLetters implements api.DeadLetterStore.
@@ -85,29 +86,15 @@ func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.
 	return all, err
 }
 
-// open connects to the target cluster, calls do with the route's dead-letter queue, and closes the connections.
+// open calls do with the route's dead-letter queue.
 func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadletter.Queue) error) error {
 	if err := o.mirrored(topic); err != nil {
 		return err
 	}
-	if !o.target.known() {
+	if o.target == nil {
 		return fmt.Errorf("%w: the target cluster is not configured on the controller", control.ErrUnsupported)
 	}
-	cfg, err := o.target.config(ctx)
-	if err != nil {
-		return err
-	}
-	cfg = cfg.WithRole(cluster.RoleTarget)
-	client, err := wire.NewClient(cfg, o.log)
-	if err != nil {
-		return fmt.Errorf("cluster %s: %w", cfg.Name, err)
-	}
-	defer client.Close()
-	admin := cluster.NewAdmin(cfg, o.log)
-	err = do(deadletter.NewQueue(o.route, client, admin, o.claimFunc(admin)))
-	if closeErr := admin.Close(); closeErr != nil {
-		o.log.Debug("failed to close the admin client", "error", closeErr)
-	}
+	err := do(deadletter.NewQueue(o.route, o.target.Control, o.target.Admin, o.claimFunc(o.target.Admin)))
 	if errors.Is(err, deadletter.ErrNoTopic) {
 		return fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	}

@@ -1,83 +1,46 @@
-package controller
+package fleet
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// cutoverStore is a checkpoint store that supports cutovers. Every offsets.Store of a program implements it.
-type cutoverStore interface {
-	failover.Store
-	Inventory(ctx context.Context) (offsets.Inventory, error)
-}
-
-// addCutovers adds promote, failover and failback to the leader's jobs. Call it after group sync and config sync have
-// been added.
-func (c *Controller) addCutovers(p *process.Route, s *settings, deps *Deps, inputs *controller.Deps) {
-	store, ok := deps.Checkpoints.(cutoverStore)
-	if !ok {
-		return
-	}
-	inputs.Promoted = func(ctx context.Context, topics []string) (map[string]bool, error) {
-		return failover.Promoted(ctx, store, topics)
-	}
-	source, hasSource := inputs.Source.(*kafka)
-	target, hasTarget := inputs.Target.(*kafka)
-	if !hasSource || !hasTarget {
-		return
-	}
-	log := p.Log.Named("cutover")
+// newCutovers builds promote, failover and failback. Call it after group sync and config sync have been built.
+func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
-	cfg.AtLeastOnce = s.file != nil && s.file.Route.Delivery == route.AtLeastOnce
-	cfg.Spills = s.file != nil && s.file.Worker.Spill.MaxBytes > 0
+	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
-		if s.handler == nil {
-			return nil
-		}
-		mapping, _ := s.handler.Topic(topic) // a topic without a valid mapping has never been mirrored
-		return mapping.Records
+		return mappingOf(c.deps.Handler, topic).Records
 	}
-	cutovers := failover.Deps{
-		Log: log, Registerer: p.Registry, Events: p.Events, Route: s.route, Store: store,
-		Source: &failover.Cluster{Metadata: source.metadata, ReadCommitted: s.committed, Records: records},
-		Target: &failover.Cluster{Metadata: target.metadata},
-		Mirror: &cutoverMirror{controller: c, settings: s, store: store, log: log},
-		Groups: c.groups, Routes: reverseRoutes{routes: deps.Routes, settings: s},
+	deps := failover.Deps{
+		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: c.file.RouteName(), Store: c.deps.Store,
+		Source: &failover.Cluster{Client: c.deps.Source.Control, ReadCommitted: c.readCommitted(), Records: records},
+		Target: &failover.Cluster{Client: c.deps.Target.Control},
+		Mirror: &cutoverMirror{c}, Routes: reverseRoutes{routes: c.deps.Routes, own: c.file.RouteName(), clustersOnly: c.file.Compat.ClustersOnly},
 	}
-	cutovers.Configs, _ = c.syncPlanner.(failover.ConfigSyncer)
-	c.cutovers = failover.New(cfg, cutovers)
-	// The job comes first, because group sync needs its term. It runs for the whole term, so the interval has no effect.
-	inputs.Jobs = slices.Insert(inputs.Jobs, 0, controller.Job{
-		Name: "cutover", Interval: time.Second,
-		Start: func(ctx context.Context, _ *controller.Term) func(context.Context) error { return c.cutovers.Lead(ctx) },
-	})
+	if c.groups != nil {
+		deps.Groups = c.groups
+	}
+	if c.configs != nil {
+		deps.Configs = c.configs
+	}
+	return failover.New(cfg, deps)
 }
 
 // cutoverMirror implements failover.Mirror.
-type cutoverMirror struct {
-	controller *Controller
-	settings   *settings
-	store      cutoverStore
-	log        hclog.Logger
-}
+type cutoverMirror struct{ controller *Controller }
 
 // Discover implements failover.Mirror.
 func (m *cutoverMirror) Discover(ctx context.Context) (problems []string, err error) {
@@ -106,7 +69,7 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 		counts[name] = topic.Partitions
 	}
 	if !discovered { // a standalone mirror that starts while the source is down knows only its checkpoints
-		stored, err := m.store.Inventory(ctx)
+		stored, err := m.controller.deps.Store.Inventory(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("list the checkpoints: %w", err)
 		}
@@ -118,7 +81,7 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 	}
 	reports, topics := m.controller.workers.current(), make(map[string]failover.Topic, len(counts))
 	for name, n := range counts {
-		target := cmp.Or(reports.partition(route.Partition{Topic: name}, "").TargetTopic, m.settings.mapped(name))
+		target := cmp.Or(reports.partition(route.Partition{Topic: name}, "").TargetTopic, m.controller.targetName(name))
 		topics[name] = failover.Topic{Target: target, Partitions: n}
 	}
 	return topics, nil
@@ -166,7 +129,7 @@ func (m *cutoverMirror) Status(ctx context.Context) (map[route.Partition]failove
 func (m *cutoverMirror) CommitCheckpoints(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, workerTimeout)
 	defer cancel()
-	mirroredRoute{controller: m.controller}.CommitCheckpoints(ctx)
+	m.controller.workers.commitCheckpoints(ctx)
 }
 
 // Stop implements failover.Mirror.
@@ -216,14 +179,8 @@ func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) err
 }
 
 // DeleteLoopMarkers implements failover.Mirror. A principal that may not read the markers has not written any.
-func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string) (err error) {
-	cfg, err := m.settings.target.config(ctx)
-	if err != nil {
-		return err
-	}
-	admin := cluster.NewAdmin(cfg.WithRole(cluster.RoleTarget), m.log)
-	defer func() { err = errors.Join(err, admin.Close()) }()
-	group := loops.Group(m.settings.route.String())
+func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string) error {
+	admin, group := m.controller.deps.Target.Admin, loops.Group(m.controller.file.RouteName().String())
 	markers, err := admin.GroupMetadata(ctx, group)
 	maps.DeleteFunc(markers, func(topic, text string) bool { return text == "" || !slices.Contains(targets, topic) })
 	for topic := range markers {

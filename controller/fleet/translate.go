@@ -1,4 +1,4 @@
-package controller
+package fleet
 
 import (
 	"cmp"
@@ -9,21 +9,20 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // translator implements api.Translator for the whole route. It forwards each offset translation to a worker.
 type translator struct {
 	view   *view
-	source endpoint
-	log    hclog.Logger
+	source *clients.Set // may be nil
 }
+
+func (c *Controller) translator() translator { return translator{view: c.view, source: c.deps.Source} }
 
 // Translate implements api.Translator.
 func (t translator) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
@@ -59,16 +58,10 @@ func (t translator) undiscovered() error {
 // TranslateGroup implements api.Translator. The controller reads the consumer group's offsets itself, instead of asking
 // each worker to do so. Asking the workers would silently omit partitions that are moving or unassigned.
 func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
-	if !t.source.known() {
+	if t.source == nil {
 		return nil, control.ErrNoSource
 	}
-	cfg, err := t.source.config(ctx)
-	if err != nil {
-		return nil, err
-	}
-	admin := cluster.NewAdmin(cfg.WithRole(cluster.RoleSource), t.log)
-	defer func() { _ = admin.Close() }()
-	committed, err := admin.GroupOffsets(ctx, group)
+	committed, err := t.source.Admin.GroupOffsets(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("read the committed offsets of group %s on the source (a single offset can be translated without the source): %w", group, err)
 	}

@@ -1,7 +1,6 @@
-package controller
+package fleet
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -10,34 +9,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/progress"
 	"github.com/causeway-mirror/causeway/controller/recoverypoint"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/process"
-	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
-
-// measureInterval returns the interval at which the recovery point is measured and the progress is committed. It
-// follows the lag interval, except that uReplicator's default of five minutes would be too long.
-func (s *settings) measureInterval() time.Duration {
-	return min(cmp.Or(s.controller.Lag.Interval, recoverypoint.MaxInterval), recoverypoint.MaxInterval)
-}
-
-// measureProgress adds the jobs that measure the recovery point and commit to the progress group.
-func (c *Controller) measureProgress(p *process.Route, s *settings, checkpoints controller.Checkpoints) {
-	if !s.source.known() {
-		return
-	}
-	r := routeProgress{view: c.view, checkpoints: checkpoints, log: p.Log.Named("progress")}
-	p.Go(func(ctx context.Context) {
-		source := newKafka(s.source, "source", false, p.Log)
-		defer source.close()
-		c.view.recovery.Run(ctx, s.measureInterval(), r, source, r.log)
-	})
-	if s.progressGroup != "" {
-		p.Go(func(ctx context.Context) { publishProgress(ctx, p, s, r) })
-	}
-}
 
 // progress converts the report of a partition's owner. Without a recent report, the result has no offsets.
 func (r *reports) progress(p route.Partition, owner string, now time.Time) recoverypoint.Progress {
@@ -130,11 +106,25 @@ func (r routeProgress) of(ctx context.Context, t *controller.Term) []recoverypoi
 	return all
 }
 
-// FirstRecords implements recoverypoint.Source.
-func (k *kafka) FirstRecords(ctx context.Context, ranges map[route.Partition]logscan.Range) (map[route.Partition]logscan.First, error) {
-	client, leaders, err := k.leaders(ctx, slices.Collect(maps.Keys(ranges)))
+// published returns the state for the progress group. It returns false if this controller is not the leader,
+// and while the route is starting.
+// Before the first topic discovery, the offsets of all topics would be deleted as no longer mirrored.
+func (r routeProgress) published(ctx context.Context, name route.Route) (progress.State, bool) {
+	t, err := r.view.controller.Term()
 	if err != nil {
-		return nil, err
+		return progress.State{}, false
 	}
-	return logscan.FirstRecords(ctx, client, leaders, ranges)
+	if discovered, _ := t.DiscoveryStatus(); !discovered {
+		return progress.State{}, false
+	}
+	stored, err := r.checkpoints.Route(ctx)
+	if err != nil || stored.TargetCluster == "" {
+		r.log.Debug("the target's cluster ID is not known yet; the progress is not committed", "error", err)
+		return progress.State{}, false
+	}
+	state := progress.State{Tag: progress.Tag(name, stored.TargetCluster), Offsets: map[route.Partition]route.Offset{}}
+	for _, p := range r.of(ctx, t) {
+		state.Offsets[p.Partition] = p.Acked
+	}
+	return state, true
 }

@@ -1,4 +1,4 @@
-package controller
+package fleet
 
 import (
 	"cmp"
@@ -288,6 +288,12 @@ func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.
 		}
 	}
 	return rates, nil
+}
+
+// commitCheckpoints makes all workers commit their checkpoints now. A worker that fails still commits at its own interval.
+func (p *workerPool) commitCheckpoints(ctx context.Context) {
+	clients, _ := p.clients(ctx)
+	_ = eachWorker(clients, func(_ string, c workerClient) error { c.CommitCheckpoints(ctx); return nil })
 }
 
 // confirmTargets asks each of the given workers to check the target for lost records. It skips workers that serve no

@@ -1,4 +1,4 @@
-package controller
+package fleet
 
 import (
 	"net/http"

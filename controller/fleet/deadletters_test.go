@@ -1,4 +1,4 @@
-package controller
+package fleet
 
 import (
 	"testing"
@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 )
 
@@ -20,9 +22,9 @@ func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	t.Cleanup(k.Close)
 	f := config.Default()
 	f.Route.Target.Bootstrap = k.ListenAddrs()
-	s := settings{route: f.RouteName(), target: endpoint{cluster: f.Route.Target}, deadLetter: f.Route.DeadLetter.Topic}
+	c := &Controller{file: &f, deps: Deps{Log: hclog.NewNullLogger(), Target: clientsOf(t, cluster.RoleTarget, f.Route.Target)}}
 	retry := func() error {
-		office := newDeadLetterStore(&s, nil, hclog.NewNullLogger())
+		office := c.newDeadLetterStore()
 		office.mirrored = func(string) error { return nil }
 		_, err := office.RetryDeadLetters(t.Context(), "orders")
 		return err
@@ -33,7 +35,15 @@ func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	require.NoError(t, err)
 	defer cl.Close()
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders.dead-letter"}).FirstErr())
-	s.dropsLoops = true
+	f.Route.Loops = config.LoopsDrop
 	err = retry()
 	require.ErrorContains(t, err, loops.ErrUnannounced.Error())
+}
+
+func clientsOf(t *testing.T, role string, cfg cluster.Config) *clients.Set {
+	t.Helper()
+	set, err := clients.New(role, cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(set.Close)
+	return set
 }

@@ -1,0 +1,212 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/progress"
+	"github.com/causeway-mirror/causeway/controller/recoverypoint"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// pollInterval is the interval at which the workers are polled.
+const pollInterval = 5 * time.Second
+
+// Deps are the dependencies of a Controller. The caller closes them after Run and Monitor have returned.
+type Deps struct {
+	Log      hclog.Logger
+	Registry prometheus.Registerer
+	Events   *events.Log
+	ID       string // the ID of this process
+	// Handler is the route's topic mapping. It is nil if only the workers know the mapping.
+	Handler *handler.Handler
+	// Source and Target are nil if the cluster is not configured, which only uReplicator's options allow.
+	Source, Target *clients.Set
+
+	Coordinator coordination.Coordinator
+	// Store is nil if uReplicator's options name no checkpoint store. Lag is then not measured, and there are no cutovers.
+	Store Store
+	// Backend is nil if the coordination backend reports no problems of its own.
+	Backend Backend
+	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
+	IgnoredPatterns func() []string
+
+	// Transport sends the requests to the workers' APIs.
+	Transport http.RoundTripper
+	// Worker is the route's only worker, which runs in this process. If it is nil, workers are queried over HTTP.
+	Worker LocalWorker
+	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
+	ResetError error
+	// Routes are all routes of the deployment, including this one.
+	Routes Routes
+	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
+	Pool *controller.Pool
+}
+
+// Store is the route's checkpoint store. The stores of all backends implement it.
+type Store interface {
+	controller.Checkpoints
+	failover.Store
+	Inventory(ctx context.Context) (offsets.Inventory, error)
+}
+
+// Backend reports the health of a coordination backend. Its String method names the backend in messages.
+type Backend interface {
+	fmt.Stringer
+	// Problem returns the reason why the backend is unusable at the moment, or nil. It does no I/O.
+	Problem() error
+}
+
+// Controller is the controller of a route, together with the features that need the reports of the workers. Call Run to
+// take part in the leader election, and run Monitor at the same time.
+type Controller struct {
+	*controller.Controller
+
+	file        *config.File // the configuration at the start; a reload changes none of the keys that are read from it
+	deps        Deps
+	workers     *workerPool
+	view        *view
+	deadLetters *deadLetterStore
+
+	cutovers *failover.Manager // nil without both clusters and the checkpoint store
+	groups   *groupsync.Syncer // nil if group sync is off
+	configs  *metasync.Syncer  // nil with config.Compat.ClustersOnly
+}
+
+// New returns the controller of the route that f.Route describes. The caller must have validated f. New does no network
+// I/O.
+func New(f *config.File, deps Deps) (*Controller, error) {
+	c := &Controller{file: f, deps: deps}
+	cfg := f.ControllerConfig(deps.Handler)
+	cfg.ResetError = deps.ResetError
+	if deps.Worker != nil {
+		c.workers = newLocalWorkerPool(deps.ID, deps.Worker, deps.Log.Named("workers"))
+		// Discovery must not wait for the target cluster, or no records would be spilled to disk while the target is
+		// down. If a topic does not exist on the target, the worker halts its partitions.
+		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
+	} else {
+		client := &http.Client{Transport: forRoute{f.RouteName().Key(), deps.Transport}}
+		c.workers = newWorkerPool(newHTTPWorkers(deps.Coordinator, client), deps.Log.Named("workers"))
+	}
+	inputs := controller.Deps{
+		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
+		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,
+		Source: controller.NewKafka(deps.Source, c.readCommitted()), Target: controller.NewKafka(deps.Target, c.readCommitted()),
+		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool, TakenTopics: c.manualTopicsOfOthers,
+	}
+	if deps.Store != nil {
+		inputs.Checkpoints = c.workers.withAcked(deps.Store)
+		inputs.Promoted = func(ctx context.Context, topics []string) (map[string]bool, error) {
+			return failover.Promoted(ctx, deps.Store, topics)
+		}
+	}
+	if deps.Store != nil && deps.Source != nil && deps.Target != nil {
+		inputs.Jobs = c.buildFeatures()
+	}
+	var err error
+	if c.Controller, err = controller.New(cfg, inputs); err != nil {
+		return nil, err
+	}
+	c.deadLetters = c.newDeadLetterStore()
+	c.view = &view{controller: c.Controller, workers: c.workers, mapped: c.targetName, backend: deps.Backend, cutovers: c.cutovers}
+	return c, nil
+}
+
+// buildFeatures builds cutovers, group sync and config sync, and returns their jobs.
+func (c *Controller) buildFeatures() []controller.Job {
+	// The cutover job comes first, because group sync needs its term. It runs for the whole term, so the interval has
+	// no effect.
+	jobs := []controller.Job{{Name: "cutover", Interval: time.Second, Start: func(ctx context.Context) func(context.Context) error {
+		return c.cutovers.Lead(ctx)
+	}}}
+	if groups := c.file.Route.Sync.Groups; len(groups.Include) > 0 {
+		c.groups = c.newGroupSync()
+		// The syncer keeps its own interval, because a slow round must not make the next one start even later.
+		run := func(ctx context.Context) error { c.groups.Run(ctx); return ctx.Err() }
+		start := func(context.Context) func(context.Context) error { return run }
+		jobs = append(jobs, controller.Job{Name: "groups", Interval: groups.Interval.Duration(), Start: start})
+	}
+	if !c.file.Compat.ClustersOnly {
+		c.configs = c.newConfigSync()
+		jobs = append(jobs, controller.Job{Name: "sync", Interval: c.configs.CheckInterval(), Start: c.configs.Lead})
+	}
+	c.cutovers = c.newCutovers()
+	return jobs
+}
+
+// Monitor polls the workers, measures the recovery point and commits to the progress group, until ctx ends. It is idle
+// while this controller is not the leader.
+func (c *Controller) Monitor(ctx context.Context) {
+	var jobs sync.WaitGroup
+	defer jobs.Wait()
+	jobs.Go(func() { c.view.pollWorkers(ctx, pollInterval) })
+	if c.deps.Source == nil {
+		return
+	}
+	// The interval follows the lag interval, except that uReplicator's default of five minutes would be too long.
+	interval := min(cmp.Or(c.file.Controller.LagInterval.Duration(), recoverypoint.MaxInterval), recoverypoint.MaxInterval)
+	r := routeProgress{view: c.view, checkpoints: c.deps.Store, log: c.deps.Log.Named("progress")}
+	jobs.Go(func() { c.view.recovery.Run(ctx, interval, r, recoverypoint.NewSource(c.deps.Source.Control), r.log) })
+	if group := c.file.Route.ProgressGroup; group != "" {
+		publisher := progress.NewPublisher(group, c.deps.Source.Admin, c.deps.Events)
+		backoff.Every(ctx, interval, func() {
+			if state, ok := r.published(ctx, c.file.RouteName()); ok {
+				publisher.Publish(ctx, state)
+			}
+		})
+	}
+}
+
+// Reconfigure applies the topic patterns of a reloaded and validated file.
+func (c *Controller) Reconfigure(f *config.File) {
+	d := f.ControllerConfig(c.deps.Handler).Discovery
+	d.NeedTarget = d.NeedTarget && c.deps.Worker == nil // as in New
+	c.SetDiscovery(d)
+}
+
+// SetDraining makes the status show that the process is shutting down.
+func (c *Controller) SetDraining() { c.view.draining.Store(true) }
+
+// API returns the controller's part of the API server's dependencies.
+func (c *Controller) API() api.Deps {
+	deps := api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Translator: c.translator()}
+	// A nil pointer in an interface would not compare equal to nil.
+	if c.cutovers != nil {
+		deps.Cutovers = c.cutovers
+	}
+	if c.groups != nil {
+		deps.Groups = c.groups
+	}
+	if c.configs != nil {
+		deps.SyncPlanner = c.configs
+	}
+	return deps
+}
+
+func (c *Controller) readCommitted() bool { return c.file.Route.Isolation != "read_uncommitted" }
+
+// targetName returns a topic's name on the target, or "" if only the workers know it.
+func (c *Controller) targetName(topic string) string {
+	if c.deps.Handler == nil {
+		return ""
+	}
+	return c.deps.Handler.TargetName(topic)
+}

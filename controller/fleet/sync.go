@@ -1,0 +1,177 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+func (c *Controller) newGroupSync() *groupsync.Syncer {
+	cfg := groupsync.DefaultConfig()
+	cfg.Groups, cfg.Interval = c.file.Route.Sync.Groups.Selection(), c.file.Route.Sync.Groups.Interval.Duration()
+	return groupsync.New(cfg, groupsync.Deps{
+		Log: c.deps.Log.Named("groups"), Registerer: c.deps.Registry, Route: c.file.RouteName(), Events: c.deps.Events,
+		Source: c.deps.Source.Groups, Target: c.deps.Target.Groups, Mirror: mirroredRoute{c.deps.Store, c},
+		Cutovers: func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
+	})
+}
+
+// mirroredRoute implements groupsync.Mirror.
+type mirroredRoute struct {
+	// Checkpoints must be the store itself. The wrapper of workerPool.withAcked changes a checkpoint's source offset
+	// but not its target offset.
+	controller.Checkpoints
+
+	controller *Controller
+}
+
+// Topics implements groupsync.Mirror.
+func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
+	term, err := m.controller.Term()
+	if err != nil {
+		return nil
+	}
+	discovered, _ := term.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
+	state, reports := term.State(), m.controller.workers.current()
+	topics := make(map[string]groupsync.Topic, len(names))
+	for _, name := range names {
+		// A standalone mirror that starts while the source is down knows no topics. Its checkpoints are still valid.
+		assigned, mirrored := state.Topics[name]
+		if !mirrored && (discovered || state.Excluded[name]) {
+			continue
+		}
+		topic := groupsync.Topic{
+			Target: m.controller.targetName(name), Partitions: assigned.Partitions, Suspended: map[int32]string{},
+		}
+		for n := range assigned.Partitions {
+			status := reports.partition(route.Partition{Topic: name, Partition: n}, assigned.Owner(n))
+			topic.Target = cmp.Or(status.TargetTopic, topic.Target) // the controller may lack the mapping file
+			if status.State == api.StateHalted || status.State == api.StateStopped {
+				// The cause may be a diverged log, for which the offset map is wrong.
+				topic.Suspended[n] = fmt.Sprintf("the partition is %s: %s", status.State, status.Reason)
+			}
+		}
+		topics[name] = topic
+	}
+	return topics
+}
+
+// CommitCheckpoints implements groupsync.Mirror.
+func (m mirroredRoute) CommitCheckpoints(ctx context.Context) {
+	m.controller.workers.commitCheckpoints(ctx)
+}
+
+// Refine implements groupsync.Mirror.
+func (m mirroredRoute) Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, bool) {
+	t, err := m.controller.translator().Translate(ctx, p, offset)
+	return route.Offset(t.TargetOffset), err == nil && t.Exact && t.TargetOffset >= 0
+}
+
+// syncTimeout limits one round of config sync or ACL sync.
+const syncTimeout = 5 * time.Minute
+
+// newConfigSync builds config sync and ACL sync.
+func (c *Controller) newConfigSync() *metasync.Syncer {
+	return metasync.New(metaSyncConfig(c.file), metasync.Deps{
+		Log: c.deps.Log.Named("sync"), Events: c.deps.Events, Registerer: c.deps.Registry, Route: c.file.RouteName(),
+		Source: c.deps.Source, Target: c.deps.Target, Store: c.deps.Store, TargetName: c.targetName, Topics: c.syncedTopics,
+	})
+}
+
+func metaSyncConfig(f *config.File) metasync.Config {
+	return metasync.Config{
+		Configs: f.Route.Sync.Configs, ACLs: f.Route.Sync.ACLs.Enabled, Interval: f.Route.Topics.DiscoverInterval.Duration(),
+		Timeout: syncTimeout, RaisesSizeLimit: mirror.PoliciesOf(f.Route.On).Oversized == mirror.Raise,
+		DropLoops: f.Route.Loops == config.LoopsDrop,
+	}
+}
+
+// syncedTopics lists the mirrored topics. It omits the topics that the workers do not copy, for example because of a
+// replication loop.
+func (c *Controller) syncedTopics() (topics []metasync.Topic) {
+	term, err := c.Term()
+	if err != nil {
+		return nil
+	}
+	state, reports, excluded := term.State(), c.workers.current(), c.view.Excluded()
+	for _, name := range state.TopicNames() {
+		t := syncedTopic(c.deps.Handler, name, state.Topics[name].Partitions)
+		t.Target = cmp.Or(t.Target, reports.partition(route.Partition{Topic: name}, "").TargetTopic)
+		_, skipped := slices.BinarySearchFunc(excluded, name, func(e api.Excluded, name string) int { return cmp.Compare(e.Topic, name) })
+		if t.Target != "" && !skipped {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// syncedTopic describes a source topic. Its target is empty if h is nil or cannot map the topic.
+func syncedTopic(h *handler.Handler, name string, partitions int32) metasync.Topic {
+	mapping := mappingOf(h, name)
+	return metasync.Topic{Source: name, Target: mapping.Target, Partitions: partitions, Rewritten: mapping.Records != nil}
+}
+
+// mappingOf returns the mapping of a topic, or the zero value if h is nil or cannot map the topic. A topic without a
+// valid mapping has never been mirrored.
+func mappingOf(h *handler.Handler, topic string) (mapping handler.Topic) {
+	if h != nil {
+		mapping, _ = h.Topic(topic)
+	}
+	return mapping
+}
+
+// PlanSync returns the sync plan of a route that has not run yet. It reads both clusters but no stored state, and it
+// plans for the topics that the patterns in f select. The caller must have validated f.
+func PlanSync(ctx context.Context, f *config.File) (plan metasync.Plan, err error) {
+	h, err := f.Handler()
+	if err != nil {
+		return plan, err
+	}
+	filter, err := f.Filter()
+	if err != nil {
+		return plan, err
+	}
+	var topics []metasync.Topic
+	deps := metasync.Deps{TargetName: h.TargetName, Topics: func() []metasync.Topic { return topics }}
+	if deps.Source, err = clients.New(cluster.RoleSource, f.Route.Source, hclog.NewNullLogger()); err != nil {
+		return plan, err
+	}
+	defer deps.Source.Close()
+	if deps.Target, err = clients.New(cluster.RoleTarget, f.Route.Target, hclog.NewNullLogger()); err != nil {
+		return plan, err
+	}
+	defer deps.Target.Close()
+	source, err := deps.Source.Control.Metadata(ctx)
+	if err != nil {
+		return plan, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(source.Topics)) {
+		listed := source.Topics[name]
+		if t := syncedTopic(h, name, int32(len(listed.Partitions))); t.Target != "" && filter.SkipReason(name, listed.Internal) == "" {
+			topics = append(topics, t)
+		}
+	}
+	if config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap) { // discovery skips the route's own target topics
+		selected := slices.Clone(topics)
+		topics = slices.DeleteFunc(topics, func(t metasync.Topic) bool {
+			return slices.ContainsFunc(selected, func(other metasync.Topic) bool { return other.Target == t.Source })
+		})
+	}
+	return metasync.New(metaSyncConfig(f), deps).Plan(ctx), nil
+}
