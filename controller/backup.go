@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/replace"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -298,5 +298,5 @@ func writeJSON(path string, body any) error {
 	if err != nil {
 		return err
 	}
-	return replace.File(path, append(text, '\n'))
+	return program.ReplaceFile(path, append(text, '\n'))
 }

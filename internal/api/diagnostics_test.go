@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 // testedInDiagnostics reports whether the tests in this file check the responses of an operation.
@@ -53,7 +53,7 @@ func diagnose(t *testing.T, log hclog.Logger, profiling bool) func(method, path,
 
 func TestTheLogLevelOfAllLoggersChangesWithTheToken(t *testing.T) {
 	t.Parallel()
-	log := lines.NewLogger("causeway", "info", "text", io.Discard)
+	log := program.NewLogger("causeway", "info", "text", io.Discard)
 	other, send := log.Named("mirror").With("route", "a"), diagnose(t, log, false)
 	require.Equal(t, http.StatusUnauthorized, send(http.MethodPut, LogLevelPath, `{"level":"debug"}`, "wrong"))
 	for _, body := range []string{"", `{"level":"off"}`, `{"level":"loud"}`, `{"level":1}`} {

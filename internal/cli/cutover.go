@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/replace"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 const (
@@ -275,7 +275,7 @@ func (c *cutoverCommand) report(ctx context.Context, api *client.Client, r *cuto
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")
 		if err == nil {
-			err = replace.File(c.reportFile, append(text, '\n'))
+			err = program.ReplaceFile(c.reportFile, append(text, '\n'))
 		}
 		errs = append(errs, writeError("--report", c.reportFile, err))
 	}

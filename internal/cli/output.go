@@ -17,7 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/replace"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 // output is the output format: table, json or yaml. It implements pflag.Value, so an invalid format is a usage error.
@@ -71,7 +71,7 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 	if *f == "" {
 		return string(content), nil
 	}
-	if err := replace.File(f.String(), append(content, '\n')); err != nil {
+	if err := program.ReplaceFile(f.String(), append(content, '\n')); err != nil {
 		return "", config.InvalidValue("--output", f.String(), "cannot be written: "+causeOf(err).Error())
 	}
 	return f.String() + ": " + summary, nil

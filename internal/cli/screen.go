@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/term"
 
-	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
 
@@ -35,7 +34,7 @@ func newScreen(out io.Writer) *screen { return &screen{out: out, to: out, termin
 // openConsole returns the screen and the log writer of a long-running command. Both write through a queue, so a blocked
 // stdout or stderr cannot block the process. Call finish to flush the queues.
 func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.Writer, finish func()) {
-	shown, logged := lines.NewQueue(), lines.NewQueue()
+	shown, logged := program.NewOutputQueue(), program.NewOutputQueue()
 	finishShown, finishLogged := shown.Serve(), logged.Serve()
 	finish = func() {
 		var both sync.WaitGroup // flush concurrently, so that the two timeouts do not add up
@@ -47,7 +46,7 @@ func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.
 	s.to = shown.To(stdout)
 	// As in text format, progress messages are printed regardless of the configured log level.
 	if logFormat == "json" {
-		s.terminal, s.json = false, lines.NewLogger("causeway", "info", logFormat, s.to)
+		s.terminal, s.json = false, program.NewLogger("causeway", "info", logFormat, s.to)
 	}
 	if s.terminal && isTerminal(stderr) { // stdout and stderr are almost certainly the same terminal
 		return s, &logWriter{screen: s, w: shown.To(stderr)}, finish

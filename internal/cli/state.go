@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 func newState(stdout, stderr io.Writer) *cobra.Command {
@@ -38,7 +38,7 @@ func newStateMigrate(stdout, stderr io.Writer) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			result, err := migrate.Run(ctx, &from, &to, lines.NewLogger("causeway", "error", "text", stderr))
+			result, err := migrate.Run(ctx, &from, &to, program.NewLogger("causeway", "error", "text", stderr))
 			if err != nil {
 				return err
 			}

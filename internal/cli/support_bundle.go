@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/cli/bundle"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/replace"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 func newSupportBundle(stdout io.Writer) *cobra.Command {
@@ -43,7 +43,7 @@ func newSupportBundle(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return "", err
 			}
-			if err = replace.File(path, archive); err != nil {
+			if err = program.ReplaceFile(path, archive); err != nil {
 				return "", config.InvalidValue("--output", path, "cannot be written: "+causeOf(err).Error())
 			}
 			return strings.Join(append([]string{path + ": support bundle written"}, collected.Failures...), "\n  missing "), nil

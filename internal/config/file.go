@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/lines"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -444,5 +444,5 @@ func (f *File) TargetCodecs() ([]batch.Codec, error) {
 
 // Logger returns a logger that writes to w with the configured level and format.
 func (f *File) Logger(name string, w io.Writer) hclog.Logger {
-	return lines.NewLogger(name, f.Log.Level, f.Log.Format, w)
+	return program.NewLogger(name, f.Log.Level, f.Log.Format, w)
 }

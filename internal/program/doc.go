@@ -1,6 +1,7 @@
-// Package program contains what all Causeway programs share: signal handling, the version, the usage text, error output
-// and exit codes.
+// Package program contains what all Causeway programs share: signal handling, the version, the usage text, exit codes,
+// and their output: the log, the final error message, and files that are replaced atomically.
 //
-// It starts two goroutines. One waits for signals and lives as long as the process. The other writes the final error
-// message, and PrintError waits for it. The package must not depend on any specific program.
+// Main starts one goroutine, which waits for signals and lives as long as the process. OutputQueue.Serve starts one
+// goroutine, which the caller must stop. If that goroutine is blocked in a write, it remains until the process exits.
+// The package must not depend on any specific program.
 package program

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -86,11 +85,11 @@ func UnlessStopped(ctx context.Context, err error) error {
 // it prints each line as a JSON log entry. If stderr blocks, PrintError waits at most LogFlushTimeout, so that a failed
 // process always exits.
 func PrintError(stderr io.Writer, name string, err error) {
-	queue := lines.NewQueue()
+	queue := NewOutputQueue()
 	defer queue.Serve()(LogFlushTimeout)
 	for line := range strings.SplitSeq(redact.Text(err.Error()), "\n") {
 		if LogFormat(err) == "json" { // a new logger for each line, so that no line is rate-limited
-			lines.NewLogger(name, "error", "json", queue.To(stderr)).Error("exiting because of an error", "error", line)
+			NewLogger(name, "error", "json", queue.To(stderr)).Error("exiting because of an error", "error", line)
 		} else {
 			fmt.Fprintln(queue.To(stderr), name+": "+line)
 		}

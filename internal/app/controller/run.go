@@ -17,7 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
@@ -50,7 +49,7 @@ func run(ctx context.Context, p options.Program, args []string, stdout, stderr i
 
 // serve runs the controller until ctx ends. It starts even if ZooKeeper or Kafka is down.
 func serve(ctx context.Context, s settings, stderr io.Writer) error {
-	queue := lines.NewQueue()
+	queue := program.NewOutputQueue()
 	defer queue.Serve()(program.LogFlushTimeout)
 	log := s.file.Logger("causeway", queue.To(stderr))
 	for _, warning := range s.warnings {

@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app/process"
 	"github.com/causeway-mirror/causeway/internal/app/routes"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/lines"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
@@ -43,7 +42,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			return err
 		}
 		engine.LimitMemory(&s.File)
-		queue := lines.NewQueue()
+		queue := program.NewOutputQueue()
 		defer queue.Serve()(program.LogFlushTimeout)
 		log := s.Logger("causeway", queue.To(stderr))
 		for _, warning := range s.warnings {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/replace"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -37,7 +37,7 @@ func checkpoint(t *testing.T, dir string) route.Offset {
 }
 
 func store(dir string, at route.Offset) error {
-	return replace.File(filepath.Join(dir, "checkpoint"), []byte(strconv.FormatInt(int64(at), 10)))
+	return program.ReplaceFile(filepath.Join(dir, "checkpoint"), []byte(strconv.FormatInt(int64(at), 10)))
 }
 
 // Spilled items must survive a crash. A child process adds and removes queue items as fast as it can. The test

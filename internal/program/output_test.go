@@ -1,4 +1,4 @@
-package lines
+package program
 
 import (
 	"bytes"
@@ -33,7 +33,7 @@ func (s *stuck) Write(text []byte) (int, error) {
 func TestLinesKeepTheirOrderAcrossWriters(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	q := NewQueue()
+	q := NewOutputQueue()
 	finish := q.Serve()
 	a, b := q.To(&out), q.To(&out)
 	text := []byte("a0\n")
@@ -49,11 +49,11 @@ func TestLinesKeepTheirOrderAcrossWriters(t *testing.T) {
 func TestStalledReaderDoesNotBlockWriters(t *testing.T) {
 	t.Parallel()
 	out := newStuck()
-	q := NewQueue()
+	q := NewOutputQueue()
 	finish := q.Serve()
 	w := q.To(out)
 	line := strings.Repeat("x", 1023) + "\n"
-	for range 3 * Capacity / len(line) {
+	for range 3 * outputCapacity / len(line) {
 		fmt.Fprint(w, line)
 	}
 	<-out.entered
@@ -62,7 +62,7 @@ func TestStalledReaderDoesNotBlockWriters(t *testing.T) {
 	require.Less(t, time.Since(began), 10*time.Second, "finish waited for the blocked writer")
 	close(out.free)
 	finish(time.Minute)
-	kept := Capacity / len(line)
+	kept := outputCapacity / len(line)
 	require.Equal(t, strings.Repeat(line, kept)+fmt.Sprintf("%d lines dropped: the reader of this output was too slow\n", 2*kept), out.String())
 }
 
@@ -71,7 +71,7 @@ func TestOutputResumesWhenReaderResumes(t *testing.T) {
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
 	defer r.Close()
-	q := NewQueue()
+	q := NewOutputQueue()
 	finish := q.Serve()
 	to := q.To(w)
 	for i := range 200_000 {

@@ -1,19 +1,26 @@
-package lines
+package program
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 )
 
-// Capacity is the maximum number of bytes in a Queue. It is enough for several thousand lines.
-const Capacity = 1 << 20
+// outputCapacity is the maximum number of bytes in an OutputQueue. It is enough for several thousand lines.
+const outputCapacity = 1 << 20
 
-// Queue buffers lines for one or more writers, and writes them in the order in which they were queued. A blocked writer
-// delays the lines of the other writers, so use a separate Queue for writers that can block independently.
-type Queue struct {
+// OutputQueue provides output that never waits for its reader. Otherwise a busy disk, a stalled pipe or a suspended
+// terminal would block every goroutine that logs, including the data path. When the queue is full, lines are dropped and
+// replaced with one line that reports how many.
+//
+// It buffers lines for one or more writers, and writes them in the order in which they were queued. A blocked writer
+// delays the lines of the other writers, so use a separate OutputQueue for writers that can block independently.
+type OutputQueue struct {
 	mu     sync.Mutex
 	more   *sync.Cond // signalled when a line is queued or the queue is closed
 	lines  []line     // guarded by mu
@@ -28,19 +35,19 @@ type line struct {
 	dropped int // the number of lines dropped at this point
 }
 
-// NewQueue returns a queue that accepts lines immediately. They are written while Serve is running.
-func NewQueue() *Queue {
-	q := &Queue{}
+// NewOutputQueue returns a queue that accepts lines immediately. They are written while Serve is running.
+func NewOutputQueue() *OutputQueue {
+	q := &OutputQueue{}
 	q.more = sync.NewCond(&q.mu)
 	return q
 }
 
 // To returns a writer that queues lines for w. It never blocks, never fails and is safe for concurrent use. Each Write
 // should contain complete lines.
-func (q *Queue) To(w io.Writer) io.Writer { return &queueWriter{q, w} }
+func (q *OutputQueue) To(w io.Writer) io.Writer { return &queueWriter{q, w} }
 
 type queueWriter struct {
-	queue *Queue
+	queue *OutputQueue
 	to    io.Writer
 }
 
@@ -49,7 +56,7 @@ func (e *queueWriter) Write(text []byte) (int, error) {
 	q := e.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if n := len(q.lines); q.bytes+len(text) <= Capacity {
+	if n := len(q.lines); q.bytes+len(text) <= outputCapacity {
 		q.lines = append(q.lines, line{to: e.to, text: bytes.Clone(text)})
 		q.bytes += len(text)
 	} else if n > 0 && q.lines[n-1].dropped > 0 {
@@ -63,7 +70,7 @@ func (e *queueWriter) Write(text []byte) (int, error) {
 
 // Serve starts writing the queued lines in the background. The caller must call the returned finish function, which
 // waits up to timeout for the queued lines to be written. Lines that are queued after that may be lost.
-func (q *Queue) Serve() (finish func(timeout time.Duration)) {
+func (q *OutputQueue) Serve() (finish func(timeout time.Duration)) {
 	done := make(chan struct{})
 	go func() { // the returned finish function stops this goroutine
 		defer close(done)
@@ -83,7 +90,7 @@ func (q *Queue) Serve() (finish func(timeout time.Duration)) {
 	}
 }
 
-func (q *Queue) serve() {
+func (q *OutputQueue) serve() {
 	for {
 		l, ok := q.next()
 		if !ok {
@@ -100,9 +107,9 @@ func (q *Queue) serve() {
 	}
 }
 
-// next removes the oldest line. It blocks while the queue is empty and open. The line counts toward Capacity until it
+// next removes the oldest line. It blocks while the queue is empty and open. The line counts toward outputCapacity until it
 // has been written.
-func (q *Queue) next() (l line, ok bool) {
+func (q *OutputQueue) next() (l line, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.lines) == 0 && !q.closed {
@@ -117,4 +124,25 @@ func (q *Queue) next() (l line, ok bool) {
 		q.lines = nil
 	}
 	return l, true
+}
+
+// ReplaceFile replaces a file atomically. A reader sees either the complete old content or the complete new content, even
+// after the machine crashes. A failed call never leaves a partially written file at path.
+func ReplaceFile(path string, content []byte) error {
+	next, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
+	if err != nil {
+		return err
+	}
+	_, err = next.Write(content)
+	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
+		err = os.Rename(next.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(next.Name()))
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }

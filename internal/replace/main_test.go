@@ -1,9 +1,0 @@
-package replace
-
-import (
-	"testing"
-
-	"github.com/causeway-mirror/causeway/test/testkit"
-)
-
-func TestMain(m *testing.M) { testkit.Main(m) }
