@@ -263,7 +263,7 @@ func testWrongListener(t *testing.T, k *kafkatest.Cluster) {
 		require.NoError(t, err)
 		admin := cluster.NewAdmin(cfg, hclog.NewNullLogger())
 		_, wireErr := client.Metadata(t.Context())
-		_, adminErr := admin.Topics(t.Context())
+		_, adminErr := admin.BrokerConfig(t.Context())
 		client.Close()
 		require.NoError(t, admin.Close())
 		for _, err := range []error{wireErr, adminErr} {

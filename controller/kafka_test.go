@@ -77,17 +77,13 @@ func TestHiddenTopicsAreDistinguishedFromMissingTopics(t *testing.T) {
 	}.WithRole(cluster.RoleSource)
 	k := kafka{Set: clientsOf(t, cluster.RoleSource, cfg)}
 
-	fromController, err := k.HiddenTopics(t.Context(), "hidden", "missing")
+	hidden, err := k.HiddenTopics(t.Context(), "hidden", "missing")
 	require.NoError(t, err)
-	fromAdmin, err := k.Admin.HiddenTopics(t.Context(), "hidden", "missing")
-	require.NoError(t, err)
-	for _, hidden := range []map[string]error{fromController, fromAdmin} {
-		require.Len(t, hidden, 1)
-		var denied *cluster.AuthorizationError
-		require.ErrorAs(t, hidden["hidden"], &denied)
-		require.Equal(t, cluster.Identity{Cluster: "source cluster a", Principal: "User:mirror"}, denied.Identity)
-		require.Equal(t, cluster.TopicACL("Describe", "hidden"), denied.ACL)
-	}
+	require.Len(t, hidden, 1)
+	var denied *cluster.AuthorizationError
+	require.ErrorAs(t, hidden["hidden"], &denied)
+	require.Equal(t, cluster.Identity{Cluster: "source cluster a", Principal: "User:mirror"}, denied.Identity)
+	require.Equal(t, cluster.TopicACL("Describe", "hidden"), denied.ACL)
 }
 
 func clientsOf(t *testing.T, role string, cfg cluster.Config) *clients.Set {

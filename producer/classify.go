@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -45,7 +45,7 @@ func classify(err error) *route.PartitionError {
 
 // classifyLinkError classifies an error that has no Kafka error code.
 func classifyLinkError(f *route.PartitionError, err error) *route.PartitionError {
-	var auth *wire.AuthError
+	var auth *cluster.AuthenticationError
 	f.Class, f.Code = route.Ambiguous, "LINK"
 	if errors.As(err, &auth) {
 		f.Class, f.Code = route.Unreachable, "AUTHENTICATION"

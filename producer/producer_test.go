@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -482,7 +483,7 @@ func TestClassify(t *testing.T) {
 		{kerr.UnknownServerError, route.Ambiguous},
 		{context.DeadlineExceeded, route.Ambiguous},
 		{fmt.Errorf("send: %w", &wire.LinkError{Op: "write", Err: io.EOF}), route.Ambiguous},
-		{fmt.Errorf("dial: %w", &wire.AuthError{Err: errors.New("no")}), route.Unreachable},
+		{fmt.Errorf("dial: %w", &cluster.AuthenticationError{Err: errors.New("no")}), route.Unreachable},
 	} {
 		t.Run(row.err.Error(), func(t *testing.T) {
 			t.Parallel()

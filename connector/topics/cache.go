@@ -80,7 +80,7 @@ func (m *Manager) Retain(keep func(target string) bool) {
 
 // WatchedConfigs reads the target topic configs that a Snapshot contains. It omits the topics that cannot be read.
 func (m *Manager) WatchedConfigs(ctx context.Context, targets []string) map[string]map[string]string {
-	configs, _ := m.deps.TargetAdmin.NamedTopicConfigs(ctx, watchedConfigs(), targets...)
+	configs, _ := m.deps.TargetAdmin.DescribeTopicConfigs(ctx, watchedConfigs(), targets...)
 	return configs
 }
 

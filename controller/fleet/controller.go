@@ -166,7 +166,7 @@ func (c *Controller) Monitor(ctx context.Context) {
 	r := routeProgress{view: c.view, checkpoints: c.deps.Store, log: c.deps.Log.Named("progress")}
 	jobs.Go(func() { c.view.recovery.Run(ctx, interval, r, recoverypoint.NewSource(c.deps.Source.Control), r.log) })
 	if group := c.file.Route.ProgressGroup; group != "" {
-		publisher := progress.NewPublisher(group, c.deps.Source.Admin, c.deps.Events)
+		publisher := progress.NewPublisher(group, c.deps.Source.Groups, c.deps.Events)
 		backoff.Every(ctx, interval, func() {
 			if state, ok := r.published(ctx, c.file.RouteName()); ok {
 				publisher.Publish(ctx, state)

@@ -180,14 +180,14 @@ func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) err
 
 // DeleteLoopMarkers implements failover.Mirror. A principal that may not read the markers has not written any.
 func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string) error {
-	admin, group := m.controller.deps.Target.Admin, loops.Group(m.controller.file.RouteName().String())
-	markers, err := admin.GroupMetadata(ctx, group)
+	target, group := m.controller.deps.Target.Groups, loops.Group(m.controller.file.RouteName().String())
+	markers, err := target.GroupMetadata(ctx, group)
 	maps.DeleteFunc(markers, func(topic, text string) bool { return text == "" || !slices.Contains(targets, topic) })
 	for topic := range markers {
 		markers[topic] = ""
 	}
 	if err == nil && len(markers) > 0 {
-		err = admin.SaveGroupMetadata(ctx, group, markers)
+		err = target.SaveGroupMetadata(ctx, group, markers)
 	}
 	if err != nil && cluster.Classify(err) != cluster.Authorization {
 		return fmt.Errorf("delete the route's loop markers on the target: %w", err)

@@ -94,7 +94,7 @@ func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadl
 	if o.target == nil {
 		return fmt.Errorf("%w: the target cluster is not configured on the controller", control.ErrUnsupported)
 	}
-	err := do(deadletter.NewQueue(o.route, o.target.Control, o.target.Admin, o.claimFunc(o.target.Admin)))
+	err := do(deadletter.NewQueue(o.route, o.target.Control, o.target.Groups, o.claimFunc(o.target.Groups)))
 	if errors.Is(err, deadletter.ErrNoTopic) {
 		return fmt.Errorf("%w: %w", control.ErrNotFound, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -61,7 +62,7 @@ func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Tra
 	if t.source == nil {
 		return nil, control.ErrNoSource
 	}
-	committed, err := t.source.Admin.GroupOffsets(ctx, group)
+	committed, err := t.source.Groups.GroupOffsets(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("read the committed offsets of group %s on the source (a single offset can be translated without the source): %w", group, err)
 	}
@@ -87,7 +88,7 @@ func (t translator) owners(ctx context.Context) (*coordination.State, map[string
 // translateAll returns one result for each offset in a mirrored topic. If an offset cannot be translated, its result
 // contains the reason.
 func (t translator) translateAll(ctx context.Context, s *coordination.State, clients map[string]workerClient,
-	committed map[route.Partition]route.Offset,
+	committed groups.Offsets,
 ) []api.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
 		return errors.Is(s.CheckTopic(p.Topic), control.ErrNotFound)
@@ -96,7 +97,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 	fail := func(i int, err error) {
 		p := parts[i]
 		all[i] = api.Translation{
-			Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p]), TargetTopic: t.view.mapped(p.Topic),
+			Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p].Offset), TargetTopic: t.view.mapped(p.Topic),
 			TargetPartition: p.Partition, TargetOffset: -1, Reason: err.Error(),
 		}
 	}
@@ -116,7 +117,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 			for _, i := range indexes {
 				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
 				if r := t.view.workers.last.Load().byWorker[worker]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
-					all[i], err = translateAt(ctx, clients, worker, parts[i], committed[parts[i]])
+					all[i], err = translateAt(ctx, clients, worker, parts[i], committed[parts[i]].Offset)
 				}
 				if err != nil {
 					fail(i, err)

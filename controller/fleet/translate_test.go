@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -39,9 +40,9 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	for p, owner := range []string{"w1", "w1", "w2", "w2", "gone"} {
 		topic.Assigned[int32(p)] = map[string]string{owner: coordination.Online}
 	}
-	committed := map[route.Partition]route.Offset{{Topic: "not-mirrored"}: 7}
+	committed := groups.Offsets{{Topic: "not-mirrored"}: {Offset: 7}}
 	for p := range int32(7) { // partition 5 has no owner, and partition 6 is not discovered yet
-		committed[route.Partition{Topic: "orders", Partition: p}] = 7
+		committed[route.Partition{Topic: "orders", Partition: p}] = groups.Committed{Offset: 7}
 	}
 
 	state := &coordination.State{Topics: map[string]coordination.Topic{"orders": topic}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -32,12 +33,12 @@ func Tag(r route.Route, targetClusterID string) string {
 func IsTag(metadata string) bool { return strings.HasPrefix(metadata, tagPrefix) }
 
 // CheckUnused returns an error that wraps ErrInUse unless the route with the given tag may write to the group.
-func CheckUnused(g cluster.GroupContents, tag string) error {
+func CheckUnused(g groups.Contents, tag string) error {
 	if g.Joined {
 		return fmt.Errorf("%w: consumers have joined it", ErrInUse)
 	}
-	for _, p := range slices.SortedFunc(maps.Keys(g.Metadata), route.Partition.Compare) {
-		switch metadata := g.Metadata[p]; {
+	for _, p := range slices.SortedFunc(maps.Keys(g.Offsets), route.Partition.Compare) {
+		switch metadata := g.Offsets[p].Metadata; {
 		case metadata == tag:
 		case IsTag(metadata):
 			return fmt.Errorf("%w: it holds the progress of another route (%s)", ErrInUse, strings.TrimPrefix(metadata, tagPrefix))
@@ -48,10 +49,10 @@ func CheckUnused(g cluster.GroupContents, tag string) error {
 	return nil
 }
 
-// Source is the group API of the source cluster. *cluster.Admin implements it.
+// Source is the group API of the source cluster. *groups.Client implements it.
 type Source interface {
-	InspectGroup(ctx context.Context, group string) (cluster.GroupContents, error)
-	CommitTagged(ctx context.Context, group, metadata string, offsets map[route.Partition]route.Offset) error
+	InspectGroup(ctx context.Context, group string) (groups.Contents, error)
+	CommitGroup(ctx context.Context, group string, offsets groups.Offsets, skipUnknown bool) error
 	DeleteGroupOffsets(ctx context.Context, group string, parts []route.Partition) error
 }
 
@@ -107,10 +108,14 @@ func (p *Publisher) publish(ctx context.Context, s State) (string, error) {
 	if err = CheckUnused(stored, s.Tag); err != nil {
 		return "the mirror's progress is not committed; choose an unused name for the progress group", err
 	}
-	known := maps.Clone(s.Offsets)
-	maps.DeleteFunc(known, func(_ route.Partition, offset route.Offset) bool { return offset < 0 })
-	commitErr := p.source.CommitTagged(ctx, p.group, s.Tag, known)
-	removed := slices.DeleteFunc(slices.Collect(maps.Keys(stored.Metadata)), func(p route.Partition) bool {
+	known := groups.Offsets{}
+	for partition, offset := range s.Offsets {
+		if offset >= 0 {
+			known[partition] = groups.Committed{Offset: offset, Metadata: s.Tag}
+		}
+	}
+	commitErr := p.source.CommitGroup(ctx, p.group, known, true) // a source topic may just have been deleted
+	removed := slices.DeleteFunc(slices.Collect(maps.Keys(stored.Offsets)), func(p route.Partition) bool {
 		_, mirrored := s.Offsets[p]
 		return mirrored
 	})

@@ -10,23 +10,24 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // group records the writes to one group.
 type group struct {
-	cluster.GroupContents
+	groups.Contents
 
 	deleteErr error
-	commits   []map[route.Partition]route.Offset
+	commits   []groups.Offsets
 	deleted   []route.Partition
 }
 
-func (g *group) InspectGroup(context.Context, string) (cluster.GroupContents, error) {
-	return g.GroupContents, nil
+func (g *group) InspectGroup(context.Context, string) (groups.Contents, error) {
+	return g.Contents, nil
 }
 
-func (g *group) CommitTagged(_ context.Context, _, _ string, offsets map[route.Partition]route.Offset) error {
+func (g *group) CommitGroup(_ context.Context, _ string, offsets groups.Offsets, _ bool) error {
 	g.commits = append(g.commits, offsets)
 	return nil
 }
@@ -50,14 +51,14 @@ func newPublisher(g *group) (*Publisher, *events.Log) {
 
 func TestGroupOfAnotherClientIsNeverChanged(t *testing.T) {
 	t.Parallel()
-	for name, contents := range map[string]cluster.GroupContents{
+	for name, contents := range map[string]groups.Contents{
 		"consumers have joined":       {Joined: true},
-		"a stopped consumer":          {Metadata: map[route.Partition]string{running: state.Tag, removed: ""}},
-		"same route name, new target": {Metadata: map[route.Partition]string{removed: Tag(name, "c")}},
+		"a stopped consumer":          {Offsets: groups.Offsets{running: {Metadata: state.Tag}, removed: {}}},
+		"same route name, new target": {Offsets: groups.Offsets{removed: {Metadata: Tag(name, "c")}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := &group{GroupContents: contents}
+			g := &group{Contents: contents}
 			p, log := newPublisher(g)
 			p.Publish(t.Context(), state)
 			p.Publish(t.Context(), state)
@@ -72,11 +73,12 @@ func TestGroupOfAnotherClientIsNeverChanged(t *testing.T) {
 func TestUnchangedOffsetsAreRefreshedAlthoughDeletionFails(t *testing.T) {
 	t.Parallel()
 	g := &group{deleteErr: cluster.ErrClosed}
-	g.Metadata = map[route.Partition]string{running: state.Tag, unknown: state.Tag, removed: state.Tag}
+	own := groups.Committed{Offset: 7, Metadata: state.Tag}
+	g.Offsets = groups.Offsets{running: own, unknown: own, removed: own}
 	p, log := newPublisher(g)
 	p.Publish(t.Context(), state)
 	p.Publish(t.Context(), state)
-	require.Equal(t, []map[route.Partition]route.Offset{{running: 7}, {running: 7}}, g.commits)
+	require.Equal(t, []groups.Offsets{{running: own}, {running: own}}, g.commits)
 	require.Equal(t, []route.Partition{removed}, g.deleted, "a partition whose progress is unknown keeps its offset")
 	require.Len(t, log.Since(0), 1)
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 )
 
 // Group tells the nodes of a deployment which nodes are live, and which of them leads. It is a [KafkaGroup] or a
@@ -91,7 +91,7 @@ func (KafkaGroup) String() string { return "the Kafka group coordinator" }
 func (g KafkaGroup) keep(ctx context.Context, n *Node) {
 	m := &groupMember{Node: n, group: g}
 	var err error
-	if m.client, err = statelog.NewClient(g.Cluster); err != nil {
+	if m.client, err = clients.NewFranz(g.Cluster, "state"); err != nil {
 		n.refuse(m.explain(err))
 		return
 	}

@@ -29,7 +29,7 @@ var (
 	ErrNoTopic = errors.New("dead-letter topic not found")
 )
 
-// ProgressStore stores one text per topic in a consumer group's offset metadata on the target. *cluster.Admin
+// ProgressStore stores one text per topic in a consumer group's offset metadata on the target. *groups.Client
 // implements it.
 type ProgressStore interface {
 	GroupMetadata(ctx context.Context, group string) (map[string]string, error)

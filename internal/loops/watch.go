@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// MarkerStore stores loop markers on a cluster as committed offset metadata. *cluster.Admin implements it.
+// MarkerStore stores loop markers on a cluster as committed offset metadata. *groups.Client implements it.
 type MarkerStore interface {
 	// Groups lists the consumer groups whose names start with prefix.
 	Groups(ctx context.Context, prefix string) ([]string, error)

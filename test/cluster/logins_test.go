@@ -147,7 +147,7 @@ func connectBoth(t *testing.T, cfg cluster.Config) []error {
 	admin := cluster.NewAdmin(cfg, hclog.NewNullLogger())
 	defer func() { require.NoError(t, admin.Close()) }()
 	_, dataErr := client.Metadata(t.Context())
-	_, adminErr := admin.Topics(t.Context())
+	_, adminErr := admin.BrokerConfig(t.Context())
 	return []error{dataErr, adminErr}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/progress"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/javaclient"
@@ -114,13 +115,14 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 func (s *scenario) requireRealGroupIsProtected(t *testing.T, group string) {
 	t.Helper()
 	log := events.NewLog(route.Route{}, "", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
-	admin := cluster.NewAdmin(cluster.Config{Name: "source", Bootstrap: s.source.Bootstrap()}, hclog.NewNullLogger())
-	defer admin.Close()
-	before, err := admin.GroupOffsets(t.Context(), group)
+	source, err := clients.New(cluster.RoleSource, cluster.Config{Bootstrap: s.source.Bootstrap()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	defer source.Close()
+	before, err := source.Groups.GroupOffsets(t.Context(), group)
 	require.NoError(t, err)
 	state := progress.State{Tag: progress.Tag(route.Route{}, "target"), Offsets: map[route.Partition]route.Offset{{Topic: s.dense}: 400}}
-	progress.NewPublisher(group, admin, log).Publish(t.Context(), state)
-	after, err := admin.GroupOffsets(t.Context(), group)
+	progress.NewPublisher(group, source.Groups, log).Publish(t.Context(), state)
+	after, err := source.Groups.GroupOffsets(t.Context(), group)
 	require.NoError(t, err)
 	require.Equal(t, before, after)
 	require.Len(t, log.Since(0), 1)

@@ -56,7 +56,7 @@ func (s *clusterInfo) roundTrip(ctx context.Context) (time.Duration, error) {
 	shortest := requestTimeout
 	for range tries {
 		start := time.Now()
-		if _, err := describe(ctx, s.client, []string{}); err != nil {
+		if _, err := s.Control.Brokers(ctx); err != nil {
 			return 0, err
 		}
 		shortest = min(shortest, time.Since(start))

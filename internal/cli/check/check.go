@@ -50,12 +50,12 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer source.close()
+	defer source.Close()
 	target, err := newClusterInfo(cluster.RoleTarget, r.Target)
 	if err != nil {
 		return nil, err
 	}
-	defer target.close()
+	defer target.Close()
 	p.checkAPI(ctx)
 	source.connect(ctx, &p.Report)
 	target.connect(ctx, &p.Report)

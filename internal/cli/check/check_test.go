@@ -19,6 +19,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
@@ -182,9 +183,10 @@ func TestCheckReportsReplicationLoops(t *testing.T) {
 	l := newFixture(t, []kfake.Opt{here, kfake.SeedTopics(1, "orders", "bills")}, []kfake.Opt{there, kfake.SeedTopics(1, "orders", "bills")})
 	now := time.Now().UnixMilli()
 	marker, _ := loops.Format([]loops.Hop{{Route: "@b@a@1", Cluster: "there", Topic: "orders", Since: now, Renewed: now}}, loops.MaxBytes)
-	admin := cluster.NewAdmin(cluster.Config{Name: "a", Bootstrap: l.source.ListenAddrs()}, hclog.NewNullLogger())
-	require.NoError(t, admin.SaveGroupMetadata(t.Context(), loops.Group("@b@a@1"), map[string]string{"orders": marker}))
-	require.NoError(t, admin.Close())
+	source, err := clients.New(cluster.RoleSource, cluster.Config{Name: "a", Bootstrap: l.source.ListenAddrs()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	require.NoError(t, source.Groups.SaveGroupMetadata(t.Context(), loops.Group("@b@a@1"), map[string]string{"orders": marker}))
+	source.Close()
 	l.mu.Lock()
 	l.changes = nil
 	l.mu.Unlock()
@@ -395,7 +397,7 @@ func TestCheckComparesSocketBufferWithRoundTripTime(t *testing.T) {
 
 	side, err := newClusterInfo("target", cluster.Config{Name: "b", Bootstrap: l.target.ListenAddrs()})
 	require.NoError(t, err)
-	defer side.close()
+	defer side.Close()
 	side.configs = map[string]string{"socket.receive.buffer.bytes": "1"}
 	r = &Report{}
 	side.checkBuffer(t.Context(), r, "192.0.2.1")

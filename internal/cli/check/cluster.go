@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/auth"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -36,32 +36,22 @@ const (
 // clusterInfo describes the source or the target cluster. The cluster is queried with the same clients that a running
 // mirror uses.
 type clusterInfo struct {
+	*clients.Set
+
 	role       string // source or target
-	cfg        cluster.Config
-	client     *wire.Client
-	admin      *cluster.Admin
 	reachable  bool
 	id         string // the cluster ID; empty if the cluster has none
 	brokers    int
 	versions   map[kmsg.Key]int16 // per API key, the highest version that all reachable brokers support
-	operations int32              // bit set of the authorized cluster operations, or unknownOperations
+	operations wire.Operations    // on the cluster resource
 
 	configs    map[string]string // the configs of one broker
 	configsErr error             // set if the configs could not be read
 }
 
 func newClusterInfo(role string, cfg cluster.Config) (*clusterInfo, error) {
-	cfg = cfg.WithRole(role)
-	client, err := wire.NewClient(cfg, hclog.NewNullLogger())
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", role, err)
-	}
-	return &clusterInfo{role: role, cfg: cfg, client: client, admin: cluster.NewAdmin(cfg, hclog.NewNullLogger()), versions: map[kmsg.Key]int16{}, operations: unknownOperations}, nil
-}
-
-func (s *clusterInfo) close() {
-	s.client.Close()
-	_ = s.admin.Close() // read-only use, so a close error is harmless
+	set, err := clients.New(role, cfg, hclog.NewNullLogger())
+	return &clusterInfo{Set: set, role: role, versions: map[kmsg.Key]int16{}, operations: wire.UnknownOperations}, err
 }
 
 func (s *clusterInfo) key(name string) string { return "route." + s.role + "." + name }
@@ -69,10 +59,10 @@ func (s *clusterInfo) key(name string) string { return "route." + s.role + "." +
 // connect connects to each bootstrap address, and then to the advertised address of each broker.
 func (s *clusterInfo) connect(ctx context.Context, r *Report) {
 	s.checkOwnCertificate(r)
-	found := make([]result, len(s.cfg.Bootstrap))
+	found := make([]result, len(s.Config.Bootstrap))
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentDials)
-	for i, address := range s.cfg.Bootstrap {
+	for i, address := range s.Config.Bootstrap {
 		group.Go(func() error {
 			found[i] = s.tryAddress(ctx, address)
 			return nil
@@ -98,20 +88,20 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	at := result{OK, s.key("bootstrap"), address, "", ""}
-	conn, err := s.cfg.Dial(limited, address)
+	conn, err := s.Config.Dial(limited, address)
 	if err != nil {
 		return s.failure(at, err)
 	}
 	ends := certificateExpiry(conn)
 	_ = conn.Close() // the connection is no longer needed
-	single := s.cfg
+	single := s.Config
 	single.Bootstrap = []string{address}
 	client, err := wire.NewClient(single, hclog.NewNullLogger())
 	if err != nil {
 		return s.failure(at, err)
 	}
 	defer client.Close()
-	metadata, err := describe(limited, client, []string{})
+	metadata, err := client.Brokers(limited)
 	if err != nil {
 		return s.failure(at, err)
 	}
@@ -138,7 +128,7 @@ func certificateExpiry(conn net.Conn) (first time.Time) {
 }
 
 func (s *clusterInfo) checkOwnCertificate(r *Report) {
-	end, err := s.cfg.CertificateExpiry()
+	end, err := s.Config.CertificateExpiry()
 	switch {
 	case err != nil || end.IsZero(): // Validate has already reported invalid certificate files
 	case time.Until(end) <= 0:
@@ -187,23 +177,15 @@ func cause(err error) string {
 // connectBrokers connects to every broker. The mirror fetches from and produces to partition leaders, so a reachable
 // bootstrap address is not enough.
 func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
-	metadata, err := describe(ctx, s.client, []string{})
+	metadata, err := s.Control.MetadataWithOperations(ctx)
 	if err != nil {
-		r.add(s.failure(result{Error, s.key("bootstrap"), strings.Join(s.cfg.Bootstrap, ","), "", ""}, err))
+		r.add(s.failure(result{Error, s.key("bootstrap"), strings.Join(s.Config.Bootstrap, ","), "", ""}, err))
 		s.reachable = false
 		return
 	}
-	// Only these Metadata versions return the authorized cluster operations (KIP-430). Newer brokers omit the field,
-	// and they do not require the IdempotentWrite ACL.
-	if metadata.Version >= 8 && metadata.Version <= 10 {
-		s.operations = metadata.AuthorizedOperations
-	}
-	s.brokers = len(metadata.Brokers)
-	if metadata.ClusterID != nil {
-		s.id = *metadata.ClusterID
-	}
+	s.id, s.brokers, s.operations = metadata.ClusterID, len(metadata.Brokers), metadata.Operations
 	var (
-		mu    sync.Mutex // guards found and s.oldest
+		mu    sync.Mutex // guards found and s.versions
 		found = map[int32]result{}
 		group errgroup.Group
 	)
@@ -212,15 +194,15 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 		group.Go(func() error {
 			limited, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
-			conn, dialErr := s.client.Dial(limited, b.NodeID)
+			conn, dialErr := s.Control.Dial(limited, b.ID)
 			mu.Lock()
 			defer mu.Unlock()
 			if dialErr != nil {
-				at := result{Key: s.role + " broker " + decimal(b.NodeID), Value: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
+				at := result{Key: s.role + " broker " + decimal(b.ID), Value: b.Addr}
 				at = s.failure(at, fmt.Errorf("unreachable at its advertised address: %w", dialErr))
 				at.Reason = "unreachable at its advertised address: " + at.Reason
 				at.Fix += "; or correct its advertised.listeners"
-				found[b.NodeID] = at
+				found[b.ID] = at
 				return nil
 			}
 			s.recordVersions(conn)
@@ -236,8 +218,10 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 		r.add(result{OK, s.role + " brokers", strconv.Itoa(s.brokers), "all are reachable at their advertised addresses", ""})
 	}
 	s.checkVersions(r)
-	s.configs, s.configsErr = s.admin.BrokerConfig(ctx)
-	s.checkBuffer(ctx, r, metadata.Brokers[0].Host)
+	s.configs, s.configsErr = s.Admin.BrokerConfig(ctx)
+	first := slices.Min(slices.Collect(maps.Keys(metadata.Brokers)))
+	host, _, _ := net.SplitHostPort(metadata.Brokers[first].Addr) // package wire has joined the host and the port
+	s.checkBuffer(ctx, r, host)
 }
 
 // versionedRequests are the requests whose supported versions are checked.
@@ -285,37 +269,6 @@ func (s *clusterInfo) checkTopicIDs(r *Report) {
 	r.add(result{Warning, s.role + " topic IDs", "none", reason, "upgrade the brokers, or run `causeway partitions reset` after you recreate a topic"})
 }
 
-// describe sends a Metadata request that includes the authorized operations. If the topic list is empty, no topics are
-// requested.
-func describe(ctx context.Context, client *wire.Client, topics []string) (*kmsg.MetadataResponse, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.IncludeClusterAuthorizedOperations, req.IncludeTopicAuthorizedOperations = true, true
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	for _, name := range topics {
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = new(name)
-		req.Topics = append(req.Topics, t)
-	}
-	metadata, err := client.Request(ctx, -1, req)
-	if err != nil {
-		return nil, err
-	}
-	resp, ok := metadata.(*kmsg.MetadataResponse)
-	if !ok {
-		panic("BUG: the response to a Metadata request has another type")
-	}
-	if err = kerr.ErrorForCode(resp.ErrorCode); err == nil && len(resp.Brokers) == 0 {
-		err = errors.New("the broker returned no brokers in its metadata; it has not joined its cluster yet")
-	}
-	return resp, err
-}
-
-// unknownOperations means that the broker did not report the authorized operations, as before Kafka 2.3.
-const unknownOperations = -1 << 31
-
-// allows reports whether op is in a bit set of authorized operations.
-func allows(operations int32, op kmsg.ACLOperation) bool { return operations&(1<<int(op)) != 0 }
-
 // listOffsets lists the offsets at a timestamp for all partitions of the topics. It omits partitions with an error,
 // because other checks report missing leaders and ACLs. An error means that the request timed out.
 func (s *clusterInfo) listOffsets(ctx context.Context, topics []*topicInfo, at int64, stable bool) (map[route.Partition]wire.ListedOffset, error) {
@@ -325,7 +278,7 @@ func (s *clusterInfo) listOffsets(ctx context.Context, topics []*topicInfo, at i
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	listed, err := s.client.ListOffsets(ctx, leaders, at, stable)
+	listed, err := s.Control.ListOffsets(ctx, leaders, at, stable)
 	maps.DeleteFunc(listed, func(_ route.Partition, l wire.ListedOffset) bool { return l.Err != nil })
 	return listed, err
 }

@@ -54,7 +54,7 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 		return false
 	}
 	creator := topics.Creator{
-		Admin: target.admin, Policy: policy, ReplicationFactor: int16(p.file.Route.Topics.ReplicationFactor),
+		Admin: target.Admin, Policy: policy, ReplicationFactor: int16(p.file.Route.Topics.ReplicationFactor),
 		Defaults: topicconfig.BrokerDefaults(target.configs), ValidateOnly: true,
 	}
 	created := creator.Create(ctx, []topics.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]

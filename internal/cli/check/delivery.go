@@ -20,9 +20,9 @@ func (p *checker) checkDelivery(target *clusterInfo) {
 	case len(target.versions) == 0 || target.versions[kmsg.Produce] < 0: // other checks report these targets
 	case target.versions[kmsg.InitProducerID] < 0:
 		p.add(result{Error, key, route.ExactlyOnce, "a target broker does not support idempotent producers (InitProducerId)", route.AtLeastOnceHint})
-	case older && target.operations != unknownOperations && !allows(target.operations, kmsg.ACLOperationIdempotentWrite):
+	case older && target.operations.Denies(kmsg.ACLOperationIdempotentWrite):
 		p.add(result{
-			Error, targetACLKey, "no IdempotentWrite", target.cfg.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")),
+			Error, targetACLKey, "no IdempotentWrite", target.Config.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")),
 			"grant IdempotentWrite on the cluster; " + route.AtLeastOnceHint,
 		})
 	}

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
@@ -26,12 +25,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	if !patterns.Enabled() {
 		return
 	}
-	client, err := groups.NewClient(source.cfg, requestTimeout, hclog.NewNullLogger())
-	var listing groups.Listing
-	if err == nil {
-		defer client.Close()
-		listing, err = client.List(ctx)
-	}
+	listing, err := source.Groups.List(ctx)
 	if err != nil || listing.Err != nil {
 		p.add(source.failure(result{Key: selection.GroupsKey, Value: strings.Join(p.file.Route.Sync.Groups.Include, ",")}, cmp.Or(err, listing.Err)))
 		return
@@ -45,7 +39,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	slices.Sort(selected)
 	selected = slices.Compact(selected)
 
-	fetched := client.Fetch(ctx, selected)
+	fetched := source.Groups.Fetch(ctx, selected)
 	p.addDeniedGroups(source, "Describe", slices.DeleteFunc(slices.Clone(selected), func(name string) bool {
 		return cluster.Classify(fetched[name].Err) != cluster.Authorization
 	}))
@@ -85,7 +79,7 @@ func (s *clusterInfo) unreadableGroups(ctx context.Context, names []string) (unr
 		requests.Go(func() error {
 			req := kmsg.NewPtrHeartbeatRequest()
 			req.Group, req.MemberID = name, "causeway-check"
-			r, _ := s.client.Request(ctx, -1, req) // other checks report an unreachable cluster
+			r, _ := s.Control.Request(ctx, -1, req) // other checks report an unreachable cluster
 			resp, ok := r.(*kmsg.HeartbeatResponse)
 			denied[i] = ok && resp.ErrorCode == kerr.GroupAuthorizationFailed.Code
 			return nil

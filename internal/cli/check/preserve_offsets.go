@@ -153,9 +153,9 @@ func (p *checker) checkDeleteRecords(target *clusterInfo, t *topicPair) bool {
 	}
 	for _, op := range needed {
 		switch operations := t.target.operations; {
-		case t.target.err != nil || operations == unknownOperations:
+		case t.target.err != nil || operations == wire.UnknownOperations:
 			p.add(result{OK, preserveKey, "true", "padding needs the " + names[op] + " ACL on the target topic, which could not be checked", ""}, t.Target)
-		case !allows(operations, op):
+		case operations.Denies(op):
 			p.add(result{Warning, targetACLKey, "no " + names[op], p.denial("target", onTopic(names[op])) + consequence, "grant " + names[op] + " on the topic"}, t.Target)
 			return false
 		}
@@ -177,7 +177,7 @@ func findTransactional(ctx context.Context, source *clusterInfo, pairs []*topicP
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
-			log, err := logscan.Open(ctx, source.client, longest, false)
+			log, err := logscan.Open(ctx, source.Control, longest, false)
 			if err != nil {
 				return err
 			}

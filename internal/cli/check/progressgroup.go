@@ -2,9 +2,11 @@ package check
 
 import (
 	"context"
+	"math"
 
 	"github.com/causeway-mirror/causeway/controller/progress"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 )
 
 // checkProgressGroup checks that the mirror may commit to route.progress_group. It commits nothing. topic is any
@@ -15,13 +17,14 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 		return
 	}
 	found := result{OK, "route.progress_group (--progress-group)", group, "the mirror may commit its progress to this group on the source", ""}
-	contents, err := source.admin.InspectGroup(ctx, group)
+	contents, err := source.Groups.InspectGroup(ctx, group)
 	if err == nil {
 		if err = progress.CheckUnused(contents, progress.Tag(p.file.RouteName(), target.id)); err != nil {
 			p.add(result{Error, found.Key, group, err.Error(), "choose a name that no consumer and no other route uses"})
 			return
 		}
-		err = source.admin.TryCommit(ctx, group, topic)
+		// Brokers check the group's ACL before they check that a partition exists, so this commits nothing.
+		err = source.Groups.CommitGroup(ctx, group, groups.Offsets{{Topic: topic, Partition: math.MaxInt32}: {}}, true)
 	}
 	switch {
 	case cluster.Classify(err) == cluster.Authorization:
@@ -31,7 +34,7 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 		found = source.failure(found, err)
 	default:
 		// The broker checks the ACL before it looks for the group, and a request without partitions deletes nothing.
-		if err = source.admin.DeleteGroupOffsets(ctx, group, nil); cluster.Classify(err) == cluster.Authorization {
+		if err = source.Groups.DeleteGroupOffsets(ctx, group, nil); cluster.Classify(err) == cluster.Authorization {
 			found.Severity, found.Reason = Warning, err.Error()
 			found.Fix = "grant Delete on the group; otherwise topics that are no longer mirrored show lag until their offsets expire"
 		}

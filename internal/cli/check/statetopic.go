@@ -45,12 +45,12 @@ func (p *checker) checkStateTopic(ctx context.Context, source, target *clusterIn
 		return
 	}
 	for operation, op := range map[string]kmsg.ACLOperation{"Read": kmsg.ACLOperationRead, "Write": kmsg.ACLOperationWrite} {
-		if topic.operations != unknownOperations && !allows(topic.operations, op) {
+		if topic.operations.Denies(op) {
 			denied(cluster.TopicACL(operation, name))
 		}
 	}
 	if err = topic.err; err == nil {
-		err = statelog.CheckTopic(ctx, c.admin, name, int(topic.partitions))
+		err = statelog.CheckTopic(ctx, c.Admin, name, int(topic.partitions))
 	}
 	if err != nil {
 		at.Severity, at.Reason, at.Fix = Error, err.Error(), "see docs/run.md"
@@ -62,7 +62,7 @@ func (p *checker) checkStateTopic(ctx context.Context, source, target *clusterIn
 func (p *checker) checkNewStateTopic(ctx context.Context, c *clusterInfo, at result) {
 	cfg := statelog.Config{Topic: at.Value, ReplicationFactor: p.file.Coordination.Kafka.ReplicationFactor}
 	at.Reason = fmt.Sprintf("does not exist yet; the mirror will create it on the %s, and then needs Read, Write and DescribeConfigs on it", c.role)
-	if err := c.admin.TryTopics(ctx, cfg.Spec(c.brokers))[at.Value]; err != nil {
+	if err := c.Admin.TryTopics(ctx, cfg.Spec(c.brokers))[at.Value]; err != nil {
 		at.Severity, at.Reason = Error, "does not exist and cannot be created: "+err.Error()
 		at.Fix = "correct that, or create the topic with one partition and cleanup.policy=compact"
 	}

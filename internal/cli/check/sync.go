@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // checkConfigSync warns about existing target topics whose configs the mirror's principal may not alter. Only a running
@@ -17,8 +18,7 @@ func (p *checker) checkConfigSync(pairs []*topicPair) {
 		return
 	}
 	for _, t := range pairs {
-		if ops := t.target.operations; t == t.merged[0] && t.target.partitions > 0 && ops != unknownOperations &&
-			!allows(ops, kmsg.ACLOperationAlterConfigs) {
+		if t == t.merged[0] && t.target.partitions > 0 && t.target.operations.Denies(kmsg.ACLOperationAlterConfigs) {
 			p.add(result{
 				Warning, targetACLKey, "no AlterConfigs",
 				p.denial(cluster.RoleTarget, onTopic("AlterConfigs")) + ": config sync cannot follow a change on the source",
@@ -40,7 +40,7 @@ func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo,
 	if !targetOK {
 		return
 	}
-	if allowed, known := target.allowsOnCluster(ctx, kmsg.ACLOperationAlter); known && !allowed {
+	if target.clusterOperations(ctx).Denies(kmsg.ACLOperationAlter) {
 		p.add(result{
 			Error, targetACLKey, "no Alter", p.denial(cluster.RoleTarget, cluster.ACLOnCluster("Alter")) + ": ACLs cannot be created",
 			"grant Alter on the cluster",
@@ -63,7 +63,7 @@ func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo,
 
 // listACLs returns the ACLs of a cluster. If they cannot be listed, it adds a finding and returns false.
 func (p *checker) listACLs(ctx context.Context, s *clusterInfo, key string) ([]cluster.Binding, bool) {
-	found, err := s.admin.Bindings(ctx)
+	found, err := s.Admin.Bindings(ctx)
 	switch {
 	case err == nil:
 		return found.All, true
@@ -83,17 +83,16 @@ func (p *checker) listACLs(ctx context.Context, s *clusterInfo, key string) ([]c
 	return nil, false
 }
 
-// allowsOnCluster reports whether the principal may perform an operation on the cluster resource. Brokers report that
+// clusterOperations returns the operations that the principal may perform on the cluster resource. Brokers report them
 // in Metadata from Kafka 2.3, and in DescribeCluster from Kafka 2.8 (KIP-700).
-func (s *clusterInfo) allowsOnCluster(ctx context.Context, op kmsg.ACLOperation) (allowed, known bool) {
-	operations := s.operations
-	if operations == unknownOperations {
+func (s *clusterInfo) clusterOperations(ctx context.Context) wire.Operations {
+	if s.operations == wire.UnknownOperations {
 		request := kmsg.NewPtrDescribeClusterRequest()
 		request.IncludeClusterAuthorizedOperations = true
-		response, _ := s.client.Request(ctx, -1, request) // the result is unknown after an error
+		response, _ := s.Control.Request(ctx, -1, request) // the result is unknown after an error
 		if described, ok := response.(*kmsg.DescribeClusterResponse); ok && described.ErrorCode == 0 {
-			operations = described.ClusterAuthorizedOperations
+			return wire.Operations(described.ClusterAuthorizedOperations)
 		}
 	}
-	return allows(operations, op), operations != unknownOperations
+	return s.operations
 }

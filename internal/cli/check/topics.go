@@ -36,7 +36,7 @@ type topicInfo struct {
 	leaders    map[route.Partition]int32
 	replicas   int // replica count of partition 0
 	isr        int // size of the smallest ISR among the partitions
-	operations int32
+	operations wire.Operations
 	configs    map[string]string // nil if the principal may not describe the configs
 	// configsUnsupported is true if the configs are nil because the brokers have no DescribeConfigs.
 	configsUnsupported bool
@@ -63,12 +63,12 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		p.add(result{Warning, key, "", "no topics are configured, so none were checked", "use --topics to check the topics that you plan to add"})
 		return
 	}
-	topics, err := source.admin.Topics(ctx)
+	listed, err := source.Control.Metadata(ctx)
 	if err != nil {
-		p.add(source.failure(result{Key: source.key("topics"), Value: strings.Join(source.cfg.Bootstrap, ",")}, err))
+		p.add(source.failure(result{Key: source.key("topics"), Value: strings.Join(source.Config.Bootstrap, ",")}, err))
 		return
 	}
-	pairs := p.selected(ctx, source, topics)
+	pairs := p.selected(ctx, source, listed.Topics)
 	if len(pairs) == 0 {
 		p.add(result{Warning, key, strings.Join(p.file.Route.Topics.Include, ","), "no existing topic would be mirrored", "create the topics or correct the patterns"})
 		return
@@ -97,8 +97,8 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 // checkSelfCopy finds topics that would be mirrored into themselves. It also detects the case where the source and the
 // target are the same cluster under different addresses.
 func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
-	from, fromErr := source.client.Metadata(ctx, pairs[0].Source)
-	to, toErr := target.client.Metadata(ctx, pairs[0].Target)
+	from, fromErr := source.Control.Metadata(ctx, pairs[0].Source)
+	to, toErr := target.Control.Metadata(ctx, pairs[0].Target)
 	if fromErr != nil || toErr != nil || !wire.SameCluster(from, to) { // other checks report an unreachable cluster
 		return
 	}
@@ -150,7 +150,7 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 		topics[t.Source] = t.Target
 	}
 	cfg := loops.Config{Route: p.file.RouteName().String(), Selection: new(worker.Selection(p.file)), Drop: p.file.Route.Loops == config.LoopsDrop}
-	watch := loops.NewWatch(cfg, source.admin, target.admin, hclog.NewNullLogger(), nil)
+	watch := loops.NewWatch(cfg, source.Groups, target.Groups, hclog.NewNullLogger(), nil)
 	looping, err := watch.Preview(ctx, loops.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {
 		p.add(result{Warning, "route.loops", p.file.Route.Loops, cause(err), "grant the missing ACLs (see docs/security.md); without them, replication loops are not detected"})
@@ -162,7 +162,7 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 }
 
 // selected returns the topics that would be mirrored. It reports the selected topics that have no valid target.
-func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[string]cluster.Topic) []*topicPair {
+func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[string]wire.TopicMetadata) []*topicPair {
 	names, reasons := slices.Sorted(maps.Keys(topics)), map[string]string{}
 	var pairs []*topicPair
 	for _, name := range names {
@@ -194,23 +194,16 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 	if len(topics) == 0 {
 		return all, nil
 	}
-	metadata, err := describe(ctx, s.client, topics)
+	metadata, err := s.Control.MetadataWithOperations(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
-	for i := range metadata.Topics {
-		t := &metadata.Topics[i]
-		if t.Topic == nil {
-			continue
+	for name, t := range metadata.Topics {
+		f := &topicInfo{
+			err: t.Err, partitions: int32(len(t.Partitions)), leaders: metadata.Leaders([]string{name}), isr: math.MaxInt,
+			operations: t.Operations,
 		}
-		f := &topicInfo{err: kerr.ErrorForCode(t.ErrorCode), partitions: int32(len(t.Partitions)), isr: math.MaxInt, operations: unknownOperations}
-		if metadata.Version >= 8 { // this version added the authorized operations (KIP-430)
-			f.operations = t.AuthorizedOperations
-		}
-		f.leaders = make(map[route.Partition]int32, len(t.Partitions))
-		for j := range t.Partitions {
-			part := &t.Partitions[j]
-			f.leaders[route.Partition{Topic: *t.Topic, Partition: part.Partition}] = part.Leader
+		for _, part := range t.Partitions {
 			if part.Leader < 0 {
 				f.leaderless++
 			}
@@ -219,7 +212,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 			}
 			f.isr = min(f.isr, len(part.ISR))
 		}
-		all[*t.Topic] = f
+		all[name] = f
 	}
 	return all, nil
 }
@@ -240,13 +233,13 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 			err = side.readConfigs(ctx, infos)
 		}
 		if err != nil {
-			p.add(side.failure(result{Key: side.key("topics"), Value: strings.Join(side.cfg.Bootstrap, ",")}, err))
+			p.add(side.failure(result{Key: side.key("topics"), Value: strings.Join(side.Config.Bootstrap, ",")}, err))
 			return false
 		}
 		for i, t := range pairs {
 			f := infos[names[i]]
 			if f == nil {
-				f = &topicInfo{err: kerr.UnknownTopicOrPartition, operations: unknownOperations}
+				f = &topicInfo{err: kerr.UnknownTopicOrPartition, operations: wire.UnknownOperations}
 			}
 			if side == source {
 				t.source = *f
@@ -261,7 +254,7 @@ func (p *checker) describePairs(ctx context.Context, source, target *clusterInfo
 // readConfigs reads the configs of the topics that exist. A topic's configs stay nil if the principal may not describe
 // them.
 func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicInfo) error {
-	configs, failed := s.admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(infos))...)
+	configs, failed := s.Admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(infos))...)
 	for name, f := range infos {
 		err := failed[name]
 		f.configs, f.configsUnsupported = configs[name], errors.Is(err, cluster.ErrUnsupported)
@@ -280,9 +273,9 @@ func (p *checker) checkSource(t *topicPair) {
 		return
 	}
 	p.checkLeaders("source", t.Source, f)
-	if f.operations == unknownOperations {
+	if f.operations == wire.UnknownOperations {
 		p.add(result{Warning, sourceACLKey, "unknown", "brokers before Kafka 2.3 do not report authorized operations", "compare the ACLs with docs/security.md manually"})
-	} else if !allows(f.operations, kmsg.ACLOperationRead) {
+	} else if f.operations.Denies(kmsg.ACLOperationRead) {
 		p.add(result{Error, sourceACLKey, "no Read", p.denial("source", onTopic("Read")), "grant Read on the topic"}, t.Source)
 	}
 }
@@ -320,17 +313,17 @@ func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, t *topic
 
 // checkTargetACLs compares the authorized operations with the table in docs/security.md.
 func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
-	if f.operations == unknownOperations {
+	if f.operations == wire.UnknownOperations {
 		p.add(result{Warning, targetACLKey, "unknown", "brokers before Kafka 2.3 do not report authorized operations", "compare the ACLs with docs/security.md manually"})
 		return
 	}
-	if !allows(f.operations, kmsg.ACLOperationWrite) {
+	if f.operations.Denies(kmsg.ACLOperationWrite) {
 		p.add(result{Error, targetACLKey, "no Write", p.denial("target", onTopic("Write")) + ": no records can be mirrored", "grant Write on the topic"}, topic)
 	}
-	if !allows(f.operations, kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
+	if f.operations.Denies(kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
 		const reason = ": after a restart or a lost connection, the mirror cannot determine which records were written, and the partition halts"
 		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic; " + route.AtLeastOnceHint}, topic)
-	} else if !allows(f.operations, kmsg.ACLOperationRead) && len(p.file.Route.Sync.Groups.Include) > 0 {
+	} else if f.operations.Denies(kmsg.ACLOperationRead) && len(p.file.Route.Sync.Groups.Include) > 0 {
 		const reason = ": the offsets of consumer groups cannot be committed"
 		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic"}, topic)
 	}
@@ -407,7 +400,7 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 		}
 		return
 	}
-	if err := target.admin.TryPartitions(ctx, t.Target, want); err != nil {
+	if err := target.Admin.TryPartitions(ctx, t.Target, want); err != nil {
 		at = target.creationRejected(at, err, "the Alter ACL on the topic")
 		if alignErr == nil {
 			at.Severity = Warning // several source partitions then share a target partition

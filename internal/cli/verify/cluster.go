@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -25,42 +26,32 @@ type side struct {
 	codecs    kgo.Decompressor
 	admin     *kadm.Client
 	client    *kgo.Client
-	configs   *cluster.Admin // reports the error of each topic separately, which kadm does not
+	// explain reads topic configs and denied topics, with an error for each topic. It reads no records and no offsets.
+	explain *clients.Set
 
 	partitions map[string]int32 // by topic; set by listTopics
 }
 
 func openSide(name string, cfg cluster.Config, committed bool, idle time.Duration) (*side, error) {
-	opts := []kgo.Opt{kgo.SeedBrokers(cfg.Bootstrap...), kgo.ClientID("causeway-verify"), kgo.DialTimeout(10 * time.Second)}
-	tlsConfig, err := cfg.TLSConfig()
+	set, err := clients.New(name, cfg, hclog.NewNullLogger())
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	if tlsConfig != nil {
-		opts = append(opts, kgo.DialTLSConfig(tlsConfig))
-	}
-	mechanism, err := cfg.Mechanism()
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	if mechanism != nil {
-		opts = append(opts, kgo.SASL(mechanism))
+		return nil, err
 	}
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), fetchByName)
-	client, err := kgo.NewClient(append(opts, kgo.MaxVersions(versions))...)
+	client, err := clients.NewFranz(set.Config, "verify", kgo.MaxVersions(versions))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return &side{
 		name: name, committed: committed, idle: idle, codecs: kgo.DefaultDecompressor(),
-		client: client, admin: kadm.NewClient(client), configs: cluster.NewAdmin(cfg.WithRole(name), hclog.NewNullLogger()),
+		client: client, admin: kadm.NewClient(client), explain: set,
 	}, nil
 }
 
 func (s *side) close() {
 	s.client.Close()
-	_ = s.configs.Close() // read-only use, so a close error is harmless
+	s.explain.Close()
 }
 
 // listTopics reads the partition counts of all topics except internal ones.

@@ -62,8 +62,8 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 		}
 	}
 	policy, targets := v.File.Route.Sync.Configs, slices.Sorted(maps.Keys(sourcesOf))
-	sourceConfigs, sourceErrs := source.configs.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
-	targetConfigs, targetErrs := target.configs.DescribeTopicConfigs(ctx, topicconfig.Keys(), targets...)
+	sourceConfigs, sourceErrs := source.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
+	targetConfigs, targetErrs := target.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), targets...)
 	for _, name := range targets {
 		err := targetErrs[name]
 		var sources []topicconfig.Source

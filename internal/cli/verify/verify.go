@@ -367,7 +367,7 @@ func (v *verification) checkSelection(ctx context.Context, source *side, found *
 	problems := v.topics.Lists().Check(selection.Source{
 		Topics: slices.Sorted(maps.Keys(source.partitions)), SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },
 	})
-	selection.ExplainHidden(ctx, problems, source.configs.HiddenTopics)
+	selection.ExplainHidden(ctx, problems, source.explain.Control.HiddenTopics)
 	for _, problem := range problems {
 		if !problem.Blocking {
 			found.Warnings = append(found.Warnings, problem.String())

@@ -14,10 +14,13 @@
 package clients
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -73,4 +76,19 @@ func (s *Set) Close() {
 	s.Groups.Close()
 	_ = s.DataAdmin.Close() // Close never fails
 	_ = s.Admin.Close()
+}
+
+// NewFranz returns a franz-go client with the addresses and the login of a cluster. It does no network I/O. purpose is
+// appended to the default client ID, so that the brokers' logs and quotas can tell these clients from the data path.
+func NewFranz(cfg cluster.Config, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return cfg.Dial(ctx, address) }
+	opts := []kgo.Opt{kgo.SeedBrokers(cfg.Bootstrap...), kgo.ClientID(cluster.DefaultClientID + "-" + purpose), kgo.Dialer(dial)}
+	mechanism, err := cfg.Mechanism()
+	if err != nil {
+		return nil, err
+	}
+	if mechanism != nil {
+		opts = append(opts, kgo.SASL(mechanism))
+	}
+	return kgo.NewClient(append(opts, more...)...)
 }

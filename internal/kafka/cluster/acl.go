@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -106,28 +105,6 @@ func (a *Admin) denied(needed ACL, err error) error {
 		return err
 	}
 	return a.cfg.Identity().Denied(needed, err)
-}
-
-// HiddenTopics checks the Describe permission on the named topics, and returns an *AuthorizationError for each denied
-// topic. Brokers omit denied topics when they list all topics. If a request names a denied topic, they return an
-// authorization error, whether or not the topic exists.
-func (a *Admin) HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error) {
-	if len(topics) == 0 {
-		return map[string]error{}, nil
-	}
-	return do(ctx, a, "describe topics", func(s *session) (map[string]error, error) {
-		if allowed, err := s.mayNameTopics(); !allowed { // such a broker cannot be asked, so the topics count as missing
-			return map[string]error{}, err
-		}
-		described, err := s.admin.DescribeTopics(topics)
-		hidden := map[string]error{}
-		for _, t := range described {
-			if Classify(t.Err) == Authorization {
-				hidden[t.Name] = a.denied(TopicACL("Describe", t.Name), t.Err)
-			}
-		}
-		return hidden, err
-	})
 }
 
 // AuthorizationError reports that a broker rejected a request because the principal lacks an ACL.

@@ -16,14 +16,6 @@ import (
 // ErrClosed is returned by calls on a closed Admin.
 var ErrClosed = errors.New("the admin client is closed")
 
-// Topic is the metadata of one topic.
-type Topic struct {
-	Name       string
-	Partitions int32
-	// Internal is true for the brokers' own topics, such as __consumer_offsets.
-	Internal bool
-}
-
 // TopicSpec is a topic to be created.
 type TopicSpec struct {
 	Name string
@@ -69,21 +61,6 @@ func (a *Admin) SetBootstrapTopic(name string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.topic = cmp.Or(name, a.topic)
-}
-
-// Topics lists all topics that the principal may describe.
-func (a *Admin) Topics(ctx context.Context) (map[string]Topic, error) {
-	return do(ctx, a, "list topics", func(s *session) (map[string]Topic, error) {
-		described, err := s.admin.DescribeTopics(nil)
-		if err != nil {
-			return nil, err
-		}
-		topics := make(map[string]Topic, len(described))
-		for _, t := range described {
-			topics[t.Name] = Topic{Name: t.Name, Internal: t.IsInternal, Partitions: int32(len(t.Partitions))}
-		}
-		return topics, nil
-	})
 }
 
 // CreateTopic creates a topic. It succeeds if the topic already exists, regardless of its settings, because two workers
@@ -321,7 +298,6 @@ func (a *Admin) open(ctx context.Context) (*session, error) {
 	stop := context.AfterFunc(ctx, s.dialer.abort)
 	defer stop()
 	if err := s.connect(cfg, topic); err != nil {
-		ReportLoginFailure(s.dialer.mechanism, err)
 		a.drop(s)
 		return nil, err
 	}

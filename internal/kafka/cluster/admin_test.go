@@ -5,9 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"os"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -41,15 +39,25 @@ func newAdmin(t *testing.T, cfg Config) *Admin {
 	return admin
 }
 
+// partitionCounts lists the topics through the Admin's own connections.
+func partitionCounts(ctx context.Context, admin *Admin) (map[string]int, error) {
+	return do(ctx, admin, "list topics", func(s *session) (map[string]int, error) {
+		described, err := s.admin.DescribeTopics(nil)
+		counts := map[string]int{}
+		for _, topic := range described {
+			counts[topic.Name] = len(topic.Partitions)
+		}
+		return counts, err
+	})
+}
+
 func TestAdminTopics(t *testing.T) {
 	t.Parallel()
 	_, admin := newCluster(t, nil)
 	ctx := t.Context()
-	topics, err := admin.Topics(ctx)
+	topics, err := partitionCounts(ctx, admin)
 	require.NoError(t, err)
-	require.Equal(t, "orders", topics["orders"].Name)
-	require.EqualValues(t, 3, topics["orders"].Partitions)
-	require.False(t, topics["orders"].Internal)
+	require.Equal(t, 3, topics["orders"])
 
 	spec := TopicSpec{Name: "payments", Partitions: 2, ReplicationFactor: -1, Configs: map[string]string{"max.message.bytes": "4242", "retention.ms": "99"}}
 	require.NoError(t, admin.CreateTopic(ctx, spec))
@@ -64,84 +72,9 @@ func TestAdminTopics(t *testing.T) {
 	require.NoError(t, admin.CreatePartitions(ctx, "payments", 5))
 	require.NoError(t, admin.CreatePartitions(ctx, "payments", 5), "requesting the current count succeeds")
 	require.NoError(t, admin.CreatePartitions(ctx, "payments", 1), "requesting a lower count succeeds")
-	topics, err = admin.Topics(ctx)
+	topics, err = partitionCounts(ctx, admin)
 	require.NoError(t, err)
-	require.EqualValues(t, 5, topics["payments"].Partitions)
-}
-
-func TestAdminGroupMetadata(t *testing.T) {
-	t.Parallel()
-	_, admin := newCluster(t, nil)
-	checkGroupMetadata(t, admin, "orders")
-}
-
-// checkGroupMetadata writes, reads, changes and clears the offset metadata of a topic.
-func checkGroupMetadata(t *testing.T, admin *Admin, topic string) {
-	t.Helper()
-	ctx := t.Context()
-	group := "notes." + topic
-	groups, err := admin.Groups(ctx, group)
-	require.NoError(t, err)
-	require.Empty(t, groups)
-	longest := strings.Repeat("x", 4096) // the default of offset.metadata.max.bytes
-	for _, value := range []string{longest, "another", ""} {
-		require.Eventually(t, func() bool { // a new broker must create __consumer_offsets first
-			err := admin.SaveGroupMetadata(ctx, group, map[string]string{topic: value})
-			return err == nil || Classify(err) != Unreachable
-		}, 30*time.Second, 100*time.Millisecond)
-		metadata, err := admin.GroupMetadata(ctx, group)
-		require.NoError(t, err)
-		require.Equal(t, value, metadata[topic])
-		groups, err = admin.Groups(ctx, group)
-		require.NoError(t, err)
-		require.Equal(t, []string{group}, groups)
-	}
-	err = admin.SaveGroupMetadata(ctx, group, map[string]string{topic: "kept", "nosuch": "no"})
-	require.Equal(t, NotFound, Classify(err), "%v", err)
-	metadata, err := admin.GroupMetadata(ctx, group)
-	require.NoError(t, err)
-	require.Equal(t, map[string]string{topic: "kept"}, metadata, "a failed topic does not prevent the commit of other topics")
-}
-
-// Brokers omit groups that the principal may not describe. The missing ACL must be reported as an error, not as an
-// empty list of groups.
-func TestGroupsReportsMissingDescribeACL(t *testing.T) {
-	t.Parallel()
-	fake, admin := newCluster(t, nil)
-	fake.ControlKey(int16(kmsg.DescribeGroups), func(r kmsg.Request) (kmsg.Response, error, bool) {
-		fake.KeepControl()
-		req, ok := r.(*kmsg.DescribeGroupsRequest)
-		if !ok {
-			return nil, nil, false
-		}
-		resp := &kmsg.DescribeGroupsResponse{Version: req.Version}
-		one := kmsg.NewDescribeGroupsResponseGroup()
-		one.Group, one.ErrorCode = req.Groups[0], kerr.GroupAuthorizationFailed.Code
-		resp.Groups = append(resp.Groups, one)
-		return resp, nil, true
-	})
-	_, err := admin.Groups(t.Context(), "notes.")
-	require.Equal(t, Authorization, Classify(err), "%v", err)
-}
-
-func TestLargeCommitsAreSplit(t *testing.T) {
-	t.Parallel()
-	metadata := map[string]string{}
-	for i := range 300 {
-		metadata[strconv.Itoa(1000+i)] = strings.Repeat("x", 4096)
-	}
-	var all []string
-	for _, topics := range splitCommits(metadata) {
-		size := 0
-		for _, topic := range topics {
-			size += len(metadata[topic])
-		}
-		require.LessOrEqual(t, size, maxCommitBytes)
-		all = append(all, topics...)
-	}
-	require.Len(t, all, 300)
-	require.True(t, slices.IsSorted(all))
-	require.Less(t, len(splitCommits(metadata)), 10)
+	require.Equal(t, 5, topics["payments"])
 }
 
 func TestAdminValidateOnly(t *testing.T) {
@@ -153,10 +86,10 @@ func TestAdminValidateOnly(t *testing.T) {
 	require.NoError(t, admin.TryPartitions(ctx, "orders", 1), "requesting a lower count succeeds")
 	require.Equal(t, Invalid, Classify(admin.TryTopics(ctx, TopicSpec{Name: "wide", Partitions: 1, ReplicationFactor: 9})["wide"]))
 	require.Equal(t, NotFound, Classify(admin.TryPartitions(ctx, "nosuch", 2)))
-	topics, err := admin.Topics(ctx)
+	topics, err := partitionCounts(ctx, admin)
 	require.NoError(t, err)
 	require.NotContains(t, topics, "payments")
-	require.EqualValues(t, 3, topics["orders"].Partitions)
+	require.Equal(t, 3, topics["orders"])
 }
 
 func TestAdminBrokerConfig(t *testing.T) {
@@ -220,7 +153,7 @@ func TestManyTopicsAreCreatedWithFewRequests(t *testing.T) {
 	require.ErrorContains(t, failed["wide"], "create topic wide on sjc1")
 	require.LessOrEqual(t, requests.Load(), int32(5))
 	require.LessOrEqual(t, widest.Load(), int32(maxTopicsPerRequest))
-	topics, err := admin.Topics(t.Context())
+	topics, err := partitionCounts(t.Context(), admin)
 	require.NoError(t, err)
 	require.Len(t, topics, len(specs)-1)
 
@@ -262,7 +195,7 @@ func TestAdminAuthentication(t *testing.T) {
 			fake, admin := newCluster(t, func(c *Config) {
 				c.SASL = SASL{Mechanism: mechanism, Username: "alice", PasswordFile: path}
 			}, kfake.EnableSASL(), kfake.Superuser(mechanism, "alice", "r1ght"))
-			_, err := admin.Topics(t.Context())
+			_, err := partitionCounts(t.Context(), admin)
 			require.Error(t, err, "the fake broker disconnects on a wrong password")
 			require.NotContains(t, err.Error(), "wr0ng")
 
@@ -274,12 +207,12 @@ func TestAdminAuthentication(t *testing.T) {
 				response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new("who are you")
 				return response, nil, reject.Load()
 			})
-			_, err = admin.Topics(t.Context())
+			_, err = partitionCounts(t.Context(), admin)
 			require.Equal(t, Authentication, Classify(err), "%v", err)
 			reject.Store(false)
 
 			require.NoError(t, os.WriteFile(path, []byte("r1ght\n"), 0o600))
-			topics, err := admin.Topics(t.Context())
+			topics, err := partitionCounts(t.Context(), admin)
 			require.NoError(t, err, "the password is read again")
 			require.Contains(t, topics, "orders")
 		})
@@ -295,11 +228,11 @@ func TestAdminOverTLS(t *testing.T) {
 		c.TLS = TLS{CAFile: caFile, ServerName: "broker"}
 		c.SASL = SASL{Mechanism: "PLAIN", Username: "alice", Password: "r1ght"}
 	}, kfake.TLS(server), kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "r1ght"))
-	_, err := admin.Topics(t.Context())
+	_, err := partitionCounts(t.Context(), admin)
 	require.NoError(t, err)
 
 	other := newAdmin(t, Config{Name: "x", Bootstrap: fake.ListenAddrs(), TLS: TLS{Enabled: true}})
-	_, err = other.Topics(t.Context())
+	_, err = partitionCounts(t.Context(), other)
 	require.Equal(t, Authentication, Classify(err), "%v", err)
 }
 
@@ -314,17 +247,17 @@ func TestAdminReconnects(t *testing.T) {
 	port, err := strconv.Atoi(text)
 	require.NoError(t, err)
 	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: addresses})
-	_, err = admin.Topics(t.Context())
+	_, err = partitionCounts(t.Context(), admin)
 	require.NoError(t, err)
 
 	fake.Close()
-	_, err = admin.Topics(t.Context())
+	_, err = partitionCounts(t.Context(), admin)
 	require.Equal(t, Unreachable, Classify(err), "%v", err)
 
 	fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.SeedTopics(1, "back"))
 	require.NoError(t, err)
 	defer fake.Close()
-	topics, err := admin.Topics(t.Context())
+	topics, err := partitionCounts(t.Context(), admin)
 	require.NoError(t, err)
 	require.Contains(t, topics, "back")
 }
@@ -333,7 +266,7 @@ func TestAdminReconnects(t *testing.T) {
 func TestAdminReplacesStaleSession(t *testing.T) {
 	t.Parallel()
 	_, admin := newCluster(t, nil)
-	_, err := admin.Topics(t.Context())
+	_, err := partitionCounts(t.Context(), admin)
 	require.NoError(t, err)
 	links := admin.current.dialer
 	links.mu.Lock()
@@ -342,7 +275,7 @@ func TestAdminReplacesStaleSession(t *testing.T) {
 		require.NoError(t, one.Conn.Close())
 	}
 	links.mu.Unlock()
-	_, err = admin.Topics(t.Context())
+	_, err = partitionCounts(t.Context(), admin)
 	require.NoError(t, err)
 	require.NotSame(t, links, admin.current.dialer)
 }
@@ -382,7 +315,7 @@ func TestAdminHonoursContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	start := time.Now()
-	_, err := admin.Topics(ctx)
+	_, err := partitionCounts(ctx, admin)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.Less(t, time.Since(start), 3*time.Second)
 	require.Eventually(t, func() bool { return len(admin.semaphore) == 0 }, 5*time.Second, 10*time.Millisecond, "the sarama call also returns")
@@ -394,7 +327,7 @@ func TestAdminQueuedCallsHonourContext(t *testing.T) {
 	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{silent(t)}})
 	hanging, stop := context.WithCancel(t.Context())
 	var call sync.WaitGroup
-	call.Go(func() { _, _ = admin.Topics(hanging) })
+	call.Go(func() { _, _ = partitionCounts(hanging, admin) })
 	require.Eventually(t, func() bool { return len(admin.semaphore) == 1 }, 5*time.Second, time.Millisecond)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -411,7 +344,7 @@ func TestAdminCloseEndsCalls(t *testing.T) {
 	failed := make(chan error, 1)
 	var call sync.WaitGroup
 	call.Go(func() {
-		_, err := admin.Topics(t.Context())
+		_, err := partitionCounts(t.Context(), admin)
 		failed <- err
 	})
 	require.Eventually(t, func() bool {
@@ -425,7 +358,7 @@ func TestAdminCloseEndsCalls(t *testing.T) {
 	call.Wait()
 	require.Error(t, <-failed)
 	require.NoError(t, admin.Close())
-	_, err := admin.Topics(t.Context())
+	_, err := partitionCounts(t.Context(), admin)
 	require.ErrorIs(t, err, ErrClosed)
 }
 
@@ -438,22 +371,8 @@ func TestAdminWrongConfig(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := newAdmin(t, cfg).Topics(t.Context())
+			_, err := partitionCounts(t.Context(), newAdmin(t, cfg))
 			require.Equal(t, Invalid, Classify(err), "%v", err)
 		})
 	}
-}
-
-// sarama gets its OAuth tokens through the same code as the data path's client.
-func TestSaramaTokens(t *testing.T) {
-	t.Parallel()
-	links := newSessionDialer(t.Context(), Config{})
-	defer links.abort()
-	out, err := saramaConfig(Config{SASL: SASL{Mechanism: "OAUTHBEARER", TokenFile: write(t, "t", "t0ken\n"), Extensions: map[string]string{"a": "b"}}}, links)
-	require.NoError(t, err)
-	token, err := out.Net.SASL.TokenProvider.Token()
-	require.NoError(t, err)
-	require.Equal(t, "t0ken", token.Token)
-	require.Equal(t, map[string]string{"a": "b"}, token.Extensions)
-	require.NoError(t, out.Validate())
 }

@@ -25,7 +25,7 @@ func TestAdminWithABootstrapTopicDoesNotListAllTopics(t *testing.T) {
 			admin.SetBootstrapTopic(topic)
 			require.NoError(t, admin.CreateTopic(t.Context(), TopicSpec{Name: "payments", Partitions: 1, ReplicationFactor: 1}))
 			require.Zero(t, listings.Load())
-			topics, err := admin.Topics(t.Context())
+			topics, err := partitionCounts(t.Context(), admin)
 			require.NoError(t, err)
 			require.Contains(t, topics, "payments")
 			require.NotContains(t, topics, "missing")

@@ -85,7 +85,7 @@ func protocolCode(err error) (int16, bool) {
 	if errors.As(err, &wireErr) {
 		return wireErr.Code, true
 	}
-	// sarama wraps some codes, including the SASL failure, in a way that only errors.Is can match.
+	// sarama wraps some codes in a way that only errors.Is can match.
 	for code := int16(1); code <= lastCode; code++ {
 		if errors.Is(err, sarama.KError(code)) {
 			return code, true

@@ -9,11 +9,6 @@ import (
 	"os"
 	"strings"
 	"syscall"
-
-	"github.com/IBM/sarama"
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 )
 
 // DialError reports that the TCP connection or the TLS handshake to an address failed.
@@ -63,56 +58,11 @@ func WithoutAddresses(err error) string {
 	return strings.Replace(err.Error(), socket.Error(), cause.Error(), 1)
 }
 
-// DescribeSASLFailure formats a failed SASL exchange, so that the admin client and the data path report it in the same
-// words. cause is a *kerr.Error or the mechanism's own error. user and brokerMessage may be empty.
-func DescribeSASLFailure(mechanism, user string, cause error, brokerMessage string) string {
-	text := "SASL " + strings.ToUpper(mechanism) + " authentication failed"
-	if user != "" {
-		text += " for user " + user
-	}
-	if explained, ok := errors.AsType[*auth.Error](cause); ok {
-		return text + ": " + explained.Error()
-	}
-	code, ok := errors.AsType[*kerr.Error](cause)
-	if !ok {
-		return fmt.Sprintf("%s: %v (check the sasl settings)", text, cause)
-	}
-	text += ": " + code.Message
-	advice := "check sasl.username and the password"
-	switch {
-	case errors.Is(code, kerr.IllegalSaslState):
-		return text + ": the listener probably does not use SASL (remove the sasl settings or use the SASL port)"
-	case errors.Is(code, kerr.UnsupportedSaslMechanism):
-		advice = "check sasl.mechanism"
-	case strings.EqualFold(mechanism, mechanismOAuth):
-		advice = "check the token settings and the clock of this host"
-	case strings.EqualFold(mechanism, mechanismMSK):
-		advice = "check that sasl.region is the cluster's region, that the IAM policy allows kafka-cluster:Connect, and " +
-			"the clock of this host"
-	case strings.EqualFold(mechanism, mechanismKerberos):
-		advice = "check sasl.service_name, the clocks of this host and of the broker, and the broker's keytab"
-	}
-	if brokerMessage != "" {
-		text += ": " + strings.TrimPrefix(brokerMessage, "Authentication failed: ")
-	}
-	return text + " (" + advice + ")"
-}
-
 // explainConnect shortens an error from sarama.NewClient to a single cause. The original error lists one failure for
 // each bootstrap address. errors.Is and errors.As still find all the failures.
 func (c Config) explainConnect(err error) error {
-	prefix := "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": "
 	if failure, ok := errors.AsType[*AuthenticationError](err); ok {
-		return &rewordedError{message: prefix + failure.Error(), err: err}
-	}
-	if explained, ok := errors.AsType[*auth.Error](err); ok {
-		return &rewordedError{message: prefix + DescribeSASLFailure(c.SASL.Mechanism, "", explained, ""), err: err}
-	}
-	if code, ok := protocolCode(err); ok && classOfCode(code) == Authentication {
-		_, rest, _ := strings.Cut(err.Error(), sarama.KError(code).Error()+": ")
-		brokerMessage, _, _ := strings.Cut(rest, "\n")
-		failure := DescribeSASLFailure(c.SASL.Mechanism, c.SASL.Username, kerr.ErrorForCode(code), brokerMessage)
-		return &rewordedError{message: prefix + failure, err: err}
+		return &rewordedError{message: "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": " + failure.Error(), err: err}
 	}
 	var cause error
 	if broker, ok := errors.AsType[*BrokerError](err); ok {

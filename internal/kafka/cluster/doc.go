@@ -2,8 +2,8 @@
 //
 // Config contains the addresses and the TLS and SASL settings. It is read from the YAML configuration file or from a
 // Java client's properties file. Both Kafka clients use it: package wire for the data path, and Admin, which is built
-// on sarama. Admin creates topics and partitions, reads topic and broker configs, and stores metadata in consumer group
-// offsets. The data path never gets partition leaders from Admin, because two metadata caches could disagree.
+// on sarama. Admin creates topics and partitions, and reads and changes configs and ACLs. The data path
+// never gets partition leaders from Admin, because two metadata caches could disagree.
 //
 // Guarantees:
 //   - Validate and FromProperties report all errors at once. Each error names the key, the value, the reason and the

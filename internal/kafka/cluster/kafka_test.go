@@ -44,17 +44,17 @@ func TestRealBrokers(t *testing.T) {
 				_, err := newAdmin(t, Config{
 					Name: "real", Bootstrap: secure.Bootstrap, TLS: TLS{CAFile: secure.CAFile, CertFile: secure.CertFile, KeyFile: secure.KeyFile},
 					SASL: SASL{Mechanism: mechanism, Username: secure.User, Password: "wr0ng"},
-				}).Topics(t.Context())
+				}).BrokerConfig(t.Context())
 				require.Equal(t, Authentication, Classify(err), "%v", err)
 				require.NotContains(t, err.Error(), "wr0ng")
 			}
-			_, err := newAdmin(t, Config{Name: "real", Bootstrap: secure.Bootstrap, TLS: TLS{CAFile: secure.CAFile}, SASL: SASL{Mechanism: "OAUTHBEARER", Token: "a.b.c"}}).Topics(t.Context())
+			_, err := newAdmin(t, Config{Name: "real", Bootstrap: secure.Bootstrap, TLS: TLS{CAFile: secure.CAFile}, SASL: SASL{Mechanism: "OAUTHBEARER", Token: "a.b.c"}}).BrokerConfig(t.Context())
 			require.Equal(t, Authentication, Classify(err), "%v", err)
 		})
 	}
 }
 
-// administer exercises the topic, config and group methods of Admin.
+// administer exercises the topic and config methods of Admin.
 func administer(t *testing.T, admin *Admin, topic string) {
 	t.Helper()
 	ctx := t.Context()
@@ -65,8 +65,8 @@ func administer(t *testing.T, admin *Admin, topic string) {
 	require.NoError(t, admin.CreatePartitions(ctx, topic, 3))
 	require.NoError(t, admin.CreatePartitions(ctx, topic, 2))
 	require.Eventually(t, func() bool {
-		topics, err := admin.Topics(ctx)
-		return err == nil && topics[topic] == Topic{Name: topic, Partitions: 3}
+		topics, err := partitionCounts(ctx, admin)
+		return err == nil && topics[topic] == 3
 	}, 20*time.Second, 50*time.Millisecond)
 	configs, err := admin.TopicConfigs(ctx, topic)
 	require.NoError(t, err)
@@ -77,8 +77,6 @@ func administer(t *testing.T, admin *Admin, topic string) {
 	for _, key := range []string{"min.insync.replicas", "message.max.bytes", "producer.id.expiration.ms", "compression.type", "log.message.timestamp.type"} {
 		require.NotEmpty(t, broker[key], key)
 	}
-
-	checkGroupMetadata(t, admin, topic)
 
 	require.Equal(t, NotFound, Classify(admin.CreatePartitions(ctx, "nosuch", 2)))
 	_, err = admin.TopicConfigs(ctx, "nosuch")

@@ -167,7 +167,7 @@ func TestAdminLogsInToMSK(t *testing.T) {
 	_, err = cfg.Mechanism() // fixes the region, before the address is replaced
 	require.NoError(t, err)
 	cfg.Bootstrap = broker.ListenAddrs()
-	_, err = newAdmin(t, cfg).Topics(t.Context())
+	_, err = newAdmin(t, cfg).BrokerConfig(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "OAUTHBEARER", mechanism.Load())
 	presigned, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(strings.TrimPrefix(fmt.Sprint(message.Load()), "n,,\x01auth=Bearer "), "\x01"))

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -22,7 +21,7 @@ const (
 	mechanismScram512 = "SCRAM-SHA-512"
 	mechanismOAuth    = "OAUTHBEARER"
 	mechanismKerberos = "GSSAPI"
-	// mechanismMSK is sent as OAUTHBEARER. The IAM listener of Amazon MSK accepts both, and sarama has only the latter.
+	// mechanismMSK is sent as OAUTHBEARER. The IAM listener of Amazon MSK accepts both.
 	mechanismMSK = "AWS_MSK_IAM"
 
 	mechanismHint = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM"
@@ -73,15 +72,6 @@ func (c Config) newMechanism() (sasl.Mechanism, error) {
 		return s.kerberos().Mechanism(), nil
 	default:
 		return nil, c.withUserKey(unknownMechanism(s.Mechanism))
-	}
-}
-
-// ReportLoginFailure makes a mechanism renew its token or ticket early if err shows that a broker rejected it. Without
-// this, a revoked token would be used for most of its lifetime.
-func ReportLoginFailure(m sasl.Mechanism, err error) {
-	renewable, ok := m.(interface{ Rejected() })
-	if code, _ := protocolCode(err); ok && code == kerr.SaslAuthenticationFailed.Code {
-		renewable.Rejected()
 	}
 }
 

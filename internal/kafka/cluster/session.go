@@ -2,11 +2,15 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -26,11 +30,11 @@ type session struct {
 
 // connect creates the sarama client. If it fails, no client remains open. See Admin.SetBootstrapTopic for topic.
 func (s *session) connect(cfg Config, topic string) error {
-	settings, err := saramaConfig(cfg, s.dialer)
-	if err != nil {
+	var err error
+	if s.dialer.mechanism, err = cfg.Mechanism(); err != nil {
 		return err
 	}
-	client, err := newSaramaClient(cfg.Bootstrap, settings, topic)
+	client, err := newSaramaClient(cfg.Bootstrap, saramaConfig(cfg, s.dialer), topic)
 	if err != nil {
 		return cfg.explainConnect(err)
 	}
@@ -142,9 +146,10 @@ func settingsOf(result *sarama.ConfigResourceResult) (map[string]string, error) 
 	return settings, nil
 }
 
-// saramaConfig converts cfg to a sarama configuration. The dialer handles TLS, so sarama and the data path use the same
-// TLS code.
-func saramaConfig(cfg Config, dialer *sessionDialer) (*sarama.Config, error) {
+// saramaConfig converts cfg to a sarama configuration. The dialer handles TLS and SASL, so sarama and the data path use
+// the same code and share their tokens and tickets. sarama's own Kerberos login would send two requests to the KDC for
+// every connection, and could not be canceled.
+func saramaConfig(cfg Config, dialer *sessionDialer) *sarama.Config {
 	out := sarama.NewConfig()
 	out.ClientID = cfg.clientID()
 	out.MetricRegistry = noHistograms{out.MetricRegistry}
@@ -156,31 +161,7 @@ func saramaConfig(cfg Config, dialer *sessionDialer) (*sarama.Config, error) {
 	out.Metadata.RefreshFrequency = 0 // no background refresh; calls fetch metadata as needed
 	out.Metadata.Retry.Max = 1
 	out.Metadata.AllowAutoTopicCreation = false
-	mechanism, err := cfg.Mechanism()
-	if err != nil || mechanism == nil {
-		return out, err
-	}
-	dialer.mechanism = mechanism
-	if dialer.logsIn() {
-		return out, nil
-	}
-	auth := &out.Net.SASL
-	auth.Enable = true
-	auth.Version = sarama.SASLHandshakeV1
-	auth.Mechanism = sarama.SASLMechanism(mechanism.Name())
-	auth.User = cfg.SASL.Username
-	switch tokens, isBearer := mechanism.(bearer); {
-	case isBearer:
-		auth.TokenProvider = &tokenProvider{bearer: tokens, dialer: dialer}
-	case mechanism.Name() == mechanismPlain:
-		if auth.Password, err = cfg.SASL.Password.orFile(cfg.SASL.PasswordFile); err != nil {
-			return nil, err
-		}
-	default:
-		auth.Password = mask // sarama requires a password; the mechanism supplies the real one
-		auth.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &scramClient{mechanism: mechanism, dialer: dialer} }
-	}
-	return out, nil
+	return out
 }
 
 // sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
@@ -192,7 +173,8 @@ type sessionDialer struct {
 	mu      sync.Mutex // guards the fields below
 	open    map[*sessionConn]struct{}
 	aborted bool
-	// expires is when the first SASL session that Dial opened is about to end. sarama cannot renew those sessions.
+	// expires is when the first SASL session that Dial opened is about to end. sarama cannot renew those sessions,
+	// so the Admin replaces all connections before its next call.
 	expires time.Time
 
 	cancel context.CancelFunc
@@ -218,7 +200,7 @@ func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
 		return nil, err
 	}
 	tracked := &sessionConn{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l}
-	if err := l.logIn(tracked, address); err != nil {
+	if err := l.withContext(func(ctx context.Context) error { return l.logIn(ctx, tracked, address) }); err != nil {
 		_ = conn.Close()
 		return nil, err
 	}
@@ -232,26 +214,68 @@ func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
 	return tracked, nil
 }
 
-// logsIn reports whether the dialer authenticates the connections instead of sarama. See dialerLogin.
-func (l *sessionDialer) logsIn() bool {
-	return l.mechanism != nil && l.mechanism.Name() == mechanismKerberos
-}
+const (
+	// loginTimeout limits the SASL exchange on one connection, including the requests for a token or a ticket.
+	loginTimeout = 30 * time.Second
+	// maxLoginResponseBytes limits a response that arrives before the broker is authenticated.
+	maxLoginResponseBytes = 1 << 20
+)
 
-// logIn authenticates a new connection, unless sarama does that.
-func (l *sessionDialer) logIn(conn net.Conn, address string) error {
-	if !l.logsIn() {
+// logIn authenticates a new connection before sarama gets it.
+func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string) error {
+	if l.mechanism == nil {
 		return nil
 	}
-	return l.withContext(func(ctx context.Context) error {
-		started := time.Now()
-		lifetime, err := dialerLogin{conn: conn, cfg: l.cfg, mechanism: l.mechanism}.run(ctx, address)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (l.expires.IsZero() || due.Before(l.expires)) {
-			l.expires = due
-		}
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	started := time.Now()
+	var versions kmsg.ApiVersionsResponse
+	if err := l.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &versions); err != nil {
 		return err
-	})
+	}
+	lifetime, err := Login{
+		SASL: l.cfg.SASL, Mechanism: l.mechanism, Address: address,
+		MaxVersion: func(key int16) int16 {
+			for _, api := range versions.ApiKeys {
+				if api.ApiKey == key {
+					return min(api.MaxVersion, 1) // version 1 has the session lifetime, and later versions have another header
+				}
+			}
+			return -1
+		},
+		Call: func(_ context.Context, request kmsg.Request) (kmsg.Response, error) {
+			response := request.ResponseKind()
+			return response, l.roundTrip(conn, request, response)
+		},
+	}.Run(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (l.expires.IsZero() || due.Before(l.expires)) {
+		l.expires = due
+	}
+	return err
+}
+
+// roundTrip sends one request of the login and reads its response.
+func (l *sessionDialer) roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
+	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(l.cfg.clientID()))
+	if _, err := conn.Write(format.AppendRequest(nil, request, 0)); err != nil {
+		return err
+	}
+	var header [8]byte // the size and the correlation ID
+	if _, err := io.ReadFull(conn, header[:]); err != nil {
+		return err
+	}
+	size := binary.BigEndian.Uint32(header[:])
+	if size < 4 || size > maxLoginResponseBytes {
+		return &DisconnectError{Cause: CauseNotKafka, Err: io.ErrUnexpectedEOF}
+	}
+	body := make([]byte, size-4)
+	if _, err := io.ReadFull(conn, body); err != nil {
+		return err
+	}
+	return response.ReadFrom(body)
 }
 
 // abort closes all connections and makes later dials fail. It is idempotent.
@@ -286,72 +310,3 @@ func (c *sessionConn) Close() error {
 	c.dialer.mu.Unlock()
 	return c.Conn.Close()
 }
-
-// tokenProvider supplies OAUTHBEARER tokens to sarama.
-type tokenProvider struct {
-	bearer bearer
-	dialer *sessionDialer
-}
-
-// Token returns the token for one connection.
-func (t *tokenProvider) Token() (*sarama.AccessToken, error) {
-	var text string
-	err := t.dialer.withContext(func(ctx context.Context) (err error) {
-		text, err = t.bearer.Token(ctx)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &sarama.AccessToken{Token: text, Extensions: t.bearer.extensions}, nil
-}
-
-// scramClient adapts the data path's SCRAM mechanism to sarama's interface.
-type scramClient struct {
-	mechanism sasl.Mechanism
-	dialer    *sessionDialer
-
-	conversation sasl.Session
-	first        []byte
-	done         bool
-}
-
-// Begin starts a SCRAM exchange. It ignores its arguments, because the mechanism has the credentials.
-func (c *scramClient) Begin(_, _, _ string) error {
-	return c.dialer.withContext(func(ctx context.Context) (err error) {
-		c.conversation, c.first, err = c.mechanism.Authenticate(ctx, "")
-		return err
-	})
-}
-
-// Step returns the response to the broker's challenge.
-func (c *scramClient) Step(challenge string) (string, error) {
-	if first := c.first; first != nil {
-		c.first = nil
-		return string(first), nil
-	}
-	done, reply, err := c.conversation.Challenge([]byte(challenge))
-	c.done = done
-	if err != nil {
-		return "", &AuthenticationError{Mechanism: c.mechanism.Name(), Err: err}
-	}
-	return string(reply), nil
-}
-
-// Done reports whether the SCRAM exchange is complete.
-func (c *scramClient) Done() bool { return c.done }
-
-// AuthenticationError reports a failed SASL exchange.
-type AuthenticationError struct {
-	Mechanism string
-	Message   string // the broker's explanation; may be empty
-	Err       error
-}
-
-// Error names the mechanism.
-func (e *AuthenticationError) Error() string {
-	return DescribeSASLFailure(e.Mechanism, "", e.Err, e.Message)
-}
-
-// Unwrap returns the cause.
-func (e *AuthenticationError) Unwrap() error { return e.Err }

@@ -12,13 +12,7 @@ import (
 // TopicConfigs returns the effective configs of the topics, including broker defaults. Sensitive configs are omitted.
 // If some topics fail, it returns the other topics together with the error.
 func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]string, error) {
-	return a.NamedTopicConfigs(ctx, nil, topics...)
-}
-
-// NamedTopicConfigs is like TopicConfigs, but requests only the named configs, which keeps the response small. A nil
-// list requests all configs.
-func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ...string) (map[string]map[string]string, error) {
-	configs, failed := a.DescribeTopicConfigs(ctx, names, topics...)
+	configs, failed := a.DescribeTopicConfigs(ctx, nil, topics...)
 	var errs []error
 	for _, topic := range topics {
 		errs = append(errs, failed[topic])
@@ -27,8 +21,8 @@ func (a *Admin) NamedTopicConfigs(ctx context.Context, names []string, topics ..
 	return configs, errors.Join(slices.Compact(errs)...)
 }
 
-// DescribeTopicConfigs returns the effective values of the named configs. Every topic appears in exactly one of the two
-// maps, so that the error of one topic does not affect the others.
+// DescribeTopicConfigs returns the effective values of the named configs, or of all configs if names is nil. Every
+// topic appears in exactly one of the two maps, so that the error of one topic does not affect the others.
 func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics ...string) (
 	configs map[string]map[string]string, failed map[string]error,
 ) {

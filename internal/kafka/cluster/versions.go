@@ -9,8 +9,8 @@ import (
 )
 
 // ErrUnsupported means that the brokers do not have a request, because of their Kafka version or because they are not
-// Apache Kafka. For example, Kafka 0.10 has no DescribeConfigs. Its Class is Invalid.
-var ErrUnsupported = errors.New("the brokers' Kafka version does not support this request")
+// Apache Kafka. For example, Kafka 0.10 has no DescribeConfigs.
+var ErrUnsupported = errors.New("the broker does not support this request")
 
 // explainUnsupported makes sarama's error for an unsupported request match ErrUnsupported.
 func explainUnsupported(err error) error {
@@ -32,15 +32,4 @@ func newestVersion(broker *sarama.Broker, key kmsg.Key) (int16, error) {
 		}
 	}
 	return -1, nil
-}
-
-// mayNameTopics reports whether a Metadata request may name topics that do not exist. Before version 4 (Kafka 0.11), a
-// broker with auto.create.topics.enable creates such topics.
-func (s *session) mayNameTopics() (bool, error) {
-	controller, err := s.client.Controller()
-	if err != nil {
-		return false, err
-	}
-	version, err := newestVersion(controller, kmsg.Metadata)
-	return version >= 4, err
 }

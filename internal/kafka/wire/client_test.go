@@ -387,3 +387,26 @@ func TestProbeTimeoutAdapts(t *testing.T) {
 	require.NoError(t, err)
 	require.Less(t, time.Duration(c.probeTimeout.Load()), cfg.RequestTimeout)
 }
+
+// registry is a cluster.BrokerLookup whose brokers a test can replace.
+type registry struct{ brokers []string }
+
+func (*registry) String() string { return "zookeeper:2181" }
+
+func (r *registry) Brokers(context.Context) ([]string, error) { return r.brokers, nil }
+
+func TestBrokersAreLookedUpAgainWhenNoneResponds(t *testing.T) {
+	t.Parallel()
+	before := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("ours"))
+	after := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("ours"), kfake.SeedTopics(1, "moved"))
+	lookup := &registry{before.ListenAddrs()}
+	c := newClient(t, cluster.Config{Lookup: lookup}, quick())
+	_, err := c.Metadata(t.Context())
+	require.NoError(t, err)
+
+	before.Close()
+	lookup.brokers = after.ListenAddrs()
+	m, err := c.Metadata(t.Context())
+	require.NoError(t, err)
+	require.Contains(t, m.Topics, "moved")
+}

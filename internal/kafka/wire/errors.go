@@ -13,7 +13,7 @@ import (
 
 var (
 	// ErrUnsupported means that the broker supports no usable version of a request.
-	ErrUnsupported = errors.New("the broker does not support this request")
+	ErrUnsupported = cluster.ErrUnsupported
 
 	// ErrClosed is the cause in a LinkError when this process closed the connection or the client.
 	ErrClosed = errors.New("the connection was closed by this process")
@@ -116,25 +116,6 @@ func (*timeoutError) Error() string {
 }
 
 func (e *timeoutError) Unwrap() error { return e.err }
-
-// AuthError reports that the broker rejected the credentials, or that the SASL mechanism could not produce any.
-// Retrying helps only after the credentials have changed. Use errors.As to find it in the errors from Dial, Request and
-// Conn.Err.
-type AuthError struct {
-	Mechanism string
-	User      string // empty if the mechanism has no user name
-	Message   string // the broker's explanation; may be empty
-	Err       error  // kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, or the mechanism's own error
-}
-
-// Error names the user and the settings to check. It contains no secret, because neither brokers nor mechanisms put
-// secrets in their messages.
-func (e *AuthError) Error() string {
-	return cluster.DescribeSASLFailure(e.Mechanism, e.User, e.Err, e.Message)
-}
-
-// Unwrap returns the cause.
-func (e *AuthError) Unwrap() error { return e.Err }
 
 // ClusterError reports that a broker or bootstrap address now belongs to a different cluster.
 type ClusterError struct {

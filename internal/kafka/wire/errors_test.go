@@ -45,7 +45,7 @@ func TestConnectionErrorsAreOneActionableLine(t *testing.T) {
 		&down:   ": connection refused (check the address and that the broker is running); 1 other address also failed",
 	} {
 		admin := cluster.NewAdmin(*cfg, hclog.NewNullLogger())
-		_, err = admin.Topics(t.Context())
+		_, err = admin.BrokerConfig(t.Context())
 		admin.Close()
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "dial")

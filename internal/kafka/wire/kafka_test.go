@@ -35,7 +35,7 @@ func TestRealBrokers(t *testing.T) {
 			_, err := newClient(t, cluster.Config{Bootstrap: secure.Bootstrap, TLS: cluster.TLS{CAFile: secure.CAFile, CertFile: secure.CertFile, KeyFile: secure.KeyFile}, SASL: cluster.SASL{
 				Mechanism: "SCRAM-SHA-512", Username: secure.User, Password: "wr0ng",
 			}}, DefaultConfig()).Metadata(t.Context())
-			var auth *AuthError
+			var auth *cluster.AuthenticationError
 			require.ErrorAs(t, err, &auth)
 			require.ErrorIs(t, err, kerr.SaslAuthenticationFailed)
 			require.NotContains(t, err.Error(), "wr0ng")

@@ -83,7 +83,7 @@ func TestRejectedCredentialsReturnAuthError(t *testing.T) {
 			})
 			c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs(), SASL: user(row.mechanism, "secret")}, quick())
 			_, err := c.Metadata(t.Context())
-			var auth *AuthError
+			var auth *cluster.AuthenticationError
 			require.ErrorAs(t, err, &auth)
 			require.Equal(t, row.mechanism, auth.Mechanism)
 			require.ErrorContains(t, err, row.text)
@@ -163,7 +163,7 @@ func TestFailedReauthenticationClosesConnection(t *testing.T) {
 		_, err = conn.Call(t.Context(), kmsg.NewPtrMetadataRequest())
 		return err != nil
 	}, 5*time.Second, time.Millisecond)
-	var auth *AuthError
+	var auth *cluster.AuthenticationError
 	require.ErrorAs(t, err, &auth)
 	<-conn.Done()
 	require.ErrorAs(t, conn.Err(), &auth)

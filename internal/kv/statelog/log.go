@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv"
 )
@@ -76,24 +76,10 @@ type proposal struct {
 	version int64
 }
 
-// NewClient returns a franz-go client with the connection settings of a cluster.
-func NewClient(c cluster.Config, more ...kgo.Opt) (*kgo.Client, error) {
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) }
-	opts := []kgo.Opt{kgo.SeedBrokers(c.Bootstrap...), kgo.ClientID(cluster.DefaultClientID + "-state"), kgo.Dialer(dial)}
-	mechanism, err := c.Mechanism()
-	if err != nil {
-		return nil, err
-	}
-	if mechanism != nil {
-		opts = append(opts, kgo.SASL(mechanism))
-	}
-	return kgo.NewClient(append(opts, more...)...)
-}
-
 // Open starts to read a state topic, and creates the topic if it is missing. It does not wait for the cluster. The
 // caller must call Close.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
-	client, err := NewClient(cfg.Cluster,
+	client, err := clients.NewFranz(cfg.Cluster, "state",
 		kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
 		kgo.MaxBufferedRecords(maxBuffered),

@@ -48,8 +48,8 @@ func CheckTopic(ctx context.Context, admin *cluster.Admin, topic string, partiti
 	if partitions != 1 {
 		return fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", errUnsafe, partitions, recovery)
 	}
-	configs, err := admin.NamedTopicConfigs(ctx, []string{"cleanup.policy"}, topic)
-	if err != nil {
+	configs, failed := admin.DescribeTopicConfigs(ctx, []string{"cleanup.policy"}, topic)
+	if err := failed[topic]; err != nil {
 		return err
 	}
 	if policy := configs[topic]["cleanup.policy"]; policy != "compact" {
@@ -83,7 +83,7 @@ func (l *Log) prepare(ctx context.Context) error {
 	if err = l.pinLogStart(ctx, client); err != nil {
 		return err
 	}
-	configs, _ := l.admin.NamedTopicConfigs(ctx, []string{uncleanElection}, l.cfg.Topic) // an error only omits a warning
+	configs, _ := l.admin.DescribeTopicConfigs(ctx, []string{uncleanElection}, l.cfg.Topic) // an error only omits a warning
 	for _, risk := range durabilityRisks(len(topic.Partitions[0].Replicas), len(metadata.Brokers), configs[l.cfg.Topic]) {
 		l.log.Warn("a broker failure can lose checkpoints in the state topic", "topic", l.cfg.Topic, "problem", risk)
 	}

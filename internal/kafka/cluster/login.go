@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/auth"
+)
+
+var errExchange = errors.New("the broker ended the SASL exchange before it was complete")
+
+// Login is the SASL exchange on one connection. Package wire and Admin both use it.
+type Login struct {
+	SASL      SASL
+	Mechanism sasl.Mechanism
+	Address   string // of the broker, as host:port
+	// MaxVersion returns the highest usable version of a request, or -1 if the broker does not support the request.
+	MaxVersion func(key int16) int16
+	// Call sends a request with the version that is set in it, and returns the response.
+	Call func(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
+}
+
+// Run authenticates the connection. It returns the lifetime of the SASL session, or 0 if the session does not expire
+// (KIP-368). If the login is rejected, the error is an *AuthenticationError.
+func (l Login) Run(ctx context.Context) (lifetime time.Duration, err error) {
+	if err := l.handshake(ctx); err != nil {
+		return 0, err
+	}
+	exchange, out, err := l.Mechanism.Authenticate(ctx, l.Address)
+	if err != nil {
+		return 0, l.failure(err, nil)
+	}
+	for done := false; !done || len(out) > 0; {
+		r, err := l.Call(ctx, &kmsg.SASLAuthenticateRequest{Version: l.MaxVersion(kmsg.SASLAuthenticate.Int16()), SASLAuthBytes: out})
+		if err != nil {
+			return 0, err
+		}
+		resp, ok := r.(*kmsg.SASLAuthenticateResponse)
+		if !ok {
+			panic("BUG: unexpected response type for SaslAuthenticate")
+		}
+		if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
+			return 0, l.failure(err, resp.ErrorMessage)
+		}
+		lifetime = time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
+		if done {
+			break // the mechanism has sent its final message
+		}
+		if done, out, err = exchange.Challenge(resp.SASLAuthBytes); err != nil {
+			return 0, l.failure(err, nil)
+		}
+		if !done && len(out) == 0 {
+			return 0, l.failure(errExchange, nil)
+		}
+	}
+	return lifetime, nil
+}
+
+// handshake selects the mechanism.
+func (l Login) handshake(ctx context.Context) error {
+	req := &kmsg.SASLHandshakeRequest{Version: l.MaxVersion(kmsg.SASLHandshake.Int16()), Mechanism: l.Mechanism.Name()}
+	if req.Version < 1 || l.MaxVersion(kmsg.SASLAuthenticate.Int16()) < 0 {
+		return fmt.Errorf("cannot use SaslAuthenticate: %w (SASL requires Kafka 1.0 or later)", ErrUnsupported)
+	}
+	r, err := l.Call(ctx, req)
+	if err != nil {
+		return err
+	}
+	resp, ok := r.(*kmsg.SASLHandshakeResponse)
+	if !ok {
+		panic("BUG: unexpected response type for SaslHandshake")
+	}
+	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		supported := "the broker supports " + strings.Join(resp.SupportedMechanisms, ", ")
+		return &AuthenticationError{Mechanism: req.Mechanism, Message: supported, Err: err}
+	}
+	return nil
+}
+
+// failure returns the error for a failed exchange. If the broker has rejected a token or a ticket, the mechanism renews
+// it early. Without this, a revoked token would be used for most of its lifetime.
+func (l Login) failure(err error, brokerMessage *string) error {
+	if renewable, ok := l.Mechanism.(interface{ Rejected() }); ok && errors.Is(err, kerr.SaslAuthenticationFailed) {
+		renewable.Rejected()
+	}
+	failure := &AuthenticationError{Mechanism: strings.ToUpper(l.SASL.Mechanism), User: l.SASL.Username, Err: err}
+	if brokerMessage != nil {
+		failure.Message = *brokerMessage
+	}
+	return failure
+}
+
+// AuthenticationError reports that the broker rejected the credentials, or that the SASL mechanism could not produce
+// any. Retrying helps only after the credentials have changed.
+type AuthenticationError struct {
+	Mechanism string // in upper case
+	User      string // empty if the mechanism has no user name
+	Message   string // the broker's explanation; may be empty
+	Err       error  // a *kerr.Error such as kerr.SaslAuthenticationFailed, or the mechanism's own error
+}
+
+// Error names the user and the settings to check. It contains no secret, because neither brokers nor mechanisms put
+// secrets in their messages.
+func (e *AuthenticationError) Error() string {
+	text := "SASL " + e.Mechanism + " authentication failed"
+	if e.User != "" {
+		text += " for user " + e.User
+	}
+	if explained, ok := errors.AsType[*auth.Error](e.Err); ok {
+		return text + ": " + explained.Error()
+	}
+	code, ok := errors.AsType[*kerr.Error](e.Err)
+	if !ok {
+		return fmt.Sprintf("%s: %v (check the sasl settings)", text, e.Err)
+	}
+	text += ": " + code.Message
+	advice := "check sasl.username and the password"
+	switch {
+	case errors.Is(code, kerr.IllegalSaslState):
+		return text + ": the listener probably does not use SASL (remove the sasl settings or use the SASL port)"
+	case errors.Is(code, kerr.UnsupportedSaslMechanism):
+		advice = "check sasl.mechanism"
+	case e.Mechanism == mechanismOAuth:
+		advice = "check the token settings and the clock of this host"
+	case e.Mechanism == mechanismMSK:
+		advice = "check that sasl.region is the cluster's region, that the IAM policy allows kafka-cluster:Connect, and " +
+			"the clock of this host"
+	case e.Mechanism == mechanismKerberos:
+		advice = "check sasl.service_name, the clocks of this host and of the broker, and the broker's keytab"
+	}
+	if e.Message != "" {
+		text += ": " + strings.TrimPrefix(e.Message, "Authentication failed: ")
+	}
+	return text + " (" + advice + ")"
+}
+
+// Unwrap returns the cause.
+func (e *AuthenticationError) Unwrap() error { return e.Err }
+
+// Is makes sarama recognize rejected credentials. It would otherwise send them to every other bootstrap address too.
+func (e *AuthenticationError) Is(target error) bool {
+	return target == sarama.ErrSASLAuthenticationFailed && errors.Is(e.Err, kerr.SaslAuthenticationFailed)
+}
