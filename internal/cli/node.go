@@ -69,8 +69,10 @@ func runNode(ctx context.Context, cfg node.Config, reload process.Loader, stdout
 
 // describeRoutes summarizes the routes of a configuration for the first line of output.
 func describeRoutes(f *config.File) string {
-	if f.HasRouteSection() && len(f.Routes) == 0 {
-		return "mirror " + clusterName(f.Route.Source) + " -> " + clusterName(f.Route.Target)
+	if specs := f.RouteSpecs(); len(specs) == 1 {
+		if one, err := f.ForRoute(&specs[0]); err == nil {
+			return "mirror " + clusterName(one.Route.Source) + " -> " + clusterName(one.Route.Target)
+		}
 	}
 	return human.Plural(len(f.RouteSpecs()), "route") + " between " + human.Plural(len(f.NamedClusters()), "cluster")
 }

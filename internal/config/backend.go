@@ -91,34 +91,12 @@ func (f *File) StateName() string { return selection.StatePrefix + f.Coordinatio
 
 // StateCluster returns the cluster that holds the state topic.
 func (f *File) StateCluster() cluster.Config {
-	name := f.stateClusterName()
-	switch c := f.NamedClusters()[name]; {
-	case f.StateOnSource():
-		return f.Route.Source.WithRole(cluster.RoleSource)
-	case f.HasRouteSection() && name == f.Route.Target.Name:
-		return c.WithRole(cluster.RoleTarget)
-	default:
-		return c.WithRole("state")
-	}
-}
-
-// stateClusterName resolves coordination.kafka.cluster. Without the section route, the key has no default: if the state
-// followed the order of the routes, a change of the list would lose all checkpoints.
-func (f *File) stateClusterName() string {
-	switch name := f.Coordination.Kafka.Cluster; {
-	case f.HasRouteSection() && name == cluster.RoleSource:
-		return f.Route.Source.Name
-	case f.HasRouteSection() && name == cluster.RoleTarget:
-		return f.Route.Target.Name
-	default:
-		return name
-	}
+	e := f.expand()
+	return e.state.WithRole(e.stateRole)
 }
 
 // StateOnSource reports whether the source cluster of the section route holds the state topic.
-func (f *File) StateOnSource() bool {
-	return f.HasRouteSection() && f.Coordination.Kafka.Cluster != cluster.RoleTarget && f.stateClusterName() == f.Route.Source.Name
-}
+func (f *File) StateOnSource() bool { return f.expand().stateRole == cluster.RoleSource }
 
 // processID returns the configured ID, or the default for the backend. With Kafka, each call returns a new default.
 func (f *File) processID(configured, fallback string) string {
@@ -150,9 +128,8 @@ func (f *File) ValidateBackend() error {
 	}
 	rejectIf(!stateName.MatchString(c.Name), "coordination.name", c.Name, stateNameRule)
 	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id", f.Worker.ID, stateNameRule)
-	clusters := f.NamedClusters()
-	if _, known := clusters[f.stateClusterName()]; !known && f.OnKafka() {
-		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, clusters))
+	if e := f.expand(); e.stateRole == "" && f.OnKafka() {
+		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, e.clusters))
 	}
 
 	unsupported := "is not supported with coordination.backend: " + c.Backend

@@ -24,6 +24,7 @@ import (
 // File is the configuration of all Causeway programs. docs/configuration.md is generated from the comments on its
 // fields and on the fields of its sections.
 type File struct {
+	// One route and its two clusters. It is shorthand for an entry of Routes with the name `default`.
 	Route Route `yaml:"route"`
 	// The named clusters of a deployment with [several routes](routes.md). Each has the same keys as route.source.
 	Clusters map[string]cluster.Config `yaml:"clusters,omitempty"`

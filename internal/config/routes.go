@@ -28,6 +28,8 @@ type NamedRoute struct {
 	OffsetsGroup string `yaml:"offsets_group,omitempty"` // like offsets.group; defaults to causeway-SOURCE-TARGET-NAME
 
 	RouteSettings `yaml:",inline"`
+
+	shorthand bool // the entry stands for the section route
 }
 
 // SetDefaults implements conf.Defaulter.
@@ -45,35 +47,54 @@ var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}$`)
 
 const nameRule = "must be 1 to 100 letters, digits, dots, underscores or hyphens, and must start with a letter or digit"
 
-// HasRouteSection reports whether the YAML section `route`, or the flags that set it, define a route.
-func (f *File) HasRouteSection() bool {
-	return len(f.Clusters)+len(f.Routes) == 0 || len(f.Route.Source.Bootstrap)+len(f.Route.Target.Bootstrap) > 0
+// expansion holds the clusters and the routes of a file, in whichever form the user has written them.
+type expansion struct {
+	clusters map[string]cluster.Config
+	routes   []NamedRoute
+	// state is the cluster that coordination.kafka.cluster names, and stateRole is its role in messages. stateRole is
+	// empty if there is no such cluster.
+	state     cluster.Config
+	stateRole string
+}
+
+// expand resolves the shorthand: the section `route`, or the flags that set it, stand for the first entry of `routes`
+// and for its two clusters. The result is derived and not stored in f, so that f keeps the keys that the user wrote, for
+// error messages, reloads and `causeway config show`.
+func (f *File) expand() expansion {
+	e, stateName := expansion{clusters: map[string]cluster.Config{}, routes: f.Routes}, f.Coordination.Kafka.Cluster
+	for name, c := range f.Clusters {
+		c.Name = name
+		e.clusters[name] = c
+	}
+	if c, found := e.clusters[stateName]; found {
+		e.state, e.stateRole = c, "state"
+	}
+	source, target := f.Route.Source, f.Route.Target
+	if len(f.Clusters)+len(f.Routes) > 0 && len(source.Bootstrap)+len(target.Bootstrap) == 0 {
+		// The state cluster has no default here. If it followed the order of the routes, a change of the list would lose
+		// all checkpoints.
+		return e
+	}
+	e.clusters[source.Name], e.clusters[target.Name] = source, target
+	e.routes = slices.Concat([]NamedRoute{{
+		Name: f.RouteName().Key(), Source: source.Name, Target: target.Name, RouteSettings: f.Route.RouteSettings, shorthand: true,
+	}}, f.Routes)
+	switch stateName { // the words source and target take precedence over the names of the clusters
+	case cluster.RoleTarget:
+		e.state, e.stateRole = target, cluster.RoleTarget
+	case cluster.RoleSource, source.Name:
+		e.state, e.stateRole = source, cluster.RoleSource
+	case target.Name:
+		e.state, e.stateRole = target, cluster.RoleTarget
+	}
+	return e
 }
 
 // NamedClusters returns all clusters by name, including the two clusters of the section `route`.
-func (f *File) NamedClusters() map[string]cluster.Config {
-	all := map[string]cluster.Config{}
-	for name, c := range f.Clusters {
-		c.Name = name
-		all[name] = c
-	}
-	if f.HasRouteSection() {
-		all[f.Route.Source.Name], all[f.Route.Target.Name] = f.Route.Source, f.Route.Target
-	}
-	return all
-}
-
-// namedRoutes returns all routes of the file. The route that the section `route` defines is the first.
-func (f *File) namedRoutes() []NamedRoute {
-	if !f.HasRouteSection() {
-		return f.Routes
-	}
-	own := NamedRoute{Name: f.RouteName().Key(), Source: f.Route.Source.Name, Target: f.Route.Target.Name, RouteSettings: f.Route.RouteSettings}
-	return append([]NamedRoute{own}, f.Routes...)
-}
+func (f *File) NamedClusters() map[string]cluster.Config { return f.expand().clusters }
 
 func (f *File) findRoute(name string) (NamedRoute, bool) {
-	all := f.namedRoutes()
+	all := f.expand().routes
 	i := slices.IndexFunc(all, func(r NamedRoute) bool { return r.Name == name })
 	if i < 0 {
 		return NamedRoute{}, false
@@ -89,7 +110,7 @@ func (f *File) HasRoute(name string) bool {
 
 // RouteSpecs summarizes the routes of the file, in the order of the file.
 func (f *File) RouteSpecs() []control.RouteSpec {
-	all := f.namedRoutes()
+	all := f.expand().routes
 	specs := make([]control.RouteSpec, len(all))
 	for i := range all {
 		r := &all[i]
@@ -144,7 +165,7 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 func (f *File) only(r *NamedRoute) (*File, error) {
 	one := *f
 	one.Clusters, one.Routes = nil, nil
-	if f.HasRouteSection() && r.Name == f.RouteName().Key() {
+	if r.shorthand { // its clusters are not looked up by name, because they may have the same name
 		return &one, nil
 	}
 	clusters := f.NamedClusters()
@@ -194,25 +215,25 @@ func unknownCluster(key, name string, clusters map[string]cluster.Config) error 
 		strings.Join(names, ", ")+conf.DidYouMean(name, names, ""))
 }
 
-// EachRoute calls validate with the configuration of each route of the file. In the errors of a named route, it replaces
-// the key prefix "route." with the route's entry in the list. It skips the routes whose name or clusters are invalid.
+// EachRoute calls validate with the configuration of each route of the file. The errors name the keys as the user wrote
+// them. It skips the routes whose name or clusters are invalid, which ValidateRoute reports.
 func (f *File) EachRoute(validate func(*File) error) error {
-	all := f.namedRoutes()
-	errs := make([]error, 0, len(all))
-	for i := range all {
-		one, err := f.only(&all[i])
-		switch {
-		case err != nil: // validateRouteList reports it
-		case i == 0 && f.HasRouteSection():
-			errs = append(errs, validate(one))
-		default:
-			errs = append(errs, renameKeys(validate(one), entryKey(all[i].Name)))
+	var errs []error
+	for _, r := range f.expand().routes {
+		if one, err := f.only(&r); err == nil {
+			errs = append(errs, r.asWritten(validate(one)))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func entryKey(name string) string { return "routes[" + name + "]." }
+// asWritten makes errors about the keys of the section `route` name the route's entry in the list, if it has one.
+func (r *NamedRoute) asWritten(err error) error {
+	if r.shorthand {
+		return err
+	}
+	return renameKeys(err, "routes["+r.Name+"].")
+}
 
 // renameKeys replaces the prefix "route." in each joined error, and removes the flag names.
 func renameKeys(err error, prefix string) error {
@@ -227,41 +248,47 @@ type renamedError struct {
 func (e *renamedError) Error() string { return e.prefix + strings.TrimPrefix(e.err.Error(), "route.") }
 func (e *renamedError) Unwrap() error { return e.err }
 
-// validateRouteList validates the sections `clusters` and `routes`, except for the settings of each route.
-func (f *File) validateRouteList() error {
-	var errs []error
-	for _, name := range sortedKeys(f.Clusters) {
-		errs = append(errs, f.validateCluster(name))
+// ValidateRoute validates the clusters, and the topics and policies of every route.
+func (f *File) ValidateRoute() error {
+	routes, specs := f.expand().routes, f.RouteSpecs()
+	errs := []error{f.validateClusters(len(routes) > len(f.Routes))}
+	for i := range routes {
+		one, err := f.only(&routes[i])
+		if err == nil {
+			err = errors.Join(f.CheckOverlap(&specs[i], specs[:i]), one.validateOneRoute())
+		}
+		errs = append(errs, routes[i].asWritten(err))
 	}
-	if !f.HasRouteSection() {
+	return errors.Join(errs...)
+}
+
+// validateClusters validates the section `clusters`, and the clusters of the section `route` if that defines a route.
+// Otherwise no key of the section `route` may be set.
+func (f *File) validateClusters(shorthand bool) error {
+	var errs []error
+	if shorthand {
+		errs = append(errs, PrefixEach(f.Route.Source.Validate(), "route.source (--source): "),
+			PrefixEach(f.Route.Target.Validate(), "route.target (--target): "))
+	} else {
 		for _, key := range changedKeys(keysOf("route.", new(Default().Route)), keysOf("route.", &f.Route)) {
 			errs = append(errs, fmt.Errorf("%s: has no effect without route.source and route.target; "+
 				"remove the key or its flag, and set it in each entry of routes", key.Name))
 		}
 	}
-	specs := f.RouteSpecs()
-	for i, r := range f.namedRoutes() {
-		if _, err := f.only(&r); err != nil {
-			errs = append(errs, renameKeys(err, entryKey(r.Name)))
-		} else {
-			errs = append(errs, renameKeys(f.CheckOverlap(&specs[i], specs[:i]), entryKey(r.Name)))
+	for _, name := range sortedKeys(f.Clusters) {
+		switch key, c := "clusters."+name, f.Clusters[name]; {
+		case !validName.MatchString(name):
+			errs = append(errs, InvalidValue("clusters", name, nameRule))
+		case c.Name != "" && c.Name != name:
+			errs = append(errs, InvalidValue(key+".name", c.Name, "must be omitted, because the key is the name of the cluster"))
+		case shorthand && (name == f.Route.Source.Name || name == f.Route.Target.Name):
+			errs = append(errs, InvalidValue("clusters", name, "is already the name of route.source or route.target"))
+		default:
+			c.Name = name
+			errs = append(errs, PrefixEach(c.Validate(), key+": "))
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func (f *File) validateCluster(name string) error {
-	key, c := "clusters."+name, f.Clusters[name]
-	switch {
-	case !validName.MatchString(name):
-		return InvalidValue("clusters", name, nameRule)
-	case c.Name != "" && c.Name != name:
-		return InvalidValue(key+".name", c.Name, "must be omitted, because the key is the name of the cluster")
-	case f.HasRouteSection() && (name == f.Route.Source.Name || name == f.Route.Target.Name):
-		return InvalidValue("clusters", name, "is already the name of route.source or route.target")
-	}
-	c.Name = name
-	return PrefixEach(c.Validate(), key+": ")
 }
 
 // CheckOverlap returns a *ValueError if a route has the name or the checkpoints of another route, or if the patterns show

@@ -77,3 +77,21 @@ func TestInvalidRoutesNameTheKey(t *testing.T) {
 	decodeErr, _ := errors.AsType[*conf.DecodeError](err)
 	require.Equal(t, "routes[0].topic", decodeErr.Key)
 }
+
+func TestSectionRouteIsShorthandForTheDefaultRoute(t *testing.T) {
+	t.Parallel()
+	const topics = "topics: {include: [orders]}"
+	var resolved []File
+	for _, text := range []string{
+		"route: {source: {name: a, bootstrap: ['a:1']}, target: {name: b, bootstrap: ['b:1']}, " + topics + "}",
+		threeClusters + "routes: [{name: default, source: a, target: b, " + topics + "}]",
+	} {
+		f, err := loadRoutes(t, text)
+		require.NoError(t, err)
+		require.Len(t, f.RouteSpecs(), 1)
+		one, err := f.ForRoute(&control.RouteSpec{Name: "default"})
+		require.NoError(t, err)
+		resolved = append(resolved, *one)
+	}
+	require.Equal(t, resolved[0], resolved[1])
+}

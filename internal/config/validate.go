@@ -16,16 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// ValidateRoute validates the clusters, and the topics and policies of every route. If a flag sets the same value as a
-// key, errors show the flag next to the key.
-func (f *File) ValidateRoute() error {
-	var errs []error
-	if f.HasRouteSection() {
-		errs = append(errs, PrefixEach(f.Route.Source.Validate(), "route.source (--source): "), PrefixEach(f.Route.Target.Validate(), "route.target (--target): "))
-	}
-	return errors.Join(append(errs, f.validateRouteList(), f.EachRoute((*File).validateOneRoute))...)
-}
-
+// validateOneRoute validates the settings of a file that ForRoute has returned.
 func (f *File) validateOneRoute() error {
 	r := &f.Route
 	_, codecErr := f.TargetCodecs()
