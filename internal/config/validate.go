@@ -118,6 +118,9 @@ func TopicErrors(err error) error {
 // Each route skips the records that the other route wrote.
 const LoopsDrop = "drop"
 
+// LoopsDropWarning is what the log and `causeway check` say about a route that uses LoopsDrop.
+const LoopsDropWarning = "two-way mirroring under the same topic name is experimental, and may change or be removed"
+
 // validateDeadLetter validates the name template of dead-letter topics by substituting an example topic name.
 func validateDeadLetter(topic string) error {
 	name := strings.ReplaceAll(topic, "{topic}", "t")

@@ -59,6 +59,9 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 		return nil, err
 	}
 	cfg.Share = true
+	if cfg.DropLoops {
+		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
+	}
 	share := cmp.Or(deps.Resources, &Share{})
 	c, err := connector.New(cfg, connector.Deps{
 		Log: deps.Log, Registerer: deps.Registerer, Route: f.RouteName(), Worker: worker, Source: deps.Source, Target: deps.Target,

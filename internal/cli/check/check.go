@@ -60,6 +60,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	source.connect(ctx, &p.Report)
 	target.connect(ctx, &p.Report)
 	p.checkDelivery(target)
+	p.checkExperimental()
 	switch {
 	case p.file.OnKafka():
 		p.checkStateTopic(ctx, source, target)

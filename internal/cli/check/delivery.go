@@ -3,6 +3,7 @@ package check
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -24,6 +25,16 @@ func (p *checker) checkDelivery(target *clusterInfo) {
 		p.add(result{
 			Error, targetACLKey, "no IdempotentWrite", target.Config.Identity().Denial(cluster.ACLOnCluster("IdempotentWrite")),
 			"grant IdempotentWrite on the cluster; " + route.AtLeastOnceHint,
+		})
+	}
+}
+
+// checkExperimental warns about the experimental features that the route uses.
+func (p *checker) checkExperimental() {
+	if p.file.Route.Loops == config.LoopsDrop {
+		p.add(result{
+			Warning, "route.loops", config.LoopsDrop, config.LoopsDropWarning,
+			"use refuse, and give the copies other names with route.topics.rename, such as {source}.{topic}",
 		})
 	}
 }
