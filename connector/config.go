@@ -2,7 +2,6 @@ package connector
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/loops"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -98,25 +96,20 @@ type Config struct {
 	Timers Timers
 }
 
-// DefaultConfig returns the defaults.
+// DefaultConfig returns the defaults of the fields that have no configuration key. The caller sets the other fields
+// from a validated configuration file, which declares their defaults and their valid values.
 func DefaultConfig() Config {
 	return Config{
-		Streams: 4, Fetchers: 4, MemoryBytes: 256 << 20, CommitInterval: 5 * time.Second,
-		ShutdownTimeout: 30 * time.Second, Isolation: ReadCommitted, Start: StartEarliest, CreateTopics: true,
-		On: mirror.DefaultPolicies(), DeadLetter: route.DefaultDeadLetter,
-		Merge: true, Linger: 20 * time.Millisecond, LoopInterval: 30 * time.Second, LoopWait: 10 * time.Second, Spill: queue.DefaultConfig(),
-		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod, TargetRecheckAfter: 500 * time.Millisecond,
-		TransactionStallTimeout: 30 * time.Second, Timers: DefaultTimers(), Padding: padding.DefaultConfig(),
+		LoopWait: 10 * time.Second, DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod,
+		TargetRecheckAfter: 500 * time.Millisecond, Timers: DefaultTimers(), Padding: padding.DefaultConfig(),
 	}
 }
 
 const (
-	minMemory   = 64 << 20
 	bufferShare = 0.6
 	idleShare   = 8 // 1/idleShare of the buffer memory is kept for reuse
 	mergeBytes  = 512 << 10
-	maxLinger   = 500 * time.Millisecond // a fetcher treats a partition as idle after one second without data
-	gatherShare = 10                     // the producer waits 1/gatherShare of Linger for the responses of all fetchers
+	gatherShare = 10 // the producer waits 1/gatherShare of Linger for the responses of all fetchers
 
 	// routeOverhead is the memory that each additional route needs besides its buffers: connections, goroutines, metrics
 	// and events.
@@ -127,60 +120,6 @@ const (
 	minLaneBytes    = 2 << 20 // a partition's buffer must fit the data of one whole fetch
 	requestOverhead = 1 << 10 // bytes reserved for the headers of a Produce request with one batch
 )
-
-// Validate reports all problems at once.
-func (c Config) Validate() error {
-	var errs []error
-	bad := func(key string, value any, reason string) {
-		errs = append(errs, fmt.Errorf("%s: %v: %s", key, value, reason))
-	}
-	if c.Streams < 1 {
-		bad("streams", c.Streams, "must be at least 1")
-	}
-	if c.Fetchers < 1 {
-		bad("fetchers", c.Fetchers, "must be at least 1")
-	}
-	if c.MemoryBytes < minMemory {
-		bad("memory", c.MemoryBytes, "must be at least 64MiB, because the process needs memory besides its buffers")
-	}
-	if c.InFlightBytes < 0 {
-		bad("in_flight", c.InFlightBytes, "must be auto or a number of bytes")
-	}
-	if c.CommitInterval < 10*time.Millisecond {
-		bad("commit_interval", c.CommitInterval, "must be at least 10ms")
-	}
-	if c.Linger < 0 || c.Linger > maxLinger {
-		bad("linger", c.Linger, "must be between 0 and 500ms")
-	}
-	if c.LoopInterval <= 0 {
-		bad("loop_interval", c.LoopInterval, "must be positive")
-	}
-	if c.TransactionStallTimeout <= 0 {
-		bad("transaction_stall_timeout", c.TransactionStallTimeout, "must be positive")
-	}
-	if c.DropLoops && c.On.ForeignWriter == mirror.Halt {
-		bad("on.foreign_writer", mirror.Halt, "cannot be combined with the setting \"loops: drop\", because in two-way mirroring other producers write to both clusters")
-	}
-	if c.ShutdownTimeout <= 0 {
-		bad("shutdown_timeout", c.ShutdownTimeout, "must be positive")
-	}
-	if c.Isolation != ReadCommitted && c.Isolation != ReadUncommitted {
-		bad("isolation", c.Isolation, "must be read_committed or read_uncommitted")
-	}
-	if c.DeadLetter == "" {
-		bad("dead_letter.topic", `""`, "must name a topic; {topic} in the name is replaced with the source topic")
-	}
-	if _, err := ParseStart(c.Start); err != nil {
-		bad("start", c.Start, err.Error())
-	}
-	if c.Limits.RecordsPerSecond < 0 || c.Limits.BytesPerSecond < 0 {
-		bad("limits", c.Limits, "must not be negative; 0 means no limit")
-	}
-	if c.spills() {
-		errs = append(errs, c.Spill.Validate())
-	}
-	return errors.Join(append(errs, c.On.Validate(), c.Timers.validate())...)
-}
 
 // errStart lists the valid values of Start.
 var errStart = errors.New("must be earliest, latest, target, or a time such as 2006-01-02T15:04:05Z")
@@ -250,7 +189,7 @@ func (c Config) topics() topics.Config {
 }
 
 func (c Config) recovery(worker, sourceCluster string) recovery.Config {
-	startAt, _ := ParseStart(c.Start) // Validate has checked it
+	startAt, _ := ParseStart(c.Start) // the configuration file has been validated
 	return recovery.Config{
 		Worker: worker, SourceCluster: sourceCluster, StartAt: startAt, StartAtTarget: c.Start == StartTarget,
 		ReadCommitted: c.readCommitted(), AtLeastOnce: c.AtLeastOnce, DropLoops: c.DropLoops, On: c.On, DeadLetter: c.DeadLetter,

@@ -100,7 +100,7 @@ const requestTimeout = clients.DataTimeout
 
 // New builds a Connector. It does no I/O.
 func New(cfg Config, deps Deps) (*Connector, error) {
-	if err := cfg.Validate(); err != nil {
+	if err := cfg.Timers.validate(); err != nil {
 		return nil, err
 	}
 	c := &Connector{

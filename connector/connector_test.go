@@ -24,7 +24,7 @@ import (
 // testConfig is the default configuration with short timers. The timeouts for reporting problems keep their defaults,
 // because short values would expire on a busy machine. A test that waits for one of those timeouts uses shortTimers.
 func testConfig() connector.Config {
-	cfg := connector.DefaultConfig()
+	cfg := connector.ConfigForTests()
 	cfg.CommitInterval = 200 * time.Millisecond
 	cfg.Timers.HealthInterval, cfg.Timers.PollInterval = 50*time.Millisecond, 100*time.Millisecond
 	cfg.Timers.RetryBackoffMax, cfg.Timers.RecreatedTopicAfter = time.Second, 500*time.Millisecond

@@ -2,10 +2,7 @@ package mirror
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -72,11 +69,8 @@ func (p *Policies) byKey() map[string]*Policy {
 	}
 }
 
-// DefaultPolicies returns the default error policies. With these, an event is emitted for every loss of records.
-func DefaultPolicies() Policies { return PoliciesOf(nil) }
-
 // PoliciesOf converts the route.on settings to Policies, with defaults for missing keys. It does not validate the
-// values; see Validate.
+// values; package config does.
 func PoliciesOf(settings map[string]string) Policies {
 	var p Policies
 	known := route.Policies()
@@ -84,19 +78,6 @@ func PoliciesOf(settings map[string]string) Policies {
 		*policy = Policy(cmp.Or(settings[key], known[key][0]))
 	}
 	return p
-}
-
-// Validate returns an error that lists every invalid policy.
-func (p Policies) Validate() error {
-	var errs []error
-	known := route.Policies()
-	all := p.byKey()
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if value := *all[key]; !slices.Contains(known[key], string(value)) {
-			errs = append(errs, fmt.Errorf("on.%s: %q: must be one of %q", key, value, known[key]))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // Cause is the reason why a partition cannot continue from its checkpoint in the same producer epoch.

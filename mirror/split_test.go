@@ -15,7 +15,7 @@ func (e batchLimitError) MaxBatchBytes() int { return int(e) }
 
 func TestBatchTooLargeForARequestIsSplitBeforeItHalts(t *testing.T) {
 	t.Parallel()
-	on := DefaultPolicies()
+	on := PoliciesOf(nil)
 	on.Oversized = Skip // this policy must not apply, because the target has not rejected the record
 	r := newRig(t, firstAt(0), Plan{On: on})
 	r.confirmFirst()

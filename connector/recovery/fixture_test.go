@@ -50,7 +50,7 @@ func newFixture(t *testing.T, opts ...kfake.Opt) *fixture {
 	f := &fixture{t: t, broker: broker, pair: &topics.Pair{
 		Mapping: handler.Topic{Source: "t", Target: "t"}, Source: meta.Topics["t"], Target: meta.Topics["t"], Alignment: align(t, 1, 1),
 	}}
-	f.Resolver = New(Config{Worker: "w1", StartAt: wire.AtStart, ReadCommitted: true, On: mirror.DefaultPolicies()}, Deps{
+	f.Resolver = New(Config{Worker: "w1", StartAt: wire.AtStart, ReadCommitted: true, On: mirror.PoliciesOf(nil)}, Deps{
 		Log: log, Store: store, Source: client, Target: client, Wake: func() {}, Padder: padding.New(padding.DefaultConfig(), padding.Deps{}), MarkedProducers: func(string) []int64 { return nil },
 		Events: events.NewLog(route.Route{Source: "src", Target: "dst", ID: "1"}, "w1", 100, log, prometheus.NewRegistry()),
 	})

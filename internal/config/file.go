@@ -158,7 +158,8 @@ type Worker struct {
 	MaxRequestSize conf.Bytes `yaml:"max_request_size" min:"16KiB" max:"64MiB" flag:"max-request-size SIZE" help:"maximum SIZE of a Produce request, including all headers; 0 uses only the broker's limit"`
 	// Whether to merge consecutive small batches; false keeps the batch boundaries of the source.
 	MergeBatches bool `yaml:"merge_batches" default:"true" flag:"merge-batches" help:"merge consecutive small batches; false keeps the batch boundaries of the source"`
-	// How long records may wait to share a request; higher values cost latency and save CPU.
+	// How long records may wait to share a request; higher values cost latency and save CPU. The maximum is below
+	// the one second after which a fetcher treats a partition as idle.
 	Linger conf.Duration `yaml:"linger" default:"20ms" min:"0" max:"500ms" flag:"linger" help:"how long records may wait to share a request; 0 gives the lowest latency"`
 	// How often checkpoints are committed.
 	CommitInterval conf.Duration `yaml:"commit_interval" default:"5s" min:"10ms" flag:"commit-interval" help:"how often checkpoints are committed"`

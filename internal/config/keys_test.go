@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
@@ -59,4 +60,13 @@ func TestHooksMustCoverExactlyTheReloadableKeys(t *testing.T) {
 	require.True(t, applied)
 	require.Panics(t, func() { Hooks(InWorker, Hook{keys[1:], apply}) }, "a key claims to reload without a hook")
 	require.Panics(t, func() { Hooks(InWorker, Hook{append(keys, "worker.streams"), apply}) }, "a reload would reject the key")
+}
+
+// The controller keeps its own defaults and validation, because uReplicator's options allow other values than the file.
+func TestControllerDefaultsEqualThoseOfTheFile(t *testing.T) {
+	t.Parallel()
+	got, want := new(Default()).ControllerConfig(nil), controller.DefaultConfig()
+	require.Equal(t, want.Discovery.Interval, got.Discovery.Interval)
+	got.Discovery, got.Backup = want.Discovery, want.Backup
+	require.Equal(t, want, got)
 }

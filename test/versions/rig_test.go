@@ -16,10 +16,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/worker"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -54,9 +56,11 @@ func onVersions(t *testing.T, versions []string, test func(r *rig)) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			topic := strings.NewReplacer("/", "-", ".", "-").Replace(t.Name())
+			cfg, err := worker.Config(new(config.Default()), time.Now())
+			require.NoError(t, err)
 			r := &rig{
 				t: t, kafka: kafkatest.Shared(t, version), source: topic, target: topic + "-copy", state: t.TempDir(),
-				cfg: connector.DefaultConfig(), deadline: deadline,
+				cfg: cfg, deadline: deadline,
 			}
 			r.cfg.CommitInterval, r.cfg.LoopInterval = 100*time.Millisecond, 200*time.Millisecond
 			r.cfg.DataLossGracePeriod = time.Second

@@ -1,0 +1,20 @@
+package connector
+
+import (
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/spill/queue"
+	"github.com/causeway-mirror/causeway/mirror"
+)
+
+// ConfigForTests returns DefaultConfig with typical values for the fields that come from the configuration file.
+func ConfigForTests() Config {
+	c := DefaultConfig()
+	c.Streams, c.Fetchers, c.MemoryBytes, c.Merge, c.Linger = 4, 4, 256<<20, true, 20*time.Millisecond
+	c.CommitInterval, c.ShutdownTimeout = 5*time.Second, 30*time.Second
+	c.LoopInterval, c.TransactionStallTimeout = 30*time.Second, 30*time.Second
+	c.Isolation, c.Start, c.CreateTopics = ReadCommitted, StartEarliest, true
+	c.On, c.DeadLetter, c.Spill = mirror.PoliciesOf(nil), route.DefaultDeadLetter, queue.DefaultConfig()
+	return c
+}
