@@ -101,9 +101,6 @@ func (k kafka) LogEnds(ctx context.Context, parts []route.Partition) (map[route.
 }
 
 func (k kafka) listEnds(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, error) {
-	if len(parts) == 0 {
-		return map[route.Partition]route.Offset{}, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
 	ends, _, err := k.Control.EndOffsets(ctx, parts, stable)

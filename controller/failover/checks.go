@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -142,8 +143,8 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 		return rule{PartitionHalted, fails, false, "partitions are halted", "resolve the cause, and promote again"}, status.Reason
 	case changed.code != "":
 		return changed, detail
-	case log.err != nil || o.target.of(o.targetOf(p)).err != nil && started:
-		return rule{Lagging, waits, false, "the log end offsets are unknown", ""}, cmp.Or(log.err, o.target.of(o.targetOf(p)).err).Error()
+	case log.Err != nil || o.target.of(o.targetOf(p)).Err != nil && started:
+		return rule{Lagging, waits, false, "the log end offsets are unknown", ""}, cmp.Or(log.Err, o.target.of(o.targetOf(p)).Err).Error()
 	case status.Paused && (!started || c.SourceOffset < log.End):
 		return rule{PartitionPaused, refuses, false, "paused partitions have records that are not mirrored", "resume them first"}, ""
 	case !started || !status.Running && !status.Paused:
@@ -170,9 +171,9 @@ func logChange(o *observation, p route.Partition) (rule, string) {
 		return recreated, "on the source"
 	case o.target.missing(to) || c.TargetTopicID.Differs(o.target.topics[to.Topic].ID):
 		return recreated, "on the target"
-	case source.err == nil && source.End < c.SourceOffset:
+	case source.Err == nil && source.End < c.SourceOffset:
 		return truncated, fmt.Sprintf("the source ends at offset %d, and the checkpoint is at %d", source.End, c.SourceOffset)
-	case target.err == nil && target.End < c.TargetOffset:
+	case target.Err == nil && target.End < c.TargetOffset:
 		return truncated, fmt.Sprintf("the target ends at offset %d, and the checkpoint is at %d", target.End, c.TargetOffset)
 	}
 	return rule{}, ""
@@ -253,7 +254,7 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 	}
 	for _, p := range o.parts {
 		log := o.source.of(p)
-		if log.err != nil {
+		if log.Err != nil {
 			continue
 		}
 		if end, seen := a.ends[p]; seen && end != log.End {
@@ -283,7 +284,7 @@ func openTransaction(e effect, forceable bool) rule {
 func openTransactions(o *observation) map[route.Partition]route.Offset {
 	open := map[route.Partition]route.Offset{}
 	for _, p := range o.parts {
-		if log := o.source.of(p); log.err == nil && log.LastStable < log.End {
+		if log := o.source.of(p); log.Err == nil && log.LastStable < log.End {
 			open[p] = log.LastStable
 		}
 	}
@@ -366,12 +367,12 @@ func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 	return f
 }
 
-func failbackObstacle(c cutover, n int32, source, target partitionLog) (rule, string) {
+func failbackObstacle(c cutover, n int32, source, target wire.LogOffsets) (rule, string) {
 	switch {
 	case c.TargetPartition != n:
 		return rule{RouteConflict, fails, false, "partitions were mirrored to a partition with another number, which cannot be reversed", ""}, ""
-	case source.err != nil || target.err != nil:
-		return rule{NotStarted, waits, false, "the log end offsets are unknown", ""}, cmp.Or(source.err, target.err).Error()
+	case source.Err != nil || target.Err != nil:
+		return rule{NotStarted, waits, false, "the log end offsets are unknown", ""}, cmp.Or(source.Err, target.Err).Error()
 	case target.End < c.Target:
 		return rule{LogTruncated, fails, false, "the target has lost records from before the cutover", ""},
 			fmt.Sprintf("it ends at offset %d, and the cutover is at %d", target.End, c.Target)

@@ -32,21 +32,14 @@ type logs struct {
 	err       error // the cluster is unreachable
 	clusterID string
 	topics    map[string]wire.TopicMetadata
-	offsets   map[route.Partition]partitionLog
+	offsets   map[route.Partition]wire.LogOffsets
 }
 
-// partitionLog holds the log start offset, the last stable offset and the high watermark of a partition.
-type partitionLog struct {
-	route.LogOffsets
-
-	err error // why the offsets are unknown
-}
-
-func (l *logs) of(p route.Partition) partitionLog {
+func (l *logs) of(p route.Partition) wire.LogOffsets {
 	if log, listed := l.offsets[p]; listed {
 		return log
 	}
-	return partitionLog{err: cmp.Or[error](l.err, l.topics[p.Topic].Err, kerr.UnknownTopicOrPartition)}
+	return wire.LogOffsets{Err: cmp.Or[error](l.err, l.topics[p.Topic].Err, kerr.UnknownTopicOrPartition)}
 }
 
 // missing reports whether the cluster has responded that a partition does not exist.
@@ -60,29 +53,11 @@ func (l *logs) missing(p route.Partition) bool {
 func (c *Cluster) describe(ctx context.Context, topics []string, timeout time.Duration) *logs {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	client := c.Client
-	m, err := client.Metadata(ctx, topics...)
+	m, err := c.Client.Metadata(ctx, topics...)
 	if err != nil {
 		return &logs{err: err}
 	}
-	leaders := map[route.Partition]int32{}
-	for _, name := range topics {
-		for _, p := range m.Topics[name].Partitions {
-			leaders[route.Partition{Topic: name, Partition: p.Partition}] = p.Leader
-		}
-	}
-	// In this order, start <= last stable <= end holds even while the log changes. Each entry has its own error.
-	starts, _ := client.ListOffsets(ctx, leaders, wire.AtStart, false)
-	stable, _ := client.ListOffsets(ctx, leaders, wire.AtEnd, true)
-	ends, _ := client.ListOffsets(ctx, leaders, wire.AtEnd, false)
-	out := &logs{clusterID: m.ClusterID, topics: m.Topics, offsets: make(map[route.Partition]partitionLog, len(leaders))}
-	for p := range leaders {
-		out.offsets[p] = partitionLog{
-			LogOffsets: route.LogOffsets{Start: starts[p].Offset, LastStable: stable[p].Offset, End: ends[p].Offset},
-			err:        cmp.Or(starts[p].Err, stable[p].Err, ends[p].Err),
-		}
-	}
-	return out
+	return &logs{clusterID: m.ClusterID, topics: m.Topics, offsets: c.Client.LogOffsets(ctx, m.Leaders(topics))}
 }
 
 func (c *Cluster) open(ctx context.Context, p route.Partition, committed bool) (logscan.Log, error) {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -107,7 +108,7 @@ func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation
 		}
 		promoted[name] = stored[name].clone()
 		for n := range promoted[name].Partitions {
-			if log := o.source.of(route.Partition{Topic: name, Partition: int32(n)}); log.err == nil {
+			if log := o.source.of(route.Partition{Topic: name, Partition: int32(n)}); log.Err == nil {
 				promoted[name].Partitions[n].End = log.End
 			}
 		}
@@ -127,7 +128,7 @@ func (t *term) confirm(ctx context.Context, topics []string, source *logs) error
 		next := old.clone()
 		for n, c := range old.Partitions {
 			p := route.Partition{Topic: name, Partition: int32(n)}
-			if log := source.of(p); c.Unconfirmed == 0 || log.err != nil || log.LastStable < c.mirrored() {
+			if log := source.of(p); c.Unconfirmed == 0 || log.Err != nil || log.LastStable < c.mirrored() {
 				continue
 			}
 			after, err := t.deps.Source.skip(ctx, p, c.Source, c.Unconfirmed)
@@ -189,7 +190,7 @@ const seedFingerprint = "failback"
 
 // seedOf returns the first checkpoint of the reverse route, without its partition and its producer ID. forward is the
 // last checkpoint of this route.
-func seedOf(forward offsets.Checkpoint, c cutover, source, target partitionLog) offsets.Checkpoint {
+func seedOf(forward offsets.Checkpoint, c cutover, source, target wire.LogOffsets) offsets.Checkpoint {
 	from, to := c.mirrored(), c.Target
 	if source.End < from { // the source has lost mirrored records, and the operator has forced the failback
 		from, to = source.End, min(to, max(0, forward.Translate(source.End).Offset))

@@ -207,12 +207,12 @@ func TestReverseRouteStartsAtTheCutover(t *testing.T) {
 	b.Add(10, 0, 5) // source offset 15 is a transaction marker
 	b.Add(16, 5, 4)
 	forward := offsets.Checkpoint{SourceOffset: 20, TargetOffset: 9}.WithMap(&b)
-	log := func(start, end route.Offset) partitionLog {
-		return partitionLog{LogOffsets: route.LogOffsets{Start: start, End: end}}
+	log := func(start, end route.Offset) wire.LogOffsets {
+		return wire.LogOffsets{LogOffsets: route.LogOffsets{Start: start, End: end}}
 	}
 	for name, c := range map[string]struct {
 		at             cutover
-		source, target partitionLog
+		source, target wire.LogOffsets
 		blocker        Code
 		start          route.Offset                  // on the old target
 		back           map[route.Offset]route.Offset // exact translations from the old target to the old source
@@ -238,7 +238,7 @@ func TestReverseRouteStartsAtTheCutover(t *testing.T) {
 
 func TestRouteWithoutWorkersIsNotReady(t *testing.T) {
 	t.Parallel()
-	empty := &logs{offsets: map[route.Partition]partitionLog{orders(): {}}}
+	empty := &logs{offsets: map[route.Partition]wire.LogOffsets{orders(): {}}}
 	o := &observation{
 		topics: map[string]Topic{"orders": {Target: "orders", Partitions: 1}}, parts: []route.Partition{orders()},
 		checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders()}}, source: empty, target: empty,

@@ -96,7 +96,7 @@ func (o *observation) cutover(p route.Partition) cutover {
 	} else if c.Padding.Active() { // the filler records must not be copied back
 		out.Target = o.target.of(o.targetOf(p)).End
 	}
-	if log := o.source.of(p); log.err == nil {
+	if log := o.source.of(p); log.Err == nil {
 		out.End = log.End
 	} else if status, known := o.status[p]; known {
 		out.End = status.SourceEnd

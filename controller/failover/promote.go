@@ -257,8 +257,8 @@ func (r *run) findCopies(ctx context.Context, o *observation, p route.Partition,
 	switch {
 	case !started || o.target.missing(target):
 		return o.target.err
-	case log.err != nil:
-		return fmt.Errorf("list the offsets of target partition %s: %w", target, log.err)
+	case log.Err != nil:
+		return fmt.Errorf("list the offsets of target partition %s: %w", target, log.Err)
 	case log.End <= at.TargetOffset, at.Foreign, at.TargetOffset < 0 && !at.Idempotent(): // the last two have no target offset
 		c.Target = log.End
 		return nil

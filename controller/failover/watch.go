@@ -96,7 +96,7 @@ func (s *state) watched() map[string]*promotion {
 // measure updates the measurement, and describes one partition that has grown.
 func (w *watched) measure(name string, p *promotion, source *logs) (example string) {
 	for _, partition := range source.topics[name].Partitions {
-		if log := source.of(route.Partition{Topic: name, Partition: partition.Partition}); log.err == nil {
+		if log := source.of(route.Partition{Topic: name, Partition: partition.Partition}); log.Err == nil {
 			w.ends[partition.Partition] = log.End
 		}
 	}
@@ -163,8 +163,8 @@ func (m *Manager) Stranded(ctx context.Context, p route.Partition, from route.Of
 	}
 	source := t.deps.Source.describe(ctx, []string{p.Topic}, t.cfg.ReadTimeout)
 	log := source.of(p)
-	if log.err != nil && !source.missing(p) {
-		return StrandedPage{}, refusal(SourceUnreachable, fmt.Sprintf("cannot read source partition %s: %v", p, log.err))
+	if log.Err != nil && !source.missing(p) {
+		return StrandedPage{}, refusal(SourceUnreachable, fmt.Sprintf("cannot read source partition %s: %v", p, log.Err))
 	}
 	if err = t.confirm(ctx, []string{p.Topic}, source); err != nil {
 		return StrandedPage{}, err

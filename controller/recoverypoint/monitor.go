@@ -2,8 +2,6 @@ package recoverypoint
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -41,28 +39,14 @@ func NewSource(client *wire.Client) Source { return kafkaSource{client} }
 type kafkaSource struct{ client *wire.Client }
 
 // LogEnds implements Source.
-func (s kafkaSource) LogEnds(ctx context.Context, parts []route.Partition) (ends map[route.Partition]route.Offset, err error) {
-	if len(parts) > 0 {
-		ends, _, err = s.client.EndOffsets(ctx, parts, false)
-	}
+func (s kafkaSource) LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error) {
+	ends, _, err := s.client.EndOffsets(ctx, parts, false)
 	return ends, err
 }
 
 // FirstRecords implements Source.
 func (s kafkaSource) FirstRecords(ctx context.Context, ranges map[route.Partition]logscan.Range) (map[route.Partition]logscan.First, error) {
-	var topics []string
-	for p := range ranges {
-		topics = append(topics, p.Topic)
-	}
-	slices.Sort(topics)
-	topics = slices.Compact(topics)
-	m, err := s.client.Metadata(ctx, topics...)
-	if err != nil {
-		return nil, err
-	}
-	leaders := m.Leaders(topics)
-	maps.DeleteFunc(leaders, func(p route.Partition, leader int32) bool { _, wanted := ranges[p]; return !wanted || leader < 0 })
-	return logscan.FirstRecords(ctx, s.client, leaders, ranges)
+	return logscan.FirstRecords(ctx, s.client, ranges)
 }
 
 // Route reports the progress of the mirrored partitions. It has no partitions while this controller is not the leader.

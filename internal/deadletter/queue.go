@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -113,7 +114,7 @@ func (q *Queue) newPass(ctx context.Context, source, topic string) (*pass, error
 	}
 	t := m.Topics[topic]
 	if len(t.Partitions) == 0 {
-		return nil, fmt.Errorf("%w: %s: %w", ErrNoTopic, topic, orUnknown(t.Err))
+		return nil, fmt.Errorf("%w: %s: %w", ErrNoTopic, topic, cmp.Or(t.Err, errUnknown))
 	}
 	stored, err := q.loadProgress(ctx, topic, t.ID)
 	if err != nil {
@@ -142,13 +143,6 @@ func (q *Queue) announceID(ctx context.Context, source string, id int64) error {
 }
 
 var errUnknown = errors.New("does not exist, or the principal may not describe it")
-
-func orUnknown(err error) error {
-	if err == nil {
-		return errUnknown
-	}
-	return err
-}
 
 // loadProgress reads the replay progress. It ignores progress that was stored before the dead-letter topic was
 // recreated.
@@ -376,10 +370,9 @@ func (w *pass) tryWrite(ctx context.Context, to route.Partition, b batch.Batch) 
 	if err != nil {
 		return err
 	}
-	for _, p := range m.Topics[to.Topic].Partitions {
-		if p.Partition == to.Partition && p.Leader >= 0 {
-			return w.queue.client.Write(ctx, p.Leader, to, b)
-		}
+	leader, err := m.Leader(to)
+	if err != nil {
+		return err
 	}
-	return fmt.Errorf("%s has no leader: %w", to, orUnknown(m.Topics[to.Topic].Err))
+	return w.queue.client.Write(ctx, leader, to, b)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"sync"
 	"time"
 
@@ -153,7 +152,7 @@ func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
 		err = sarama.ErrOutOfBrokers
 		for _, broker := range brokers {
 			var settings map[string]string
-			settings, err = s.brokerSettings(strconv.Itoa(int(broker.ID())))
+			settings, err = s.brokerSettings(broker.ID())
 			if err == nil || Classify(err) == Authorization { // all brokers have the same ACLs
 				return settings, a.denied(ACLOnCluster("DescribeConfigs"), err)
 			}

@@ -18,10 +18,16 @@ type TopicSettings struct {
 	hiddenOverride string
 }
 
-func topicSettingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error) {
-	effective, err := settingsOf(result)
-	s := TopicSettings{Effective: effective, Overrides: map[string]string{}}
+// settingsOf converts a DescribeConfigs result.
+func settingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error) {
+	if result.ErrorCode != sarama.ErrNoError {
+		return TopicSettings{}, fmt.Errorf("describe %s: %w", result.Name, result.ErrorCode)
+	}
+	s := TopicSettings{Effective: make(map[string]string, len(result.Configs)), Overrides: map[string]string{}}
 	for _, entry := range result.Configs {
+		if !entry.Sensitive {
+			s.Effective[entry.Name] = entry.Value
+		}
 		// Version 0 of DescribeConfigs has no source. It marks every value that is not set on the topic as a default.
 		switch {
 		case entry.Source != sarama.SourceTopic && entry.Source != sarama.SourceUnknown:
@@ -31,7 +37,7 @@ func topicSettingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error)
 			s.Overrides[entry.Name] = entry.Value
 		}
 	}
-	return s, err
+	return s, nil
 }
 
 // AlterTopicConfigs sets configs, given by topic and key, and leaves all other configs unchanged. It returns the errors
@@ -97,15 +103,7 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 // the request omits, so the request must repeat the topic's other overrides. They are read immediately before the
 // write, because a change that another client makes in between is lost.
 func (s *session) replaceTopicConfigs(topic string, changes map[string]string, validateOnly bool) error {
-	resource := &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic}
-	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{resource}, sarama.DescribeConfigsOptions{})
-	if err != nil {
-		return err
-	}
-	if len(results) != 1 {
-		return sarama.ErrIncompleteResponse
-	}
-	current, err := topicSettingsOf(results[0])
+	current, err := s.describeConfigs(sarama.TopicResource, topic)
 	if err != nil {
 		return err
 	}

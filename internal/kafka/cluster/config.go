@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -215,9 +216,5 @@ type Assertion struct {
 	Backdate time.Duration `json:"-" yaml:"-"`
 }
 
-func (c Config) clientID() string {
-	if c.ClientID == "" {
-		return DefaultClientID
-	}
-	return c.ClientID
-}
+// EffectiveClientID returns ClientID or its default.
+func (c Config) EffectiveClientID() string { return cmp.Or(c.ClientID, DefaultClientID) }

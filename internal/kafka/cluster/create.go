@@ -53,7 +53,7 @@ func (s *session) adaptToBroker(controller *sarama.Broker, details map[string]*s
 }
 
 func (s *session) defaultReplicationFactor(broker int32) (int16, error) {
-	configs, err := s.brokerSettings(strconv.Itoa(int(broker)))
+	configs, err := s.brokerSettings(broker)
 	if err != nil {
 		return 0, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 
@@ -119,31 +120,22 @@ func (s *session) hasPartitions(ctx context.Context, topic string, count int32, 
 	}
 }
 
-// brokerSettings reads one broker's settings.
-func (s *session) brokerSettings(id string) (map[string]string, error) {
-	resource := &sarama.ConfigResource{Type: sarama.BrokerResource, Name: id}
-	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{resource}, sarama.DescribeConfigsOptions{})
+// describeConfigs reads all configs of one topic or broker.
+func (s *session) describeConfigs(kind sarama.ConfigResourceType, name string) (TopicSettings, error) {
+	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{{Type: kind, Name: name}}, sarama.DescribeConfigsOptions{})
 	if err != nil {
-		return nil, err
+		return TopicSettings{}, err
 	}
 	if len(results) != 1 {
-		return nil, sarama.ErrIncompleteResponse
+		return TopicSettings{}, sarama.ErrIncompleteResponse
 	}
 	return settingsOf(results[0])
 }
 
-// settingsOf converts a DescribeConfigs result to a map, without the sensitive configs.
-func settingsOf(result *sarama.ConfigResourceResult) (map[string]string, error) {
-	if result.ErrorCode != sarama.ErrNoError {
-		return nil, fmt.Errorf("describe %s: %w", result.Name, result.ErrorCode)
-	}
-	settings := make(map[string]string, len(result.Configs))
-	for _, entry := range result.Configs {
-		if !entry.Sensitive {
-			settings[entry.Name] = entry.Value
-		}
-	}
-	return settings, nil
+// brokerSettings reads the effective configs of one broker.
+func (s *session) brokerSettings(id int32) (map[string]string, error) {
+	settings, err := s.describeConfigs(sarama.BrokerResource, strconv.Itoa(int(id)))
+	return settings.Effective, err
 }
 
 // saramaConfig converts cfg to a sarama configuration. The dialer handles TLS and SASL, so sarama and the data path use
@@ -151,7 +143,7 @@ func settingsOf(result *sarama.ConfigResourceResult) (map[string]string, error) 
 // every connection, and could not be canceled.
 func saramaConfig(cfg Config, dialer *sessionDialer) *sarama.Config {
 	out := sarama.NewConfig()
-	out.ClientID = cfg.clientID()
+	out.ClientID = cfg.EffectiveClientID()
 	out.MetricRegistry = noHistograms{out.MetricRegistry}
 	out.RackID = cfg.ClientRack
 	out.Net.Proxy.Enable = true
@@ -259,7 +251,7 @@ func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string
 
 // roundTrip sends one request of the login and reads its response.
 func (l *sessionDialer) roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
-	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(l.cfg.clientID()))
+	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(l.cfg.EffectiveClientID()))
 	if _, err := conn.Write(format.AppendRequest(nil, request, 0)); err != nil {
 		return err
 	}

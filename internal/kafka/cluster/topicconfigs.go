@@ -56,7 +56,7 @@ func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topic
 		failed[topic] = err
 	}
 	for _, result := range results {
-		values, err := topicSettingsOf(result)
+		values, err := settingsOf(result)
 		if err != nil {
 			failed[result.Name] = fmt.Errorf("describe topic configs on %s: %w", a.cfg.Label(),
 				withKafkaNames(a.denied(TopicACL("DescribeConfigs", result.Name), err)))

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,9 +38,13 @@ type First struct {
 }
 
 // FirstRecords finds the first record of each range, including records of open and aborted transactions. It usually
-// fetches one batch for each partition. leaders maps the partitions to broker IDs. FirstRecords returns the results of
-// the partitions that succeeded, and one of the errors.
-func FirstRecords(ctx context.Context, client *wire.Client, leaders map[route.Partition]int32, ranges map[route.Partition]Range) (map[route.Partition]First, error) {
+// fetches one batch for each partition. FirstRecords returns the results of the partitions that succeeded, and one of
+// the errors. It omits partitions without a leader.
+func FirstRecords(ctx context.Context, client *wire.Client, ranges map[route.Partition]Range) (map[route.Partition]First, error) {
+	leaders, _, err := client.FindLeaders(ctx, slices.Collect(maps.Keys(ranges)))
+	if err != nil {
+		return nil, err
+	}
 	byBroker := map[int32]map[route.Partition]Range{}
 	for p, broker := range leaders {
 		if byBroker[broker] == nil {

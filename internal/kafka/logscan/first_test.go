@@ -25,14 +25,13 @@ func TestFirstRecordsSkipsMarkersButNotDeletedRecords(t *testing.T) {
 	}
 	_, err = kadm.NewClient(cl).DeleteRecords(t.Context(), kadm.Offsets{part.Topic: {0: {Topic: part.Topic, At: 2}}})
 	require.NoError(t, err)
-	leaders := map[route.Partition]int32{part: b.open().broker}
 	for r, want := range map[Range]First{
 		{From: 3, To: 6}:                    {Offset: 4, Found: true, Time: now.Add(2 * time.Second)},
 		{From: 5, To: 6}:                    {Offset: 6},
 		{From: 0, To: 6}:                    {Offset: 0, Found: true, Time: now.Add(time.Second)},
 		{From: 0, To: 6, SkipDeleted: true}: {Offset: 2, Found: true, Time: now.Add(time.Second)},
 	} {
-		got, err := FirstRecords(t.Context(), b.client, leaders, map[route.Partition]Range{part: r})
+		got, err := FirstRecords(t.Context(), b.client, map[route.Partition]Range{part: r})
 		require.NoError(t, err)
 		require.Equal(t, want, got[part], "%+v", r)
 	}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -37,18 +35,9 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 	if err != nil {
 		return l, err
 	}
-	t, found := m.Topics[p.Topic], false
-	l.TopicID = t.ID
-	for i := range t.Partitions {
-		if t.Partitions[i].Partition == p.Partition {
-			l.broker, found = t.Partitions[i].Leader, true
-		}
-	}
-	if !found {
-		if t.Err == nil {
-			t.Err = kerr.UnknownTopicOrPartition
-		}
-		return l, fmt.Errorf("%s: %w", p, t.Err)
+	l.TopicID = m.Topics[p.Topic].ID
+	if l.broker, err = m.Leader(p); err != nil {
+		return l, err
 	}
 	for at, to := range map[int64]*route.Offset{wire.AtStart: &l.Start, wire.AtEnd: &l.End} {
 		found, err := client.ListOffsets(ctx, map[route.Partition]int32{p: l.broker}, at, committed)

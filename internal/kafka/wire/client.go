@@ -93,13 +93,6 @@ func (c *Client) ProduceError(topic string, code int16) error {
 	return c.topicError("Write", topic, code)
 }
 
-func (c *Client) clientID() string {
-	if c.cluster.ClientID == "" {
-		return cluster.DefaultClientID
-	}
-	return c.cluster.ClientID
-}
-
 // Close closes the client's shared connections and fails their in-flight requests. It does not close connections
 // returned by Dial. It is safe to call more than once.
 func (c *Client) Close() {

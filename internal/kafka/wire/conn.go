@@ -114,7 +114,7 @@ type login struct {
 
 // newConn starts the reader goroutine. The caller must still negotiate API versions.
 func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client *Client) *Conn {
-	clientID := client.clientID()
+	clientID := client.cluster.EffectiveClientID()
 	c := &Conn{
 		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc, socket: plainSocket(nc),
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),

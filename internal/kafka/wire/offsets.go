@@ -41,10 +41,9 @@ func (c *Client) LogOffsets(ctx context.Context, leaders map[route.Partition]int
 	return out
 }
 
-// EndOffsets looks up the leaders of the partitions, and lists their last stable offsets if stable is true, and
-// otherwise their high watermarks. It omits partitions that do not exist or have an error. It also returns the
-// metadata, which has the topic IDs. If ctx ends, EndOffsets returns the offsets that it has, together with the error.
-func (c *Client) EndOffsets(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, *Metadata, error) {
+// FindLeaders sends a Metadata request, and returns the broker IDs of the leaders of the given partitions. It omits
+// partitions that do not exist or have no leader.
+func (c *Client) FindLeaders(ctx context.Context, parts []route.Partition) (map[route.Partition]int32, *Metadata, error) {
 	topics := slices.AppendSeq([]string{}, maps.Keys(byTopic(parts)))
 	m, err := c.metadata(ctx, topics)
 	if err != nil {
@@ -52,9 +51,23 @@ func (c *Client) EndOffsets(ctx context.Context, parts []route.Partition, stable
 	}
 	all, leaders := m.Leaders(topics), make(map[route.Partition]int32, len(parts))
 	for _, p := range parts {
-		if leader, exists := all[p]; exists {
+		if leader, exists := all[p]; exists && leader >= 0 {
 			leaders[p] = leader
 		}
+	}
+	return leaders, m, nil
+}
+
+// EndOffsets looks up the leaders of the partitions, and lists their last stable offsets if stable is true, and
+// otherwise their high watermarks. It omits partitions that do not exist or have an error. It also returns the
+// metadata, which has the topic IDs. If ctx ends, EndOffsets returns the offsets that it has, together with the error.
+func (c *Client) EndOffsets(ctx context.Context, parts []route.Partition, stable bool) (map[route.Partition]route.Offset, *Metadata, error) {
+	if len(parts) == 0 {
+		return map[route.Partition]route.Offset{}, &Metadata{}, nil
+	}
+	leaders, m, err := c.FindLeaders(ctx, parts)
+	if err != nil {
+		return nil, nil, err
 	}
 	listed, err := c.ListOffsets(ctx, leaders, AtEnd, stable)
 	ends := make(map[route.Partition]route.Offset, len(listed))

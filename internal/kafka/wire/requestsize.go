@@ -15,7 +15,7 @@ import (
 const MaxRequestSizeKey = "socket.request.max.bytes"
 
 // ProduceOverhead is an upper bound for the size of a Produce request without batches.
-func (c *Client) ProduceOverhead() int { return 24 + len(c.clientID()) }
+func (c *Client) ProduceOverhead() int { return 24 + len(c.cluster.EffectiveClientID()) }
 
 // BatchOverhead returns the maximum number of extra bytes that a Produce request needs for one batch of the topic. The
 // size of the batch itself is not included.

@@ -77,7 +77,7 @@ func (c *Client) ThrottleReason() string {
 		return ""
 	}
 	return fmt.Sprintf("throttled by %s (check the quotas for client ID %s and its user)",
-		describePeer(c.Label(), lowest, ""), c.clientID())
+		describePeer(c.Label(), lowest, ""), c.cluster.EffectiveClientID())
 }
 
 // throttle records the throttle time of a response.

@@ -1,6 +1,11 @@
 package wire
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -28,6 +33,20 @@ func (m *Metadata) Leaders(topics []string) map[route.Partition]int32 {
 		}
 	}
 	return leaders
+}
+
+// Leader returns the broker ID of a partition's leader. The error is that of the topic, or kerr.UnknownTopicOrPartition,
+// or kerr.LeaderNotAvailable.
+func (m *Metadata) Leader(p route.Partition) (int32, error) {
+	topic := m.Topics[p.Topic]
+	i := slices.IndexFunc(topic.Partitions, func(one PartitionMetadata) bool { return one.Partition == p.Partition })
+	switch {
+	case i < 0:
+		return -1, fmt.Errorf("%s: %w", p, cmp.Or[error](topic.Err, kerr.UnknownTopicOrPartition))
+	case topic.Partitions[i].Leader < 0:
+		return -1, fmt.Errorf("%s: %w", p, kerr.LeaderNotAvailable)
+	}
+	return topic.Partitions[i].Leader, nil
 }
 
 // Operations is a bit set of the operations that the principal may perform on a resource (KIP-430).
