@@ -105,24 +105,20 @@ func (l testLog) Write(text []byte) (int, error) {
 // assign assigns all partitions of a topic to a worker. An empty id unassigns them.
 func (l *lab) assign(t *testing.T, topic string, partitions int, id string) {
 	t.Helper()
-	set := func(is *helix.IdealState) error {
-		for p := range partitions {
-			name := strconv.Itoa(p)
-			is.Unassign(name)
-			if id != "" {
-				is.Assign(name, id, helix.Online)
-			}
+	write := l.admin.SetIdealState
+	is, err := l.admin.IdealState(t.Context(), topic)
+	if err != nil {
+		require.ErrorIs(t, err, helix.ErrNotFound)
+		is, write = helix.NewIdealState(topic, partitions, 1), l.admin.AddResource
+	}
+	for p := range partitions {
+		name := strconv.Itoa(p)
+		delete(is.Record.Map, name)
+		if id != "" {
+			is.Assign(name, id, helix.Online)
 		}
-		return nil
 	}
-	err := l.admin.UpdateIdealState(t.Context(), topic, set)
-	if err == nil {
-		return
-	}
-	require.ErrorIs(t, err, helix.ErrNotFound)
-	is := helix.NewIdealState(topic, partitions, 1)
-	require.NoError(t, set(is))
-	require.NoError(t, l.admin.AddResource(t.Context(), is))
+	require.NoError(t, write(t.Context(), is))
 }
 
 // live reports whether a worker is a live instance of the cluster.

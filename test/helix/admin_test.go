@@ -28,9 +28,10 @@ func (l *testEnv) open() *helix.Session {
 }
 
 // goAdmin returns the Go admin client for the test cluster.
-func (l *testEnv) goAdmin() *helix.Admin {
+func (l *testEnv) goAdmin() *operator {
 	l.Helper()
-	return helix.NewAdmin(l.open(), helix.Cluster(l.cluster))
+	s := l.open()
+	return &operator{Admin: helix.NewAdmin(s, helix.Cluster(l.cluster)), session: s, root: "/" + l.cluster}
 }
 
 // eachRelease runs a test against each Helix release, with a cluster that does not exist yet.
@@ -95,7 +96,7 @@ func TestJavaWorksInClusterManagedByGoAdmin(t *testing.T) {
 
 // checkEnableDisable disables and re-enables each kind of Helix object that can be disabled. Before the call,
 // partitions 0, 1 and 2 of topicA must be ONLINE on the instance named "a".
-func (l *testEnv) checkEnableDisable(ctx context.Context, ours *helix.Admin) {
+func (l *testEnv) checkEnableDisable(ctx context.Context, ours *operator) {
 	l.Helper()
 	const on, off, some = "0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE", "0:a_1=OFFLINE 1:a_1=OFFLINE 2:a_1=OFFLINE", "0:a_1=ONLINE 1:a_1=OFFLINE 2:a_1=OFFLINE"
 	require.NoError(l, ours.EnableInstance(ctx, a, false))

@@ -1,8 +1,6 @@
 package helix_test
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"testing"
@@ -102,17 +100,7 @@ func TestGoSpectatorReadsJavaExternalView(t *testing.T) {
 		l.startJavaController()
 		p := l.java.Participant(l.T, l.cluster, a)
 		l.java.Participant(l.T, l.cluster, b)
-		s := l.open()
-		spectator := helix.NewSpectator(s, helix.Cluster(l.cluster), hclog.NewNullLogger())
-		ctx, cancel := context.WithCancel(l.Context())
-		done := make(chan error, 1)
-		go func() { done <- spectator.Run(ctx) }()
-		defer func() {
-			cancel()
-			if err := <-done; !errors.Is(err, context.Canceled) {
-				require.NoError(l, err)
-			}
-		}()
+		spectator := spectator{l.Context(), l.goAdmin()}
 		serving := func(partition string) func() []string {
 			return func() []string {
 				var names []string

@@ -111,13 +111,13 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 			return fmt.Errorf("create cluster %s: %w", a.cluster, err)
 		}
 	}
-	if err := a.AddStateModel(ctx); err != nil {
+	if err := a.addStateModel(ctx); err != nil {
 		return err
 	}
 	if len(config) == 0 {
 		return nil
 	}
-	return a.SetConfig(ctx, ClusterScope(), config)
+	return a.SetConfig(ctx, config)
 }
 
 // CheckCluster returns a *MissingError if any znode that Helix requires for the cluster does not exist.
@@ -157,44 +157,13 @@ func (s *Session) checkSetUp(ctx context.Context, subject string, paths []string
 	return missing
 }
 
-// DropCluster deletes the cluster and all its znodes. It returns ErrRejected if an instance or a controller is live.
-func (a *Admin) DropCluster(ctx context.Context) error {
-	live, err := a.session.Children(ctx, a.cluster.liveInstances(), nil)
-	if err != nil && !errors.Is(err, ErrNotFound) {
-		return err
-	}
-	hasLeader, _, err := a.session.Exists(ctx, a.cluster.leader(), nil)
-	if err != nil {
-		return err
-	}
-	if len(live) > 0 || hasLeader {
-		return fmt.Errorf("drop cluster %s: %w: the cluster is in use (live instances: %d, live controller: %t)", a.cluster, ErrRejected, len(live), hasLeader)
-	}
-	return a.session.DeleteTree(ctx, a.cluster.Root())
-}
-
-// AddStateModel creates the OnlineOffline state model definition if it does not exist.
-func (a *Admin) AddStateModel(ctx context.Context) error {
+// addStateModel creates the OnlineOffline state model definition if it does not exist.
+func (a *Admin) addStateModel(ctx context.Context) error {
 	data, err := stateModelRecord().Encode()
 	if err != nil {
 		return err
 	}
 	if err := a.create(ctx, a.cluster.stateModel(OnlineOffline), data); err != nil && !errors.Is(err, ErrExists) {
-		return err
-	}
-	return nil
-}
-
-// EnableCluster resumes or pauses the cluster. Controllers send no messages while the cluster is paused.
-func (a *Admin) EnableCluster(ctx context.Context, on bool) error {
-	if on {
-		return a.remove(ctx, a.cluster.pause())
-	}
-	data, err := NewRecord("pause").Encode()
-	if err != nil {
-		return err
-	}
-	if err := a.create(ctx, a.cluster.pause(), data); err != nil && !errors.Is(err, ErrExists) {
 		return err
 	}
 	return nil
@@ -223,38 +192,21 @@ func (a *Admin) remove(ctx context.Context, paths ...string) error {
 	}
 }
 
-// Scope selects a config record: that of the cluster, an instance or a resource.
-type Scope struct{ path, id func(Cluster) string }
-
-func scope(id string, path func(Cluster, string) string) Scope {
-	return Scope{path: func(c Cluster) string { return path(c, id) }, id: func(Cluster) string { return id }}
-}
-
-// ClusterScope selects the cluster config.
-func ClusterScope() Scope {
-	return Scope{path: Cluster.configCluster, id: func(c Cluster) string { return string(c) }}
-}
-
-// ParticipantScope selects the config of an instance.
-func ParticipantScope(instance string) Scope { return scope(instance, Cluster.configParticipant) }
-
-// Config reads a config record. It returns ErrNotFound if the record does not exist.
-func (a *Admin) Config(ctx context.Context, s Scope) (*Record, error) {
-	record, _, err := a.session.GetRecord(ctx, s.path(a.cluster), nil)
-	return record, err
-}
-
-// SetConfig sets and removes the given simple fields and keeps all other fields. It creates the record if necessary.
-func (a *Admin) SetConfig(ctx context.Context, s Scope, set map[string]string, remove ...string) error {
-	id := s.id(a.cluster)
-	if err := checkName("config", id); err != nil {
-		return err
-	}
-	return a.update(ctx, updateTarget{path: s.path(a.cluster), id: id}, func(r *Record) error {
+// SetConfig sets the given simple fields of the cluster config, and keeps all other fields.
+func (a *Admin) SetConfig(ctx context.Context, set map[string]string) error {
+	return a.update(ctx, updateTarget{path: a.cluster.configCluster(), id: string(a.cluster)}, func(r *Record) error {
 		maps.Copy(r.Simple, set)
-		for _, key := range remove {
-			delete(r.Simple, key)
-		}
 		return nil
 	})
+}
+
+// SetMarker creates or deletes an empty znode whose existence is a setting. It is idempotent.
+func (a *Admin) SetMarker(ctx context.Context, path string, on bool) error {
+	if !on {
+		return a.remove(ctx, path)
+	}
+	if err := a.create(ctx, path, nil); !errors.Is(err, ErrExists) {
+		return err
+	}
+	return nil
 }

@@ -38,11 +38,6 @@ func (a *Admin) AddResource(ctx context.Context, is *IdealState) error {
 	return nil
 }
 
-// Resources returns the sorted names of the resources that have an ideal state.
-func (a *Admin) Resources(ctx context.Context) ([]string, error) {
-	return a.session.Children(ctx, a.cluster.idealStates(), nil)
-}
-
 // IdealState reads the ideal state of a resource. It returns ErrNotFound if the znode does not exist, and ErrMalformed
 // or ErrEmpty if the znode does not contain a record.
 func (a *Admin) IdealState(ctx context.Context, resource string) (*IdealState, error) {
@@ -83,14 +78,6 @@ func (a *Admin) SetIdealState(ctx context.Context, is *IdealState) error {
 	return nil
 }
 
-// UpdateIdealState updates an ideal state with a compare-and-set. After a conflict it calls change again with the
-// current ideal state.
-func (a *Admin) UpdateIdealState(ctx context.Context, resource string, change func(*IdealState) error) error {
-	return a.update(ctx, updateTarget{path: a.cluster.idealState(resource), id: resource, mustExist: true}, func(r *Record) error {
-		return change(&IdealState{Record: r})
-	})
-}
-
 // DropResource deletes the ideal state and the config of a resource. The controller then drops its partitions. A
 // resource that does not exist is not an error.
 func (a *Admin) DropResource(ctx context.Context, resource string) error {
@@ -98,14 +85,6 @@ func (a *Admin) DropResource(ctx context.Context, resource string) error {
 		return err
 	}
 	return a.remove(ctx, a.cluster.idealState(resource), a.cluster.configResource(resource))
-}
-
-// EnableResource enables or disables a resource. The partitions of a disabled resource cannot be ONLINE.
-func (a *Admin) EnableResource(ctx context.Context, resource string, on bool) error {
-	return a.UpdateIdealState(ctx, resource, func(is *IdealState) error {
-		setEnabled(is.Record, on)
-		return nil
-	})
 }
 
 // CurrentStates returns the state that a live instance reports for each partition of a resource. It returns ErrNotFound

@@ -13,7 +13,7 @@ func TestCreateClusterCreatesRequiredZnodes(t *testing.T) {
 	ctx, c := t.Context(), r.cfg.Cluster
 	require.NoError(t, r.admin.CheckCluster(ctx))
 	require.NoError(t, r.admin.CreateCluster(ctx, nil), "CreateCluster is idempotent")
-	config, err := r.admin.Config(ctx, ClusterScope())
+	config, err := r.admin.record(ctx, c.configCluster())
 	require.NoError(t, err)
 	require.Equal(t, string(c), config.ID)
 	require.Equal(t, map[string]string{keyAutoJoin: configTrue}, config.Simple, "the second CreateCluster must keep the existing config")
@@ -32,64 +32,27 @@ func TestCreateClusterCreatesRequiredZnodes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, stateModelRecord(), model)
 
-	require.NoError(t, r.admin.EnableCluster(ctx, false))
-	require.NoError(t, r.admin.EnableCluster(ctx, false))
-	_, _, err = r.session().GetRecord(ctx, c.pause(), nil)
-	require.NoError(t, err)
-	require.NoError(t, r.admin.EnableCluster(ctx, true))
-	require.NoError(t, r.admin.EnableCluster(ctx, true))
-	_, _, err = r.session().GetRecord(ctx, c.pause(), nil)
-	require.ErrorIs(t, err, ErrNotFound)
-
-	m := r.join("a_1")
-	require.ErrorIs(t, r.admin.DropCluster(ctx), ErrRejected)
-	require.NoError(t, m.stop())
-	require.NoError(t, r.admin.DropCluster(ctx))
+	require.NoError(t, r.session().DeleteTree(ctx, c.Root()))
 	require.ErrorIs(t, r.admin.CheckCluster(ctx), ErrNotSetUp)
 }
 
-func TestInstancesAreAddedChangedAndDropped(t *testing.T) {
+func TestTagsKeepTheOtherFieldsOfAnInstance(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	ctx, a := t.Context(), r.admin
-	in := Instance{Name: "host1_9001", Host: "host1", Port: "9001", Enabled: true, Tags: []string{"x"}, Disabled: map[string][]string{}}
-	require.NoError(t, a.AddInstance(ctx, in))
-	require.ErrorIs(t, a.AddInstance(ctx, in), ErrExists)
-	require.ErrorContains(t, a.AddInstance(ctx, Instance{Name: "a/b"}), `instance: "a/b"`)
-	got, err := a.Instance(ctx, "host1_9001")
-	require.NoError(t, err)
-	require.Equal(t, in, got)
-
-	require.NoError(t, a.SetConfig(ctx, ParticipantScope("host1_9001"), map[string]string{"OURS": "kept"}))
-	require.NoError(t, a.EnablePartitions(ctx, "host1_9001", "topic", []string{"3", "1"}, false))
-	require.NoError(t, a.EnablePartitions(ctx, "host1_9001", "topic", []string{"2"}, false))
-	require.NoError(t, a.EnablePartitions(ctx, "host1_9001", "other", []string{"7"}, false))
-	require.NoError(t, a.EnablePartitions(ctx, "host1_9001", "topic", []string{"3", "9"}, true))
-	require.NoError(t, a.EnableInstance(ctx, "host1_9001", false))
-	require.NoError(t, a.AddTag(ctx, "host1_9001", "y"))
-	require.NoError(t, a.AddTag(ctx, "host1_9001", "y"))
+	require.NoError(t, a.addInstance(ctx, "host1_9001"))
+	require.NoError(t, a.enableInstance(ctx, "host1_9001", false))
+	require.NoError(t, a.disablePartitions(ctx, "host1_9001", "topic", "1", "2"))
+	for _, tag := range []string{"x", "y", "y"} {
+		require.NoError(t, a.AddTag(ctx, "host1_9001", tag))
+	}
 	require.NoError(t, a.RemoveTag(ctx, "host1_9001", "x"))
-	record, err := a.Config(ctx, ParticipantScope("host1_9001"))
+	record, err := a.record(ctx, a.cluster.configParticipant("host1_9001"))
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{keyHost: "host1", keyPort: "9001", keyEnabled: "false", "OURS": "kept"}, record.Simple)
-	require.Equal(t, map[string]map[string]string{keyDisabledPartition: {"topic": "1,2", "other": "7"}}, record.Map)
-	require.Equal(t, []string{"y"}, record.List[keyTagList])
-	require.NoError(t, a.EnablePartitions(ctx, "host1_9001", "topic", []string{"1", "2"}, true))
-	got, err = a.Instance(ctx, "host1_9001")
-	require.NoError(t, err)
-	require.Equal(t, map[string][]string{"other": {"7"}}, got.Disabled)
-	require.ErrorIs(t, a.EnableInstance(ctx, "unknown", true), ErrNotFound)
-
-	m := r.join("host1_9001")
-	require.ErrorIs(t, a.DropInstance(ctx, "host1_9001"), ErrRejected)
-	require.NoError(t, m.stop())
-	require.NoError(t, a.DropInstance(ctx, "host1_9001"))
-	names, err := a.Instances(ctx)
-	require.NoError(t, err)
-	require.Empty(t, names)
-	found, _, err := r.session().Exists(ctx, r.cfg.Cluster.instance("host1_9001"), nil)
-	require.NoError(t, err)
-	require.False(t, found)
+	require.Equal(t, Instance{
+		Name: "host1_9001", Host: "host1", Port: "9001", Tags: []string{"y"}, Disabled: map[string][]string{"topic": {"1", "2"}},
+	}, ParseInstance("host1_9001", record))
+	require.ErrorIs(t, a.AddTag(ctx, "unknown", "x"), ErrNotFound)
 }
 
 func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
@@ -98,32 +61,32 @@ func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 	ctx, a := t.Context(), r.admin
 	is := NewIdealState("topic", 2, 1)
 	is.Assign("0", "a_1", Online)
-	unknown := is.Clone()
+	unknown := is.clone()
 	unknown.Record.Simple[keyStateModelRef] = "Unknown"
 	require.ErrorIs(t, a.AddResource(ctx, unknown), ErrNotFound)
 	require.NoError(t, a.AddResource(ctx, is))
 	require.ErrorIs(t, a.AddResource(ctx, is), ErrExists)
-	config, err := a.Config(ctx, scope("topic", Cluster.configResource))
+	config, err := a.record(ctx, a.cluster.configResource("topic"))
 	require.NoError(t, err)
 	require.Equal(t, NewRecord("topic"), config)
 
 	first, err := a.IdealState(ctx, "topic")
 	require.NoError(t, err)
 	require.Equal(t, is.Record, first.Record)
-	second := first.Clone()
+	second := first.clone()
 	first.Assign("1", "b_1", Online)
 	require.NoError(t, a.SetIdealState(ctx, first))
 	require.NoError(t, a.SetIdealState(ctx, first), "SetIdealState updates the version")
 	second.Assign("1", "c_1", Online)
 	require.ErrorIs(t, a.SetIdealState(ctx, second), ErrBadVersion)
 	errInjected := errors.New("no")
-	require.ErrorIs(t, a.UpdateIdealState(ctx, "topic", func(*IdealState) error { return errInjected }), errInjected)
-	require.NoError(t, a.UpdateIdealState(ctx, "topic", func(is *IdealState) error {
-		is.Unassign("0")
+	require.ErrorIs(t, a.updateIdealState(ctx, "topic", func(*IdealState) error { return errInjected }), errInjected)
+	require.NoError(t, a.updateIdealState(ctx, "topic", func(is *IdealState) error {
+		delete(is.Record.Map, "0")
 		is.SetPartitions(3)
 		return nil
 	}))
-	require.NoError(t, a.EnableResource(ctx, "topic", false))
+	require.NoError(t, a.enableResource(ctx, "topic", false))
 	now, err := a.IdealState(ctx, "topic")
 	require.NoError(t, err)
 	require.Equal(t, map[string]map[string]string{"1": {"b_1": "ONLINE"}}, now.Record.Map)
@@ -137,7 +100,7 @@ func TestIdealStatesAreChangedByCompareAndSet(t *testing.T) {
 	require.NoError(t, a.DropResource(ctx, "topic"))
 	_, err = a.IdealState(ctx, "topic")
 	require.ErrorIs(t, err, ErrNotFound)
-	_, err = a.Config(ctx, scope("topic", Cluster.configResource))
+	_, err = a.record(ctx, a.cluster.configResource("topic"))
 	require.ErrorIs(t, err, ErrNotFound)
 }
 
@@ -147,7 +110,7 @@ func TestGuardedWritesFailAfterTheNextElection(t *testing.T) {
 	ctx, epoch := t.Context(), r.cfg.Cluster.Property("causeway", "epoch")
 	require.NoError(t, r.session().CreateAll(ctx, epoch, nil))
 	guarded := r.admin.Guarded(Guard{Path: epoch, Version: 0})
-	require.NoError(t, guarded.AddInstance(ctx, newInstance("a_1")))
+	require.NoError(t, guarded.addInstance(ctx, "a_1"))
 	is := NewIdealState("topic", 1, 1)
 	require.NoError(t, guarded.AddResource(ctx, is))
 	require.ErrorIs(t, guarded.AddResource(ctx, is), ErrExists, "a failed operation is not reported as ErrDeposed")
@@ -156,20 +119,20 @@ func TestGuardedWritesFailAfterTheNextElection(t *testing.T) {
 	_, err := r.session().Set(ctx, epoch, nil, 0) // simulate the next election
 	require.NoError(t, err)
 	for name, write := range map[string]func() error{
-		"config":   func() error { return guarded.SetConfig(ctx, ClusterScope(), map[string]string{"a": "b"}) },
-		"instance": func() error { return guarded.AddInstance(ctx, newInstance("b_1")) },
-		"enable":   func() error { return guarded.EnableInstance(ctx, "a_1", false) },
+		"config":   func() error { return guarded.SetConfig(ctx, map[string]string{"a": "b"}) },
+		"instance": func() error { return guarded.addInstance(ctx, "b_1") },
+		"enable":   func() error { return guarded.enableInstance(ctx, "a_1", false) },
 		"resource": func() error { return guarded.AddResource(ctx, NewIdealState("other", 1, 1)) },
 		"set":      func() error { return guarded.SetIdealState(ctx, is) },
 		"drop":     func() error { return guarded.DropResource(ctx, "topic") },
-		"pause":    func() error { return guarded.EnableCluster(ctx, false) },
+		"marker":   func() error { return guarded.SetMarker(ctx, r.cfg.Cluster.Root()+"/MARKERS/x", true) },
 	} {
 		require.ErrorIs(t, write(), ErrDeposed, name)
 	}
-	names, err := r.admin.Instances(ctx)
+	names, err := r.session().Children(ctx, r.cfg.Cluster.configParticipants(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"a_1"}, names)
-	resources, err := r.admin.Resources(ctx)
+	resources, err := r.session().Children(ctx, r.cfg.Cluster.idealStates(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"topic"}, resources)
 }
@@ -195,7 +158,7 @@ func TestAdminRetriesAfterConnectionLoss(t *testing.T) {
 	is := NewIdealState("topic", 1, 1)
 	require.NoError(t, a.AddResource(t.Context(), is))
 	for i := range 20 {
-		require.NoError(t, a.UpdateIdealState(t.Context(), "topic", func(is *IdealState) error {
+		require.NoError(t, a.updateIdealState(t.Context(), "topic", func(is *IdealState) error {
 			is.SetPartitions(i + 2)
 			return nil
 		}))

@@ -2,7 +2,6 @@ package helix
 
 import (
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -31,32 +30,7 @@ func DefaultControllerConfig() ControllerConfig {
 	}
 }
 
-const (
-	maxDebounce         = 10 * time.Second
-	maxOutstandingLimit = 20_000
-)
-
-// Validate returns an error that lists every invalid setting.
+// Validate returns an error that lists every invalid setting that users can change.
 func (c ControllerConfig) Validate() error {
-	errs := []error{c.Config.Validate()}
-	if err := checkName("controller", c.Name); err != nil {
-		errs = append(errs, err)
-	}
-	for _, row := range []struct {
-		key   string
-		value time.Duration
-	}{{"debounce", c.Debounce}, {"view_interval", c.ViewInterval}} {
-		if row.value < 0 || row.value > maxDebounce {
-			errs = append(errs, fmt.Errorf("%s: %s: must be 0s to 10s", row.key, row.value))
-		}
-	}
-	if c.MaxOutstanding < 1 || c.MaxOutstanding > maxOutstandingLimit {
-		errs = append(errs, fmt.Errorf(
-			"max_outstanding: %d: must be 1 to %d, because ZooKeeper cannot list a larger message queue", c.MaxOutstanding, maxOutstandingLimit))
-	}
-	if c.StaleAfter < time.Second {
-		errs = append(errs, fmt.Errorf(
-			"stale_after: %s: must be at least 1s, so that participants have time to delete stale messages themselves", c.StaleAfter))
-	}
-	return errors.Join(errs...)
+	return errors.Join(c.Config.Validate(), checkName("controller", c.Name))
 }

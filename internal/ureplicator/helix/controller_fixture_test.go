@@ -164,7 +164,7 @@ type fakeInstance struct {
 func (r *fixture) fakeInstance(name string) *fakeInstance {
 	r.t.Helper()
 	ctx := r.t.Context()
-	if err := r.admin.AddInstance(ctx, newInstance(name)); err != nil {
+	if err := r.admin.addInstance(ctx, name); err != nil {
 		require.ErrorIs(r.t, err, ErrExists)
 	}
 	p := &fakeInstance{r: r, name: name, session: r.open(r.cfg)}
@@ -241,7 +241,7 @@ func (r *fixture) add(resource string, owners ...string) {
 // assign reassigns partition i of a resource to owners[i]. An empty name unassigns the partition.
 func (r *fixture) assign(resource string, owners ...string) {
 	r.t.Helper()
-	require.NoError(r.t, r.admin.UpdateIdealState(r.t.Context(), resource, func(is *IdealState) error {
+	require.NoError(r.t, r.admin.updateIdealState(r.t.Context(), resource, func(is *IdealState) error {
 		clear(is.Record.Map)
 		for i, owner := range owners {
 			if owner != "" {

@@ -49,9 +49,6 @@ func (t *Term) Epoch() int32 { return t.guard.Version }
 // Admin returns an Admin whose writes fail with ErrDeposed once another leader has been elected.
 func (t *Term) Admin() *Admin { return t.admin }
 
-// Guard returns the version check that makes this leader's writes fail after the next election.
-func (t *Term) Guard() Guard { return t.guard }
-
 // Session returns the leader's session. The caller must not close it.
 func (t *Term) Session() *Session { return t.session }
 
@@ -100,8 +97,6 @@ type Resource struct {
 	Ideal *IdealState
 	// States maps partition → instance → state. It contains only live instances.
 	States map[string]map[string]State
-	// InFlight is the number of transition messages for the resource that are still in the queues of instances.
-	InFlight int
 }
 
 // Resources returns the sorted names of the resources that have an ideal state or have partitions on a live instance.
@@ -131,17 +126,7 @@ func (t *Term) Resource(name string) (Resource, bool) {
 			r.States[partition][instance] = state
 		}
 	}
-	for _, ids := range t.snap.pending[name] {
-		r.InFlight += len(ids)
-	}
 	return r, true
-}
-
-// Paused reports whether the cluster is paused. No messages are sent to instances while it is paused.
-func (t *Term) Paused() bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.snap.paused
 }
 
 // Maintenance reports whether the cluster is in maintenance mode, in which assignments should not change. The caller

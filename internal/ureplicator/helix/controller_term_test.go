@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
@@ -15,7 +16,7 @@ import (
 func offlineTerm() *Term {
 	cfg := DefaultControllerConfig()
 	cfg.Cluster, cfg.Name = "C", "ctrl"
-	c := NewController(cfg, ControllerDeps{Log: hclog.NewNullLogger(), Registerer: newRegistry()})
+	c := NewController(cfg, ControllerDeps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	return newTerm(c, nil, Guard{})
 }
 

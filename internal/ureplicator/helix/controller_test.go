@@ -154,17 +154,17 @@ func TestPartitionStaysInErrorUntilReset(t *testing.T) {
 		r.awaitStates("topic", want)
 	}
 	is("ERROR", "ONLINE", "ERROR")
-	require.NoError(t, r.admin.EnableInstance(t.Context(), "a_1", false))
+	require.NoError(t, r.admin.enableInstance(t.Context(), "a_1", false))
 	is("ERROR", "OFFLINE", "ERROR")
-	require.NoError(t, r.admin.EnableInstance(t.Context(), "a_1", true))
+	require.NoError(t, r.admin.enableInstance(t.Context(), "a_1", true))
 	is("ERROR", "ONLINE", "ERROR")
-	require.NoError(t, r.admin.EnablePartitions(t.Context(), "a_1", "topic", []string{"1"}, false))
+	require.NoError(t, r.admin.disablePartitions(t.Context(), "a_1", "topic", "1"))
 	is("ERROR", "OFFLINE", "ERROR")
-	require.NoError(t, r.admin.EnablePartitions(t.Context(), "a_1", "topic", []string{"1"}, true))
+	require.NoError(t, r.admin.disablePartitions(t.Context(), "a_1", "topic"))
 	is("ERROR", "ONLINE", "ERROR")
-	require.NoError(t, r.admin.EnableResource(t.Context(), "topic", false))
+	require.NoError(t, r.admin.enableResource(t.Context(), "topic", false))
 	is("ERROR", "OFFLINE", "ERROR")
-	require.NoError(t, r.admin.EnableResource(t.Context(), "topic", true))
+	require.NoError(t, r.admin.enableResource(t.Context(), "topic", true))
 	is("ERROR", "ONLINE", "ERROR")
 	close(failing)
 	r.awaitEmptyQueues("a_1")
@@ -198,9 +198,8 @@ func TestInstanceLeavesAndRejoins(t *testing.T) {
 	instances := term.Instances()
 	require.Len(t, instances, 1)
 	require.Equal(t, a.session.ID(), instances[0].Session)
-	resource, ok := term.Resource("topic")
+	_, ok := term.Resource("topic")
 	require.True(t, ok)
-	require.Equal(t, 2, resource.InFlight)
 	require.Equal(t, []string{"topic"}, term.Resources())
 }
 
@@ -222,7 +221,9 @@ func TestPause(t *testing.T) {
 	term := r.controller("ctrl1").term(t)
 	paused := func(want bool) {
 		eventually(t, func() error {
-			if term.Paused() != want {
+			term.mu.RLock()
+			defer term.mu.RUnlock()
+			if term.snap.paused != want {
 				return fmt.Errorf("paused is not %t", want)
 			}
 			return nil
@@ -231,8 +232,8 @@ func TestPause(t *testing.T) {
 	require.NoError(t, r.session().Create(t.Context(), r.cfg.Cluster.pause(), nil)) // an empty znode does not pause the cluster
 	r.add("before", "a_1")
 	a.finish(a.awaitQueue(1)[0])
-	require.NoError(t, r.admin.EnableCluster(t.Context(), true))
-	require.NoError(t, r.admin.EnableCluster(t.Context(), false))
+	require.NoError(t, r.admin.enableCluster(t.Context(), true))
+	require.NoError(t, r.admin.enableCluster(t.Context(), false))
 	paused(true)
 	r.add("topic", "a_1")
 	eventually(t, func() error {
@@ -243,7 +244,7 @@ func TestPause(t *testing.T) {
 	})
 	require.False(t, slices.ContainsFunc(a.queue(), func(m *Message) bool { return m.Resource == "topic" }), "no messages are sent while the cluster is paused")
 	require.Nil(t, r.view("topic"))
-	require.NoError(t, r.admin.EnableCluster(t.Context(), true))
+	require.NoError(t, r.admin.enableCluster(t.Context(), true))
 	paused(false)
 	eventually(t, func() error {
 		if !slices.ContainsFunc(a.queue(), func(m *Message) bool { return m.Resource == "topic" }) {
@@ -354,7 +355,7 @@ func TestMalformedZnodes(t *testing.T) {
 	put(c.idealState("later"), string(encoded(t, record)))
 	r.awaitView("later")
 	require.Empty(t, l.terms, "the term must not be interrupted")
-	require.NoError(t, term.Admin().EnableCluster(ctx, true))
+	require.NoError(t, term.Admin().enableCluster(ctx, true))
 }
 
 // messagesFor returns the IDs of the instance's readable messages for a resource.
@@ -475,7 +476,7 @@ func TestFailover(t *testing.T) {
 	r.add("later", "a_1")
 	queue := a.awaitQueue(2)
 	require.Contains(t, []string{queue[0].ID, queue[1].ID}, m.ID)
-	require.ErrorIs(t, term.Admin().EnableInstance(t.Context(), "a_1", false), ErrClosed)
+	require.ErrorIs(t, term.Admin().enableInstance(t.Context(), "a_1", false), ErrClosed)
 	require.Equal(t, "ctrl2", second.Leader())
 }
 
@@ -560,7 +561,7 @@ func TestDeposedLeaderWritesNothing(t *testing.T) {
 		}
 		return nil
 	})
-	require.Error(t, term.Admin().EnableInstance(t.Context(), "a_1", false))
+	require.Error(t, term.Admin().enableInstance(t.Context(), "a_1", false))
 	require.Empty(t, first.terms)
 	for _, m := range a.queue() {
 		require.Equal(t, "ctrl2", m.Source)
@@ -635,9 +636,9 @@ func TestEpochFencesARunningLeader(t *testing.T) {
 	require.NoError(t, r.session().Delete(t.Context(), r.cfg.Cluster.leader(), AnyVersion))
 	again := l.term(t)
 	require.Equal(t, term.Session(), again.Session())
-	require.ErrorIs(t, term.Admin().EnableCluster(t.Context(), false), ErrDeposed)
-	require.NoError(t, again.Admin().EnableCluster(t.Context(), false))
-	require.Equal(t, again.Guard(), again.Admin().guardOf())
+	require.ErrorIs(t, term.Admin().enableCluster(t.Context(), false), ErrDeposed)
+	require.NoError(t, again.Admin().enableCluster(t.Context(), false))
+	require.Equal(t, again.guard, again.Admin().guardOf())
 }
 
 func (a *Admin) guardOf() Guard { return *a.guard }
@@ -649,7 +650,7 @@ func TestLeadErrorGivesUpLeadership(t *testing.T) {
 	cfg := DefaultControllerConfig()
 	cfg.Config, cfg.Name = r.cfg, "failing"
 	tries := make(chan struct{}, 100)
-	failing := NewController(cfg, ControllerDeps{Log: testLog(t), Registerer: newRegistry(), Lead: func(context.Context, *Term) error {
+	failing := NewController(cfg, ControllerDeps{Log: testLog(t), Registerer: prometheus.NewRegistry(), Lead: func(context.Context, *Term) error {
 		tries <- struct{}{}
 		return errors.New("no store")
 	}})
@@ -712,8 +713,8 @@ func TestInstanceWithoutConfigGetsPartitions(t *testing.T) {
 
 func TestControllerConfigReportsAllErrors(t *testing.T) {
 	t.Parallel()
-	err := ControllerConfig{Debounce: -1, ViewInterval: time.Hour, MaxOutstanding: 1 << 20}.Validate()
-	for _, key := range []string{"zookeeper", "cluster", "session_timeout", "controller", "debounce", "view_interval", "max_outstanding", "stale_after"} {
+	err := ControllerConfig{}.Validate()
+	for _, key := range []string{"zookeeper", "cluster", "session_timeout", "controller"} {
 		require.ErrorContains(t, err, key)
 	}
 }

@@ -59,8 +59,10 @@ func (w snapshotBuilder) has(instance, text string) snapshotBuilder {
 
 // config disables partitions of an instance, or the whole instance for "*".
 func (w snapshotBuilder) config(instance string, partitions ...string) snapshotBuilder {
-	in := Instance{Name: instance, Enabled: !slices.Contains(partitions, "*"), Disabled: map[string][]string{"t": partitions}}
-	w.setConfig(instance, newInstanceNode(instance, in.record()))
+	r := NewRecord(instance)
+	r.Simple[keyEnabled] = strconv.FormatBool(!slices.Contains(partitions, "*"))
+	r.Map[keyDisabledPartition] = map[string]string{"t": strings.Join(partitions, ",")}
+	w.setConfig(instance, newInstanceNode(instance, r))
 	return w
 }
 

@@ -1,5 +1,5 @@
-// Package helix implements the Apache Helix protocol on ZooKeeper. It provides Helix records, sessions and four roles:
-// [Participant], [Controller], [Admin] and [Spectator]. It supports the OnlineOffline state model in CUSTOMIZED mode
+// Package helix implements the Apache Helix protocol on ZooKeeper. It provides Helix records, sessions and three roles:
+// [Participant], [Controller] and [Admin]. It supports the OnlineOffline state model in CUSTOMIZED mode
 // and can share a cluster with Java processes of any Helix version.
 //
 // The package owns the paths and records under a cluster's root znode. Package zkconn provides the connection.
@@ -19,8 +19,8 @@
 //
 // # Concurrency
 //
-// Close waits for the goroutines of a Session. The goroutines of a Participant, Controller or Spectator exit before its
-// Run method returns.
+// Close waits for the goroutines of a Session. The goroutines of a Participant or Controller exit before its Run
+// method returns.
 //
 // This package may import only two kinds of Causeway packages: internal packages and package route.
 package helix

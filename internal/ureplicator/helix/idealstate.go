@@ -67,14 +67,6 @@ func (s *IdealState) Assign(partition, instance string, state State) {
 	s.Record.Map[partition] = map[string]string{instance: string(state)}
 }
 
-// Unassign removes all assignments of a partition.
-func (s *IdealState) Unassign(partition string) { delete(s.Record.Map, partition) }
-
-// Clone returns a deep copy.
-func (s *IdealState) Clone() *IdealState {
-	return &IdealState{Record: s.Record.Clone(), Version: s.Version}
-}
-
 // enabled reads the HELIX_ENABLED field of an ideal state or an instance config.
 func enabled(r *Record) bool {
 	v, ok := r.Simple[keyEnabled]

@@ -82,7 +82,6 @@ const (
 	keySourceType    = "SRC_INSTANCE_TYPE"
 	keyTarget        = "TGT_NAME"
 	keyTargetSession = "TGT_SESSION_ID"
-	keyEventName     = "ClusterEventName"
 	keyRetryCount    = "RETRY_COUNT"
 
 	msgTransition    = "STATE_TRANSITION"
@@ -97,10 +96,7 @@ const (
 	controllerName = "Controller"
 )
 
-const (
-	configTrue  = "true"
-	configFalse = "false"
-)
+const configTrue = "true"
 
 // pollInterval is how often a watched znode is also polled, in case a watch event is lost.
 const pollInterval = time.Second

@@ -73,25 +73,9 @@ func DefaultParticipantConfig() ParticipantConfig {
 	}
 }
 
-// Validate returns an error that lists every invalid setting.
+// Validate returns an error that lists every invalid setting that users can change.
 func (c ParticipantConfig) Validate() error {
-	errs := []error{c.Config.Validate(), checkName("instance", c.Instance)}
-	if c.Concurrency < 1 {
-		errs = append(errs, fmt.Errorf("transition_concurrency: %d: must be at least 1", c.Concurrency))
-	}
-	if c.CommitDelay < 0 || c.CommitDelay > time.Second {
-		errs = append(errs, fmt.Errorf("state_commit_delay: %s: must be 0s to 1s", c.CommitDelay))
-	}
-	if c.TakeoverGrace < 0 {
-		errs = append(errs, fmt.Errorf("takeover_grace: %s: must not be negative", c.TakeoverGrace))
-	}
-	if c.RetryMin != 0 && c.RetryMin < time.Millisecond {
-		errs = append(errs, fmt.Errorf("retry_least: %s: must be at least 1ms, or 0s to disable retries", c.RetryMin))
-	}
-	if c.RetryMin != 0 && c.RetryMax < c.RetryMin {
-		errs = append(errs, fmt.Errorf("retry_most: %s: must be at least retry_least, which is %s", c.RetryMax, c.RetryMin))
-	}
-	return errors.Join(errs...)
+	return errors.Join(c.Config.Validate(), checkName("instance", c.Instance))
 }
 
 // retryBackoff returns how long a partition stays in ERROR, given its number of previous consecutive failures.

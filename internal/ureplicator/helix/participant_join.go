@@ -54,7 +54,7 @@ func (t *participantSession) setUp(ctx context.Context) error {
 	if configErr != nil || !config.flag(keyAutoJoin) {
 		return fmt.Errorf("%w, and auto-join is not enabled in the cluster config (%s)", err, keyAutoJoin)
 	}
-	data, err := newInstance(t.instance).record().Encode()
+	data, err := newInstanceRecord(t.instance).Encode()
 	if err != nil {
 		return err
 	}

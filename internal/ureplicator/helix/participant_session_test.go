@@ -136,7 +136,7 @@ func TestRestartWaitsForPreviousSessionAndCarriesOverStates(t *testing.T) {
 	// A killed process leaves three things in ZooKeeper: its live instance znode (until the session expires), the
 	// current states of several sessions, and queued messages.
 	dead := r.open(func() Config { cfg := r.proxied(); cfg.SessionTimeout = 3 * time.Second; return cfg }())
-	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
+	require.NoError(t, r.admin.addInstance(t.Context(), "a_1"))
 	live := NewRecord("a_1")
 	live.Simple[keySessionID], live.Simple[keyLiveInstance] = dead.ID(), "4711@elsewhere"
 	put := func(path string, record *Record) {
@@ -213,7 +213,7 @@ func TestWaitForInstanceNameRestartsAfterReconnect(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	first := r.open(r.cfg)
-	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
+	require.NoError(t, r.admin.addInstance(t.Context(), "a_1"))
 	path := r.cfg.Cluster.liveInstance("a_1")
 	data, err := NewRecord("a_1").Encode()
 	require.NoError(t, err)
@@ -241,7 +241,7 @@ func TestTooManyStatesForATransactionAreCarriedOverAfterTheLiveNode(t *testing.T
 	t.Parallel()
 	r := newFixture(t)
 	const resources = 3000
-	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
+	require.NoError(t, r.admin.addInstance(t.Context(), "a_1"))
 	require.NoError(t, r.session().CreateAll(t.Context(), r.cfg.Cluster.sessionStates("a_1", "older"), nil))
 	var ops []Op
 	for i := range resources {

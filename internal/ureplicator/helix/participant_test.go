@@ -24,8 +24,9 @@ func TestJoinCreatesHelixZnodes(t *testing.T) {
 	r := newFixture(t)
 	m := r.join("host1_9001")
 	ctx, c := t.Context(), r.cfg.Cluster
-	in, err := r.admin.Instance(ctx, "host1_9001")
+	config, err := r.admin.record(ctx, c.configParticipant("host1_9001"))
 	require.NoError(t, err)
+	in := ParseInstance("host1_9001", config)
 	require.Equal(t, Instance{Name: "host1_9001", Host: "host1", Port: "9001", Enabled: true, Disabled: map[string][]string{}}, in)
 	dirs, err := r.session().Children(ctx, c.instance("host1_9001"), nil)
 	require.NoError(t, err)
@@ -53,15 +54,15 @@ func TestJoinCreatesHelixZnodes(t *testing.T) {
 func TestJoinFailsWithoutAutoJoinOrCluster(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	require.NoError(t, r.admin.SetConfig(t.Context(), ClusterScope(), nil, keyAutoJoin))
+	require.NoError(t, r.admin.SetConfig(t.Context(), map[string]string{keyAutoJoin: "false"}))
 	err := r.prepare("a_1").p.Run(t.Context())
 	require.ErrorIs(t, err, ErrNotSetUp)
 	require.ErrorContains(t, err, "auto-join is not enabled")
-	names, err := r.admin.Instances(t.Context())
+	names, err := r.session().Children(t.Context(), r.cfg.Cluster.configParticipants(), nil)
 	require.NoError(t, err)
 	require.Empty(t, names, "nothing was created")
 
-	require.NoError(t, r.admin.AddInstance(t.Context(), newInstance("a_1")))
+	require.NoError(t, r.admin.addInstance(t.Context(), "a_1"))
 	m := r.join("a_1")
 	require.NoError(t, m.stop())
 

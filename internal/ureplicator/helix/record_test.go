@@ -54,8 +54,8 @@ func TestRecordsMatchJavaHelix(t *testing.T) {
 		Name: "host1_9001", Host: "host1", Port: "9001", Enabled: true, Tags: []string{"blacklisted"},
 		Disabled: map[string][]string{"topicA": {"1", "3"}},
 	}
-	require.Equal(t, golden(t, "participant"), in.record())
-	require.Equal(t, in, parseInstance("host1_9001", golden(t, "participant")))
+	require.Equal(t, golden(t, "participant").Simple, newInstanceRecord("host1_9001").Simple)
+	require.Equal(t, in, ParseInstance("host1_9001", golden(t, "participant")))
 
 	read := golden(t, "message")
 	m := parseMessage(read.ID, read)
@@ -63,7 +63,7 @@ func TestRecordsMatchJavaHelix(t *testing.T) {
 	m.Status = msgNew
 	want := read.Clone()
 	want.Simple[keyMsgState] = msgNew
-	for _, key := range []string{keyEventName, "READ_TIMESTAMP", "EXE_SESSION_ID"} {
+	for _, key := range []string{"ClusterEventName", "READ_TIMESTAMP", "EXE_SESSION_ID"} {
 		delete(want.Simple, key)
 	}
 	require.Equal(t, want, m.record())
@@ -200,7 +200,7 @@ func FuzzDecodeRecord(f *testing.F) {
 			return
 		}
 		parseMessage("name", r).invalidFields()
-		parseInstance("name", r)
+		ParseInstance("name", r)
 		if r.ID == "" {
 			return
 		}
@@ -220,15 +220,11 @@ func FuzzDecodeRecord(f *testing.F) {
 func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
 	cfg := ParticipantConfig{
-		Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "", CommitDelay: time.Hour, TakeoverGrace: -1,
-		RetryMin: -1, RetryMax: -2,
+		Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "",
 	}
 	const badName = "must be a valid znode name (not empty, . or .., and without / or control characters)"
 	require.EqualError(t, cfg.Validate(), strings.Join([]string{
 		`cluster: "a/b": ` + badName, `session_timeout: 0s: must be 1s to 10m`, `instance: "": ` + badName,
-		`transition_concurrency: 0: must be at least 1`, `state_commit_delay: 1h0m0s: must be 0s to 1s`,
-		`takeover_grace: -1ns: must not be negative`, `retry_least: -1ns: must be at least 1ms, or 0s to disable retries`,
-		`retry_most: -2ns: must be at least retry_least, which is -1ns`,
 	}, "\n"))
 	cfg = DefaultParticipantConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = "zk", "mirrors", "a_1"

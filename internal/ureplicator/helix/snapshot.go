@@ -76,7 +76,7 @@ type instanceNode struct {
 }
 
 func newInstanceNode(name string, r *Record) *instanceNode {
-	p := &instanceNode{Instance: parseInstance(name, r), disabled: map[string]map[string]bool{}, disabledEverywhere: setOf(r.List[keyDisabledPartition])}
+	p := &instanceNode{Instance: ParseInstance(name, r), disabled: map[string]map[string]bool{}, disabledEverywhere: setOf(r.List[keyDisabledPartition])}
 	for resource, partitions := range p.Disabled {
 		p.disabled[resource] = setOf(partitions)
 	}

@@ -20,7 +20,13 @@ func TestEveryOptionIsDocumented(t *testing.T) {
 			known[o.name] = true
 			require.Contains(t, p.Usage(), "-"+o.name)
 		}
-		require.Equal(t, known, testkit.DocumentedOptions(t, "../../../docs/migrate-from-ureplicator.md", "Options of the "+role), role)
+		if role == "worker" {
+			known["bootstrap.servers"], known["client.*"] = true, true
+			for _, o := range append(consumerKeys(), producerKeys()...) {
+				known[o.name] = true
+			}
+		}
+		require.Equal(t, known, testkit.DocumentedOptions(t, "../../../docs/migrate-from-ureplicator.md", "Options of the "+role, "zookeeper.connect"), role)
 		require.Contains(t, p.Usage(), "usage: causeway-"+role+" --config causeway.yaml\n", "the usage starts with the simplest form")
 	}
 }

@@ -26,14 +26,12 @@ const (
 
 // Stat is the metadata of a znode.
 type Stat struct {
-	Version      int32
-	ChildVersion int32
-	Children     int32
-	Owner        string // the ID of the session that owns an ephemeral znode; empty for a persistent znode
+	Version int32
+	Owner   string // the ID of the session that owns an ephemeral znode; empty for a persistent znode
 }
 
 func newStat(s *zk.Stat) Stat {
-	stat := Stat{Version: s.Version, ChildVersion: s.Cversion, Children: s.NumChildren}
+	stat := Stat{Version: s.Version}
 	if s.EphemeralOwner != 0 {
 		stat.Owner = formatSessionID(s.EphemeralOwner)
 	}

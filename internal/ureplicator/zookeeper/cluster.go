@@ -18,7 +18,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // Names that uReplicator uses in a cluster's ZooKeeper tree, and timing constants.
@@ -251,7 +250,7 @@ func (c *cluster) refresh() {
 		if r.Ideal != nil {
 			c.classifyLocked(s, seen, r)
 		}
-		s.Views[r.Name] = c.viewLocked(r)
+		s.Views[r.Name] = viewOf(r)
 	}
 	maps.DeleteFunc(c.unreadable, func(name string, _ int32) bool { return !s.Unreadable[name] })
 	c.seen = seen
@@ -364,7 +363,8 @@ func (c *cluster) topicLocked(resource string, ideal *helix.IdealState) coordina
 	return topic
 }
 
-func (*cluster) viewLocked(r helix.Resource) coordination.Assignment {
+// viewOf converts the states that the workers report for a resource.
+func viewOf(r helix.Resource) coordination.Assignment {
 	view := make(coordination.Assignment, len(r.States))
 	for name, states := range r.States {
 		if p, ok := parsePartition(name); ok {
@@ -545,7 +545,7 @@ func (c *cluster) SetBalancing(ctx context.Context, on bool) error {
 	if on {
 		value = balancingOn
 	}
-	if err := c.term.Admin().SetConfig(ctx, helix.ClusterScope(), map[string]string{keyBalancing: value}); err != nil {
+	if err := c.term.Admin().SetConfig(ctx, map[string]string{keyBalancing: value}); err != nil {
 		return translate(err)
 	}
 	c.publish(func() { c.balance = on })
@@ -554,23 +554,13 @@ func (c *cluster) SetBalancing(ctx context.Context, on bool) error {
 
 // Exclude implements coordination.Cluster.
 func (c *cluster) Exclude(ctx context.Context, on bool, topics ...string) error {
-	return eachTopic(topics, func(topic string) error { return c.exclude(ctx, topic, on) })
-}
-
-func (c *cluster) exclude(ctx context.Context, topic string, on bool) error {
-	at := c.excludedPath() + "/" + topic
-	op, done := zkconn.DeleteOp(at, helix.AnyVersion), helix.ErrNotFound
-	if on {
-		op, done = zkconn.CreateOp(at, nil), helix.ErrExists
-		if err := c.term.Session().CreateAll(ctx, c.excludedPath(), nil); err != nil && !errors.Is(err, helix.ErrExists) {
+	return eachTopic(topics, func(topic string) error {
+		if err := c.term.Admin().SetMarker(ctx, c.excludedPath()+"/"+topic, on); err != nil {
 			return translate(err)
 		}
-	}
-	if err := c.guarded(ctx, op); err != nil && !errors.Is(err, done) {
-		return translate(err)
-	}
-	c.publish(func() { c.excluded = withEntry(c.excluded, topic, true, on) })
-	return nil
+		c.publish(func() { c.excluded = withEntry(c.excluded, topic, true, on) })
+		return nil
+	})
 }
 
 // Pin implements coordination.Cluster.
@@ -603,23 +593,6 @@ func (c *cluster) Reset(ctx context.Context, worker, topic string, partitions ..
 		return fmt.Errorf("%w: %w", coordination.ErrNotFailed, err)
 	}
 	return translate(err)
-}
-
-// guarded runs op in a ZooKeeper transaction that fails with control.ErrNotLeader if this controller is no longer the
-// leader. It retries if the response is lost. The first attempt may have succeeded, so the caller must treat an error
-// such as helix.ErrExists as success.
-func (c *cluster) guarded(ctx context.Context, op helix.Op) error {
-	guard := c.term.Guard()
-	for {
-		err := c.term.Session().Multi(ctx, zkconn.CheckOp(guard.Path, guard.Version), op)
-		var failed *helix.MultiError
-		switch {
-		case errors.As(err, &failed) && failed.Index == 0:
-			return fmt.Errorf("%w: %w", control.ErrNotLeader, err)
-		case !errors.Is(err, helix.ErrLost):
-			return err
-		}
-	}
 }
 
 // translate maps Helix errors to the errors of package control.

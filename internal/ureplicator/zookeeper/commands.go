@@ -39,8 +39,7 @@ func (c *cluster) Pending(ctx context.Context) ([]coordination.Command, error) {
 	})
 }
 
-// AwaitCommand implements coordination.Cluster. A worker of an older release does not store why it rejected a command,
-// so its rejections are not reported.
+// AwaitCommand implements coordination.Cluster.
 func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command control.Command) (string, error) {
 	session := c.term.Session()
 	for {
@@ -111,7 +110,7 @@ func readCommands(ctx context.Context, tree *helix.Subtree, skip func(key string
 // SaveFrom implements coordination.Commands.
 func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, from control.Epoch) error {
 	at := c.path(commandsNode, command.Partition)
-	record, _, err := c.session.GetRecord(ctx, at, nil) // read the record first, to keep any fields that a newer release has added
+	record, _, err := c.session.GetRecord(ctx, at, nil) // read the record first, to keep its other fields
 	if err != nil {
 		return translate(err)
 	}

@@ -145,7 +145,10 @@ func TestMalformedSettingsDoNotPreventLeadership(t *testing.T) {
 			r := newFixture(t)
 			ctx := t.Context()
 			require.NoError(t, helix.NewAdmin(r.session, r.cluster).CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true"}))
-			require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddInstance(ctx, helix.Instance{Name: "w_1", Enabled: true}))
+			require.NoError(t, r.session.Put(ctx, r.cluster.Root()+"/CONFIGS/PARTICIPANT/w_1", []byte(`{"id":"w_1"}`)))
+			for _, dir := range []string{"MESSAGES", "CURRENTSTATES", "ERRORS", "STATUSUPDATES"} {
+				require.NoError(t, r.session.Put(ctx, r.cluster.Root()+"/INSTANCES/w_1/"+dir, nil))
+			}
 			require.NoError(t, r.session.Put(ctx, r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors", []byte(text)))
 			r.join(t, "w_1")
 			term := r.start(t)
@@ -283,7 +286,8 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	admin := helix.NewAdmin(r.session, r.cluster)
 	require.NoError(t, term.Add(ctx, "orders", 2))
 	online(t, term, 2)
-	require.NoError(t, admin.UpdateIdealState(ctx, "orders", func(s *helix.IdealState) error {
+	require.NoError(t, r.session.Update(ctx, r.cluster.Root()+"/IDEALSTATES/orders", "orders", func(record *helix.Record) error {
+		s := helix.IdealState{Record: record}
 		s.Record.Simple["OWN"] = "kept"
 		s.Assign("0", "w_1", helix.Offline)
 		return nil
@@ -295,7 +299,7 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	require.Equal(t, "kept", ideal.Record.Simple["OWN"])
 	require.Equal(t, map[string]string{"w_1": "OFFLINE"}, ideal.Record.Map["0"])
 
-	require.NoError(t, admin.SetConfig(ctx, helix.ClusterScope(), map[string]string{"AutoBalancing": "disable"}))
+	require.NoError(t, admin.SetConfig(ctx, map[string]string{"AutoBalancing": "disable"}))
 	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
 	require.NoError(t, admin.AddTag(ctx, "w_1", "blacklisted"))
 	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Draining }, limit, 20*time.Millisecond)
