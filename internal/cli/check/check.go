@@ -2,15 +2,11 @@ package check
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"os"
 	"time"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
 // stateKey is the name of the state directory setting, as the report shows it.
@@ -75,27 +71,4 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		p.checkGroups(ctx, source, target)
 	}
 	return &p.Report, nil
-}
-
-// minFreeBytes is the free disk space below which the CausewayDiskFull alert fires.
-const minFreeBytes = 100e6
-
-func (p *checker) checkStateDir(dir string) {
-	at := result{OK, stateKey, dir, "", ""}
-	info, err := os.Stat(dir)
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-		at.Reason = "does not exist yet; the mirror will start at route.start (" + p.file.Route.Start + ")"
-	case err != nil:
-		at.Severity, at.Reason, at.Fix = Error, err.Error(), "give the mirror's user read and write permission on the directory"
-	case !info.IsDir():
-		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory for the checkpoints"
-	default:
-		at.Reason = "exists; the mirror will resume from the checkpoints in it"
-		if free, freeErr := worker.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
-			at.Severity, at.Reason = Warning, fmt.Sprintf("only %.0f MB are free on the state directory's disk", free/1e6)
-			at.Fix = "free up disk space; the mirror stops if it cannot write checkpoints"
-		}
-	}
-	p.add(at)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
@@ -65,5 +66,72 @@ func probeZooKeeper(ctx context.Context, address string, security zkconn.Securit
 		return nil
 	default:
 		return errors.New("the server accepts connections, but does not respond like ZooKeeper; " + security.TransportAdvice())
+	}
+}
+
+// inspectTimeout limits the traversal of one ZooKeeper tree, so that a huge tree leaves time for the other checks.
+const inspectTimeout = 15 * time.Second
+
+// These texts describe what an unauthenticated ZooKeeper client can do if the nodes of a tree have an open ACL.
+const (
+	coordinationExposure = "any ZooKeeper client can add topics, reassign partitions and run admin commands, without the API token"
+	offsetsExposure      = "any ZooKeeper client can rewrite committed offsets, which skips or duplicates records"
+)
+
+// checkZooKeeperTrees checks that the ensembles are reachable, that the credentials work, and that no node has an open
+// ACL.
+func (p *checker) checkZooKeeperTrees(ctx context.Context) {
+	trees, err := p.file.ZooKeeperTrees()
+	if err != nil {
+		p.add(result{Error, "coordination.zookeeper", p.file.Coordination.ZooKeeper, err.Error(), "correct the setting"})
+		return
+	}
+	coordination, offsets := trees.Coordination, trees.Offsets
+	reachable := p.checkZooKeeper(ctx, "coordination.zookeeper", coordination.Address, coordination.Security)
+	if reachable {
+		p.checkZooKeeperSecurity(ctx, coordination, coordinationExposure)
+	}
+	if offsets.Address == "" {
+		return
+	}
+	if offsets.Address != coordination.Address || offsets.Security.TLSKey != coordination.Security.TLSKey {
+		reachable = p.checkZooKeeper(ctx, "offsets.zookeeper", offsets.Address, offsets.Security)
+	}
+	if reachable {
+		p.checkZooKeeperSecurity(ctx, offsets, offsetsExposure)
+	}
+}
+
+func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, exposure string) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	security := tree.Security
+	report, err := tree.Inspect(ctx, zkconn.AllNodes)
+	at := result{Severity: Warning, Key: security.AuthKey}
+	if security.Digest != nil {
+		at.Value = fmt.Sprint(security.Digest)
+	}
+	switch {
+	case zkconn.AccessDenied(err):
+		at.Severity, at.Reason = Error, err.Error()
+		at.Fix = "see the ZooKeeper section of docs/security.md"
+	case security.Digest == nil:
+		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open to everyone: %s", tree.Path, exposure)
+		at.Fix = "set it and run `causeway zookeeper secure`, or restrict network access to ZooKeeper"
+	case len(report.Open) > 0:
+		at.Reason = fmt.Sprintf("%d of %d existing nodes are open to everyone, such as %s: %s", len(report.Open), report.Nodes, report.Open[0], exposure)
+		at.Fix = "run `causeway zookeeper secure`"
+	case err != nil:
+		at.Reason = fmt.Sprintf("failed to check the ACLs in %s: %v", tree.Path, err)
+		at.Fix = "run the check again"
+	default:
+		at.Severity, at.Reason = OK, fmt.Sprintf("can write to %s, and none of its nodes is open to everyone", tree.Path)
+	}
+	p.add(at)
+	if security.Digest != nil && security.TLS == nil {
+		p.add(result{
+			Warning, security.TLSKey, "", "is not set, so the ZooKeeper password is sent in clear text",
+			"configure TLS for ZooKeeper and connect to the servers' secureClientPort",
+		})
 	}
 }

@@ -8,23 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/IBM/sarama"
 	"github.com/hashicorp/go-hclog"
 )
 
 // ErrClosed is returned by calls on a closed Admin.
 var ErrClosed = errors.New("the admin client is closed")
-
-// TopicSpec is a topic to be created.
-type TopicSpec struct {
-	Name string
-	// Partitions is the partition count. -1 selects the broker's default (KIP-464, Kafka 2.4).
-	Partitions int32
-	// ReplicationFactor is the number of replicas. -1 selects the broker's default.
-	ReplicationFactor int16
-	// Configs are topic-level overrides. Other configs use the broker's defaults.
-	Configs map[string]string
-}
 
 // Admin sends admin requests to one cluster. It connects on the first call and reconnects after a failure, reading
 // certificates and passwords again each time.
@@ -60,105 +48,6 @@ func (a *Admin) SetBootstrapTopic(name string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.topic = cmp.Or(name, a.topic)
-}
-
-// CreateTopic creates a topic. It succeeds if the topic already exists, regardless of its settings, because two workers
-// may create the same topic concurrently.
-func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) error {
-	return a.CreateTopics(ctx, spec)[spec.Name]
-}
-
-// CreateTopics is like CreateTopic, but batches many topics into each request. It returns the errors by topic name. The
-// names must be unique.
-func (a *Admin) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
-	return a.createTopics(ctx, "create topic", specs, false)
-}
-
-// Limits for one CreateTopics request. The controller must complete the request within adminTimeout, and it rejects a
-// request that would write more than 10,000 metadata records.
-const (
-	maxTopicsPerRequest     = 200
-	maxPartitionsPerRequest = 2000
-)
-
-func (a *Admin) createTopics(ctx context.Context, operation string, specs []TopicSpec, validateOnly bool) map[string]error {
-	failed := map[string]error{}
-	for len(specs) > 0 {
-		details, partitions := map[string]*sarama.TopicDetail{}, int32(0)
-		for len(specs) > 0 && len(details) < maxTopicsPerRequest {
-			if partitions += max(specs[0].Partitions, 1); len(details) > 0 && partitions > maxPartitionsPerRequest {
-				break
-			}
-			details[specs[0].Name] = specs[0].detail()
-			specs = specs[1:]
-		}
-		topicErrs, err := do(ctx, a, operation, func(s *session) (map[string]error, error) { return s.createTopics(details, validateOnly) })
-		for name := range details {
-			switch {
-			case err != nil:
-				failed[name] = fmt.Errorf("topic %s: %w", name, err)
-			case topicErrs[name] != nil:
-				failed[name] = fmt.Errorf("%s %s on %s: %w", operation, name, a.cfg.Label(),
-					withKafkaNames(a.denied(TopicACL("Create", name), topicErrs[name])))
-			}
-		}
-	}
-	return failed
-}
-
-func (s TopicSpec) detail() *sarama.TopicDetail {
-	d := &sarama.TopicDetail{NumPartitions: s.Partitions, ReplicationFactor: s.ReplicationFactor, ConfigEntries: make(map[string]*string, len(s.Configs))}
-	for key, value := range s.Configs {
-		d.ConfigEntries[key] = &value
-	}
-	return d
-}
-
-// CreatePartitions increases a topic's partition count to count. It succeeds without a change if the topic already has
-// at least that many partitions.
-func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32) error {
-	return a.createPartitions(ctx, "create partitions of", topic, count, false)
-}
-
-// TryPartitions checks whether CreatePartitions would succeed, without creating anything (KIP-195, validate only).
-func (a *Admin) TryPartitions(ctx context.Context, topic string, count int32) error {
-	return a.createPartitions(ctx, "validate adding partitions to", topic, count, true)
-}
-
-func (a *Admin) createPartitions(ctx context.Context, operation, topic string, count int32, validateOnly bool) error {
-	_, err := do(ctx, a, operation+" "+topic, func(s *session) (struct{}, error) {
-		err := s.admin.CreatePartitions(topic, count, nil, validateOnly)
-		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count, a.metadataDelay) {
-			err = nil
-		}
-		return struct{}{}, a.denied(TopicACL("Alter", topic), err)
-	})
-	return err
-}
-
-// SetTopicConfig sets one topic config and leaves the others unchanged.
-func (a *Admin) SetTopicConfig(ctx context.Context, topic, key, value string) error {
-	return a.AlterTopicConfigs(ctx, map[string]map[string]string{topic: {key: value}}, false)[topic]
-}
-
-// BrokerConfig returns the configs of the first broker that responds, such as min.insync.replicas and
-// message.max.bytes. Sensitive configs are omitted.
-func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
-	return do(ctx, a, "describe broker configs", func(s *session) (map[string]string, error) {
-		brokers, _, err := s.admin.DescribeCluster()
-		if err != nil {
-			return nil, err
-		}
-		err = sarama.ErrOutOfBrokers
-		for _, broker := range brokers {
-			var settings map[string]string
-			settings, err = s.brokerSettings(broker.ID())
-			if err == nil || Classify(err) == Authorization { // all brokers have the same ACLs
-				return settings, a.denied(ACLOnCluster("DescribeConfigs"), err)
-			}
-		}
-		return nil, err
-	})
 }
 
 // Close aborts running calls, waits for them to return and closes the connections. It is idempotent.

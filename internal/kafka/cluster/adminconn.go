@@ -1,18 +1,165 @@
 package cluster
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync"
+	"time"
 
-	"github.com/IBM/sarama"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
 )
+
+// sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
+type sessionDialer struct {
+	cfg         Config
+	withContext func(func(context.Context) error) error // runs a function with a context that abort cancels
+	mechanism   sasl.Mechanism                          // nil without SASL; set before the first Dial
+
+	mu      sync.Mutex // guards the fields below
+	open    map[*sessionConn]struct{}
+	aborted bool
+	// expires is when the first SASL session that Dial opened is about to end. sarama cannot renew those sessions,
+	// so the Admin replaces all connections before its next call.
+	expires time.Time
+
+	cancel context.CancelFunc
+}
+
+// newSessionDialer returns a dialer that inherits the values of ctx, but not its cancellation.
+func newSessionDialer(ctx context.Context, cfg Config) *sessionDialer {
+	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	return &sessionDialer{
+		cfg: cfg, open: map[*sessionConn]struct{}{}, cancel: cancel,
+		withContext: func(run func(context.Context) error) error { return run(life) },
+	}
+}
+
+// Dial opens a connection for sarama.
+func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
+	var conn net.Conn
+	err := l.withContext(func(ctx context.Context) (err error) {
+		conn, err = l.cfg.Dial(ctx, address)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	tracked := &sessionConn{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l}
+	if err := l.withContext(func(ctx context.Context) error { return l.logIn(ctx, tracked, address) }); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.aborted {
+		_ = conn.Close()
+		return nil, net.ErrClosed
+	}
+	l.open[tracked] = struct{}{}
+	return tracked, nil
+}
+
+const (
+	// loginTimeout limits the SASL exchange on one connection, including the requests for a token or a ticket.
+	loginTimeout = 30 * time.Second
+	// maxLoginResponseBytes limits a response that arrives before the broker is authenticated.
+	maxLoginResponseBytes = 1 << 20
+)
+
+// logIn authenticates a new connection before sarama gets it.
+func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string) error {
+	if l.mechanism == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	started := time.Now()
+	var versions kmsg.ApiVersionsResponse
+	if err := l.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &versions); err != nil {
+		return err
+	}
+	lifetime, err := Login{
+		SASL: l.cfg.SASL, Mechanism: l.mechanism, Address: address,
+		MaxVersion: func(key int16) int16 {
+			for _, api := range versions.ApiKeys {
+				if api.ApiKey == key {
+					return min(api.MaxVersion, 1) // version 1 has the session lifetime, and later versions have another header
+				}
+			}
+			return -1
+		},
+		Call: func(_ context.Context, request kmsg.Request) (kmsg.Response, error) {
+			response := request.ResponseKind()
+			return response, l.roundTrip(conn, request, response)
+		},
+	}.Run(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (l.expires.IsZero() || due.Before(l.expires)) {
+		l.expires = due
+	}
+	return err
+}
+
+// roundTrip sends one request of the login and reads its response.
+func (l *sessionDialer) roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
+	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(l.cfg.EffectiveClientID()))
+	if _, err := conn.Write(format.AppendRequest(nil, request, 0)); err != nil {
+		return err
+	}
+	var header [8]byte // the size and the correlation ID
+	if _, err := io.ReadFull(conn, header[:]); err != nil {
+		return err
+	}
+	size := binary.BigEndian.Uint32(header[:])
+	if size < 4 || size > maxLoginResponseBytes {
+		return &DisconnectError{Cause: CauseNotKafka, Err: io.ErrUnexpectedEOF}
+	}
+	body := make([]byte, size-4)
+	if _, err := io.ReadFull(conn, body); err != nil {
+		return err
+	}
+	return response.ReadFrom(body)
+}
+
+// abort closes all connections and makes later dials fail. It is idempotent.
+func (l *sessionDialer) abort() {
+	l.cancel()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.aborted = true
+	for tracked := range l.open {
+		_ = tracked.Conn.Close()
+	}
+	clear(l.open)
+}
+
+// broken reports whether the connections must be replaced, because abort was called or a SASL session is about to end.
+func (l *sessionDialer) broken() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.aborted || (!l.expires.IsZero() && time.Now().After(l.expires))
+}
+
+// sessionConn is a connection that a sessionDialer tracks.
+type sessionConn struct {
+	net.Conn
+	dialer *sessionDialer
+}
+
+// Close closes the connection and stops tracking it.
+func (c *sessionConn) Close() error {
+	c.dialer.mu.Lock()
+	delete(c.dialer.open, c)
+	c.dialer.mu.Unlock()
+	return c.Conn.Close()
+}
 
 // explainingConn is a connection for sarama whose errors name the broker address and the likely cause of a disconnect.
 type explainingConn struct {
@@ -91,27 +238,3 @@ func (e *BrokerError) Error() string {
 
 // Unwrap returns the cause.
 func (e *BrokerError) Unwrap() error { return e.Err }
-
-// rewordedError is an error with a different message.
-type rewordedError struct {
-	message string
-	err     error
-}
-
-func (e *rewordedError) Error() string { return e.message }
-func (e *rewordedError) Unwrap() error { return e.err }
-
-// withKafkaNames replaces sarama's own descriptions in an error message with Kafka's error names, which operators can
-// search for. Some of sarama's descriptions are misleading, such as "we should never receive this!!!".
-func withKafkaNames(err error) error {
-	if err == nil {
-		return nil
-	}
-	message := strings.ReplaceAll(err.Error(), sarama.ErrOutOfBrokers.Error(), "no broker is reachable")
-	for code := int16(-1); code <= lastCode; code++ {
-		if known := kerr.TypedErrorForCode(code); known != nil && known.Code == code && errors.Is(err, sarama.KError(code)) {
-			message = strings.ReplaceAll(message, sarama.KError(code).Error(), known.Error())
-		}
-	}
-	return &rewordedError{message: strings.ReplaceAll(message, "\n", "; "), err: err}
-}

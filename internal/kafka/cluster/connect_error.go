@@ -3,8 +3,10 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -85,4 +87,129 @@ func OtherFailures(others int) string {
 		return "; 1 other address also failed"
 	}
 	return fmt.Sprintf("; %d other addresses also failed", others)
+}
+
+// Stage is how far a connection had progressed when it failed. A broker closes a connection without an error response
+// when the client's security settings do not match the listener, so the stage is the main evidence for the cause.
+type Stage int32
+
+// The stages, in order.
+const (
+	StageTLSHandshake Stage = iota
+	StageAPIVersions        // the peer has not sent a response yet
+	StageFirstRequest       // the peer has responded to ApiVersions only, which needs no authentication
+	StageEstablished
+)
+
+// DisconnectCause is the likely reason why a peer closed a connection.
+type DisconnectCause int8
+
+// The causes.
+const (
+	CauseUnknown DisconnectCause = iota
+	CauseListenerWithoutTLS
+	CauseTLSRequired
+	CauseClientCertificateRequired
+	CauseClientCertificateRejected
+	CauseSASLRequired
+	CauseNotKafka
+	CauseNoResponse
+)
+
+// String describes the cause and names the settings to check.
+func (c DisconnectCause) String() string {
+	switch c {
+	case CauseListenerWithoutTLS:
+		return "the TLS handshake failed; the listener probably does not use TLS (remove the tls settings or use the TLS " +
+			"port), or the broker is restarting"
+	case CauseTLSRequired:
+		return "the listener uses TLS, but TLS is not enabled for this cluster (set tls.enabled or use the plaintext port)"
+	case CauseClientCertificateRequired:
+		return "the broker closed the TLS connection; the listener probably requires a client certificate (set " +
+			"tls.cert_file and tls.key_file)"
+	case CauseClientCertificateRejected:
+		return "the broker rejected the client certificate (check its expiry and the broker's truststore)"
+	case CauseSASLRequired:
+		return "the broker closed the connection at the first request that needs authentication; the listener probably " +
+			"requires SASL (set sasl.mechanism)"
+	case CauseNotKafka:
+		return "the response is not a Kafka response; the port probably belongs to another service (check the address)"
+	case CauseNoResponse:
+		return "the peer closed the connection before its first response; the broker is restarting, the listener " +
+			"requires TLS, the port is not a Kafka listener, or the broker is older than Kafka 0.10, which is unsupported"
+	case CauseUnknown:
+	}
+	return "the broker closed the connection; a broker restart, a network failure or an idle timeout is the likely cause"
+}
+
+// DisconnectError reports that the peer closed the connection or used an unexpected protocol.
+type DisconnectError struct {
+	Cause DisconnectCause
+	Err   error
+}
+
+// Error describes the likely cause. It omits the underlying error if that is only an EOF.
+func (e *DisconnectError) Error() string {
+	if errors.Is(e.Err, io.EOF) || errors.Is(e.Err, io.ErrUnexpectedEOF) {
+		return e.Cause.String()
+	}
+	return e.Cause.String() + ": " + e.Err.Error()
+}
+
+// Unwrap returns the underlying error.
+func (e *DisconnectError) Unwrap() error { return e.Err }
+
+// ExplainDisconnect returns a *DisconnectError if err shows that the peer closed the connection. It returns any other
+// err unchanged, such as a timeout or a close by this process.
+func (c Config) ExplainDisconnect(stage Stage, err error) error {
+	if _, explained := errors.AsType[*DisconnectError](err); explained {
+		return err
+	}
+	alert, ok := errors.AsType[*net.OpError](err)
+	certificateAlert := ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate")
+	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE)
+	cause := CauseUnknown
+	switch {
+	case certificateAlert && c.TLS.HasClientCertificate():
+		cause = CauseClientCertificateRejected
+	case certificateAlert:
+		cause = CauseClientCertificateRequired
+	case isNotTLS(err):
+		cause = CauseListenerWithoutTLS
+	case !closed:
+		return err
+	case stage == StageTLSHandshake:
+		cause = CauseListenerWithoutTLS
+	case stage == StageAPIVersions && c.TLS.On() && !c.TLS.HasClientCertificate():
+		// With TLS 1.3 the client completes the handshake before the broker checks the client certificate.
+		cause = CauseClientCertificateRequired
+	case stage == StageAPIVersions:
+		cause = CauseNoResponse
+	case stage == StageFirstRequest && c.SASL.Mechanism == "":
+		cause = CauseSASLRequired
+	}
+	return &DisconnectError{Cause: cause, Err: err}
+}
+
+// isNotTLS reports whether the peer responded to the TLS handshake with something other than a TLS record.
+func isNotTLS(err error) bool {
+	_, is := errors.AsType[tls.RecordHeaderError](err)
+	return is
+}
+
+// FirstBytesCause examines the first bytes received on a connection, which should start an ApiVersions response. It
+// detects a peer that requires TLS or is not a Kafka broker. Otherwise it returns CauseUnknown.
+func FirstBytesCause(received []byte) DisconnectCause {
+	const (
+		tlsAlert, tlsMajorVersion = 0x15, 0x03
+		maxResponseBytes          = 1 << 24 // a larger response size is probably ASCII text from a server that is not Kafka
+	)
+	switch {
+	case len(received) >= 2 && received[0] == tlsAlert && received[1] == tlsMajorVersion:
+		return CauseTLSRequired
+	case len(received) >= 4 && binary.BigEndian.Uint32(received) > maxResponseBytes:
+		return CauseNotKafka
+	}
+	return CauseUnknown
 }

@@ -1,22 +1,15 @@
 package cluster
 
 import (
-	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"strconv"
-	"sync"
+	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/IBM/sarama"
-	"github.com/twmb/franz-go/pkg/sasl"
-
-	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/rcrowley/go-metrics"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // adminTimeout is how long the controller may take to apply a change. The response can arrive slightly later.
@@ -76,68 +69,6 @@ func (s *session) close() {
 	}
 }
 
-// createTopics sends one CreateTopics request and returns the errors by topic. It bypasses sarama's ClusterAdmin, which
-// can create only one topic per request.
-func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (map[string]error, error) {
-	controller, err := s.client.Controller()
-	if err != nil {
-		return nil, err
-	}
-	if err := s.adaptToBroker(controller, details); err != nil {
-		return nil, err
-	}
-	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details, adminTimeout, validateOnly))
-	if err != nil {
-		return nil, err
-	}
-	failed := map[string]error{}
-	for name := range details {
-		switch reply := response.TopicErrors[name]; {
-		case reply == nil:
-			failed[name] = sarama.ErrIncompleteResponse
-		case errors.Is(reply.Err, sarama.ErrNotController):
-			// NOT_CONTROLLER applies to the whole request. The retry uses a new sarama client, which finds the new
-			// controller.
-			return nil, reply
-		case reply.Err != sarama.ErrNoError && !errors.Is(reply.Err, sarama.ErrTopicAlreadyExists):
-			failed[name] = reply
-		}
-	}
-	return failed, nil
-}
-
-// hasPartitions polls until the topic has at least the given number of partitions. It returns false if the time limit
-// expires first.
-func (s *session) hasPartitions(ctx context.Context, topic string, count int32, within time.Duration) bool {
-	for deadline := time.Now().Add(within); ; {
-		described, err := s.admin.DescribeTopics([]string{topic})
-		if err == nil && len(described) == 1 && len(described[0].Partitions) >= int(count) {
-			return true
-		}
-		if err != nil || time.Now().After(deadline) || !backoff.Sleep(ctx, 100*time.Millisecond) {
-			return false
-		}
-	}
-}
-
-// describeConfigs reads all configs of one topic or broker.
-func (s *session) describeConfigs(kind sarama.ConfigResourceType, name string) (TopicSettings, error) {
-	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{{Type: kind, Name: name}}, sarama.DescribeConfigsOptions{})
-	if err != nil {
-		return TopicSettings{}, err
-	}
-	if len(results) != 1 {
-		return TopicSettings{}, sarama.ErrIncompleteResponse
-	}
-	return settingsOf(results[0])
-}
-
-// brokerSettings reads the effective configs of one broker.
-func (s *session) brokerSettings(id int32) (map[string]string, error) {
-	settings, err := s.describeConfigs(sarama.BrokerResource, strconv.Itoa(int(id)))
-	return settings.Effective, err
-}
-
 // saramaConfig converts cfg to a sarama configuration. The dialer handles TLS and SASL, so sarama and the data path use
 // the same code and share their tokens and tickets. sarama's own Kerberos login would send two requests to the KDC for
 // every connection, and could not be canceled.
@@ -156,149 +87,64 @@ func saramaConfig(cfg Config, dialer *sessionDialer) *sarama.Config {
 	return out
 }
 
-// sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
-type sessionDialer struct {
-	cfg         Config
-	withContext func(func(context.Context) error) error // runs a function with a context that abort cancels
-	mechanism   sasl.Mechanism                          // nil without SASL; set before the first Dial
+// noHistograms is a registry for sarama's own metrics, which nothing reads. Its histograms are empty, because the real
+// ones take about 100 KB for each connection.
+type noHistograms struct{ metrics.Registry }
 
-	mu      sync.Mutex // guards the fields below
-	open    map[*sessionConn]struct{}
-	aborted bool
-	// expires is when the first SASL session that Dial opened is about to end. sarama cannot renew those sessions,
-	// so the Admin replaces all connections before its next call.
-	expires time.Time
-
-	cancel context.CancelFunc
+// GetOrRegister implements metrics.Registry.
+func (r noHistograms) GetOrRegister(name string, metric any) any {
+	if _, isHistogram := metric.(func() metrics.Histogram); isHistogram {
+		return metrics.NilHistogram{}
+	}
+	return r.Registry.GetOrRegister(name, metric)
 }
 
-// newSessionDialer returns a dialer that inherits the values of ctx, but not its cancellation.
-func newSessionDialer(ctx context.Context, cfg Config) *sessionDialer {
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	return &sessionDialer{
-		cfg: cfg, open: map[*sessionConn]struct{}{}, cancel: cancel,
-		withContext: func(run func(context.Context) error) error { return run(life) },
-	}
-}
+// ErrUnsupported means that the brokers do not have a request, because of their Kafka version or because they are not
+// Apache Kafka. For example, Kafka 0.10 has no DescribeConfigs.
+var ErrUnsupported = errors.New("the broker does not support this request")
 
-// Dial opens a connection for sarama.
-func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
-	var conn net.Conn
-	err := l.withContext(func(ctx context.Context) (err error) {
-		conn, err = l.cfg.Dial(ctx, address)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	tracked := &sessionConn{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l}
-	if err := l.withContext(func(ctx context.Context) error { return l.logIn(ctx, tracked, address) }); err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.aborted {
-		_ = conn.Close()
-		return nil, net.ErrClosed
-	}
-	l.open[tracked] = struct{}{}
-	return tracked, nil
-}
-
-const (
-	// loginTimeout limits the SASL exchange on one connection, including the requests for a token or a ticket.
-	loginTimeout = 30 * time.Second
-	// maxLoginResponseBytes limits a response that arrives before the broker is authenticated.
-	maxLoginResponseBytes = 1 << 20
-)
-
-// logIn authenticates a new connection before sarama gets it.
-func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string) error {
-	if l.mechanism == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
-	started := time.Now()
-	var versions kmsg.ApiVersionsResponse
-	if err := l.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &versions); err != nil {
-		return err
-	}
-	lifetime, err := Login{
-		SASL: l.cfg.SASL, Mechanism: l.mechanism, Address: address,
-		MaxVersion: func(key int16) int16 {
-			for _, api := range versions.ApiKeys {
-				if api.ApiKey == key {
-					return min(api.MaxVersion, 1) // version 1 has the session lifetime, and later versions have another header
-				}
-			}
-			return -1
-		},
-		Call: func(_ context.Context, request kmsg.Request) (kmsg.Response, error) {
-			response := request.ResponseKind()
-			return response, l.roundTrip(conn, request, response)
-		},
-	}.Run(ctx)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (l.expires.IsZero() || due.Before(l.expires)) {
-		l.expires = due
+// explainUnsupported makes sarama's error for an unsupported request match ErrUnsupported.
+func explainUnsupported(err error) error {
+	if errors.Is(err, sarama.ErrUnsupportedVersion) {
+		return fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
 	return err
 }
 
-// roundTrip sends one request of the login and reads its response.
-func (l *sessionDialer) roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
-	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(l.cfg.EffectiveClientID()))
-	if _, err := conn.Write(format.AppendRequest(nil, request, 0)); err != nil {
-		return err
+// newestVersion returns the newest version of a request that a broker supports, or -1 if it supports none.
+func newestVersion(broker *sarama.Broker, key kmsg.Key) (int16, error) {
+	versions, err := broker.ApiVersions(&sarama.ApiVersionsRequest{})
+	if err != nil {
+		return -1, err
 	}
-	var header [8]byte // the size and the correlation ID
-	if _, err := io.ReadFull(conn, header[:]); err != nil {
-		return err
+	for _, api := range versions.ApiKeys {
+		if api.ApiKey == key.Int16() {
+			return api.MaxVersion, nil
+		}
 	}
-	size := binary.BigEndian.Uint32(header[:])
-	if size < 4 || size > maxLoginResponseBytes {
-		return &DisconnectError{Cause: CauseNotKafka, Err: io.ErrUnexpectedEOF}
-	}
-	body := make([]byte, size-4)
-	if _, err := io.ReadFull(conn, body); err != nil {
-		return err
-	}
-	return response.ReadFrom(body)
+	return -1, nil
 }
 
-// abort closes all connections and makes later dials fail. It is idempotent.
-func (l *sessionDialer) abort() {
-	l.cancel()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.aborted = true
-	for tracked := range l.open {
-		_ = tracked.Conn.Close()
+// rewordedError is an error with a different message.
+type rewordedError struct {
+	message string
+	err     error
+}
+
+func (e *rewordedError) Error() string { return e.message }
+func (e *rewordedError) Unwrap() error { return e.err }
+
+// withKafkaNames replaces sarama's own descriptions in an error message with Kafka's error names, which operators can
+// search for. Some of sarama's descriptions are misleading, such as "we should never receive this!!!".
+func withKafkaNames(err error) error {
+	if err == nil {
+		return nil
 	}
-	clear(l.open)
-}
-
-// broken reports whether the connections must be replaced, because abort was called or a SASL session is about to end.
-func (l *sessionDialer) broken() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.aborted || (!l.expires.IsZero() && time.Now().After(l.expires))
-}
-
-// sessionConn is a connection that a sessionDialer tracks.
-type sessionConn struct {
-	net.Conn
-	dialer *sessionDialer
-}
-
-// Close closes the connection and stops tracking it.
-func (c *sessionConn) Close() error {
-	c.dialer.mu.Lock()
-	delete(c.dialer.open, c)
-	c.dialer.mu.Unlock()
-	return c.Conn.Close()
+	message := strings.ReplaceAll(err.Error(), sarama.ErrOutOfBrokers.Error(), "no broker is reachable")
+	for code := int16(-1); code <= lastCode; code++ {
+		if known := kerr.TypedErrorForCode(code); known != nil && known.Code == code && errors.Is(err, sarama.KError(code)) {
+			message = strings.ReplaceAll(message, sarama.KError(code).Error(), known.Error())
+		}
+	}
+	return &rewordedError{message: strings.ReplaceAll(message, "\n", "; "), err: err}
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/IBM/sarama"
 )
@@ -66,4 +68,156 @@ func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topic
 		delete(failed, result.Name)
 	}
 	return configs, failed
+}
+
+// TopicSettings are the configs of one topic, without the sensitive configs.
+type TopicSettings struct {
+	Effective map[string]string // including broker defaults
+	Overrides map[string]string // the configs that are set on the topic itself
+	// hiddenOverride names a sensitive config that is set on the topic. Brokers do not return its value.
+	hiddenOverride string
+}
+
+// settingsOf converts a DescribeConfigs result.
+func settingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error) {
+	if result.ErrorCode != sarama.ErrNoError {
+		return TopicSettings{}, fmt.Errorf("describe %s: %w", result.Name, result.ErrorCode)
+	}
+	s := TopicSettings{Effective: make(map[string]string, len(result.Configs)), Overrides: map[string]string{}}
+	for _, entry := range result.Configs {
+		if !entry.Sensitive {
+			s.Effective[entry.Name] = entry.Value
+		}
+		// Version 0 of DescribeConfigs has no source. It marks every value that is not set on the topic as a default.
+		switch {
+		case entry.Source != sarama.SourceTopic && entry.Source != sarama.SourceUnknown:
+		case entry.Sensitive:
+			s.hiddenOverride = entry.Name
+		default:
+			s.Overrides[entry.Name] = entry.Value
+		}
+	}
+	return s, nil
+}
+
+// AlterTopicConfigs sets configs, given by topic and key, and leaves all other configs unchanged. It returns the errors
+// by topic. The broker applies either all changes of a topic or none. With validateOnly, nothing is changed.
+func (a *Admin) AlterTopicConfigs(ctx context.Context, changes map[string]map[string]string, validateOnly bool) map[string]error {
+	failed := map[string]error{}
+	for topics := range slices.Chunk(slices.Sorted(maps.Keys(changes)), maxTopicsPerRequest) {
+		results, err := do(ctx, a, "alter topic configs", func(s *session) (map[string]error, error) {
+			return s.alterTopicConfigs(topics, changes, validateOnly)
+		})
+		for _, topic := range topics {
+			switch {
+			case err != nil:
+				failed[topic] = err
+			case results[topic] != nil:
+				failed[topic] = fmt.Errorf("alter the configs of topic %s on %s: %w", topic, a.cfg.Label(),
+					withKafkaNames(a.denied(TopicACL("AlterConfigs", topic), results[topic])))
+			}
+		}
+	}
+	return failed
+}
+
+// alterTopicConfigs sends one IncrementalAlterConfigs request (KIP-339). It bypasses sarama's ClusterAdmin, which can
+// alter only one topic per request.
+func (s *session) alterTopicConfigs(topics []string, changes map[string]map[string]string, validateOnly bool) (map[string]error, error) {
+	broker, err := s.client.Controller()
+	if err != nil {
+		return nil, err
+	}
+	request, failed := &sarama.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly}, map[string]error{}
+	for _, topic := range topics {
+		entries := map[string]sarama.IncrementalAlterConfigsEntry{}
+		for key, value := range changes[topic] {
+			entries[key] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value}
+		}
+		request.Resources = append(request.Resources, &sarama.IncrementalAlterConfigsResource{
+			Type: sarama.TopicResource, Name: topic, ConfigEntries: entries,
+		})
+		failed[topic] = sarama.ErrIncompleteResponse
+	}
+	response, err := broker.IncrementalAlterConfigs(request)
+	if errors.Is(err, sarama.ErrUnsupportedVersion) {
+		for _, topic := range topics {
+			if failed[topic] = s.replaceTopicConfigs(topic, changes[topic], validateOnly); stale(failed[topic]) {
+				return nil, failed[topic]
+			}
+		}
+		return failed, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range response.Resources {
+		if failed[r.Name] = nil; r.ErrorCode != 0 {
+			failed[r.Name] = &sarama.AlterConfigError{Err: sarama.KError(r.ErrorCode), ErrMsg: r.ErrorMsg}
+		}
+	}
+	return failed, nil
+}
+
+// replaceTopicConfigs changes configs on a broker before Kafka 2.3. Its AlterConfigs request resets every config that
+// the request omits, so the request must repeat the topic's other overrides. They are read immediately before the
+// write, because a change that another client makes in between is lost.
+func (s *session) replaceTopicConfigs(topic string, changes map[string]string, validateOnly bool) error {
+	current, err := s.describeConfigs(sarama.TopicResource, topic)
+	if err != nil {
+		return err
+	}
+	if current.hiddenOverride != "" {
+		return fmt.Errorf("a broker before Kafka 2.3 would reset the sensitive config %s; change the topic manually: %w",
+			current.hiddenOverride, sarama.ErrUnsupportedVersion)
+	}
+	maps.Copy(current.Overrides, changes)
+	entries := make(map[string]*string, len(current.Overrides))
+	for key, value := range current.Overrides {
+		entries[key] = &value
+	}
+	return s.admin.AlterConfig(sarama.TopicResource, topic, entries, validateOnly)
+}
+
+// SetTopicConfig sets one topic config and leaves the others unchanged.
+func (a *Admin) SetTopicConfig(ctx context.Context, topic, key, value string) error {
+	return a.AlterTopicConfigs(ctx, map[string]map[string]string{topic: {key: value}}, false)[topic]
+}
+
+// BrokerConfig returns the configs of the first broker that responds, such as min.insync.replicas and
+// message.max.bytes. Sensitive configs are omitted.
+func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
+	return do(ctx, a, "describe broker configs", func(s *session) (map[string]string, error) {
+		brokers, _, err := s.admin.DescribeCluster()
+		if err != nil {
+			return nil, err
+		}
+		err = sarama.ErrOutOfBrokers
+		for _, broker := range brokers {
+			var settings map[string]string
+			settings, err = s.brokerSettings(broker.ID())
+			if err == nil || Classify(err) == Authorization { // all brokers have the same ACLs
+				return settings, a.denied(ACLOnCluster("DescribeConfigs"), err)
+			}
+		}
+		return nil, err
+	})
+}
+
+// describeConfigs reads all configs of one topic or broker.
+func (s *session) describeConfigs(kind sarama.ConfigResourceType, name string) (TopicSettings, error) {
+	results, err := s.admin.DescribeConfigs([]*sarama.ConfigResource{{Type: kind, Name: name}}, sarama.DescribeConfigsOptions{})
+	if err != nil {
+		return TopicSettings{}, err
+	}
+	if len(results) != 1 {
+		return TopicSettings{}, sarama.ErrIncompleteResponse
+	}
+	return settingsOf(results[0])
+}
+
+// brokerSettings reads the effective configs of one broker.
+func (s *session) brokerSettings(id int32) (map[string]string, error) {
+	settings, err := s.describeConfigs(sarama.BrokerResource, strconv.Itoa(int(id)))
+	return settings.Effective, err
 }

@@ -1,14 +1,34 @@
 package check
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/worker"
 )
+
+// checkAPI reports an API through which anyone on the network could reset offsets or remove topics.
+func (p *checker) checkAPI(ctx context.Context) {
+	s := &p.file.Server
+	if s.Auth.TokenFile == "" && !s.ReadOnly && !listensOnLoopback(ctx, s.Listen) {
+		p.add(result{Error, "server.listen (--listen)", s.Listen, api.OpenWrites, api.OpenWritesFix})
+	}
+}
+
+// listensOnLoopback reports whether the host of a listen address resolves to loopback addresses only.
+func listensOnLoopback(ctx context.Context, listen string) bool {
+	host, _, _ := net.SplitHostPort(listen) // the address was validated; an empty host fails to resolve
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	return err == nil && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !a.IsLoopback() })
+}
 
 // checkSpill checks that the disk has room for worker.spill.max_bytes. Without this check, a disk that is too small
 // would be noticed only during a target outage.
@@ -56,4 +76,27 @@ func availableBytes(dir string) (float64, error) {
 		return nil
 	})
 	return available, err
+}
+
+// minFreeBytes is the free disk space below which the CausewayDiskFull alert fires.
+const minFreeBytes = 100e6
+
+func (p *checker) checkStateDir(dir string) {
+	at := result{OK, stateKey, dir, "", ""}
+	info, err := os.Stat(dir)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		at.Reason = "does not exist yet; the mirror will start at route.start (" + p.file.Route.Start + ")"
+	case err != nil:
+		at.Severity, at.Reason, at.Fix = Error, err.Error(), "give the mirror's user read and write permission on the directory"
+	case !info.IsDir():
+		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory for the checkpoints"
+	default:
+		at.Reason = "exists; the mirror will resume from the checkpoints in it"
+		if free, freeErr := worker.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
+			at.Severity, at.Reason = Warning, fmt.Sprintf("only %.0f MB are free on the state directory's disk", free/1e6)
+			at.Fix = "free up disk space; the mirror stops if it cannot write checkpoints"
+		}
+	}
+	p.add(at)
 }

@@ -1,0 +1,197 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/IBM/sarama"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+)
+
+// TopicSpec is a topic to be created.
+type TopicSpec struct {
+	Name string
+	// Partitions is the partition count. -1 selects the broker's default (KIP-464, Kafka 2.4).
+	Partitions int32
+	// ReplicationFactor is the number of replicas. -1 selects the broker's default.
+	ReplicationFactor int16
+	// Configs are topic-level overrides. Other configs use the broker's defaults.
+	Configs map[string]string
+}
+
+// CreateTopic creates a topic. It succeeds if the topic already exists, regardless of its settings, because two workers
+// may create the same topic concurrently.
+func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) error {
+	return a.CreateTopics(ctx, spec)[spec.Name]
+}
+
+// CreateTopics is like CreateTopic, but batches many topics into each request. It returns the errors by topic name. The
+// names must be unique.
+func (a *Admin) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
+	return a.createTopics(ctx, "create topic", specs, false)
+}
+
+// Limits for one CreateTopics request. The controller must complete the request within adminTimeout, and it rejects a
+// request that would write more than 10,000 metadata records.
+const (
+	maxTopicsPerRequest     = 200
+	maxPartitionsPerRequest = 2000
+)
+
+func (a *Admin) createTopics(ctx context.Context, operation string, specs []TopicSpec, validateOnly bool) map[string]error {
+	failed := map[string]error{}
+	for len(specs) > 0 {
+		details, partitions := map[string]*sarama.TopicDetail{}, int32(0)
+		for len(specs) > 0 && len(details) < maxTopicsPerRequest {
+			if partitions += max(specs[0].Partitions, 1); len(details) > 0 && partitions > maxPartitionsPerRequest {
+				break
+			}
+			details[specs[0].Name] = specs[0].detail()
+			specs = specs[1:]
+		}
+		topicErrs, err := do(ctx, a, operation, func(s *session) (map[string]error, error) { return s.createTopics(details, validateOnly) })
+		for name := range details {
+			switch {
+			case err != nil:
+				failed[name] = fmt.Errorf("topic %s: %w", name, err)
+			case topicErrs[name] != nil:
+				failed[name] = fmt.Errorf("%s %s on %s: %w", operation, name, a.cfg.Label(),
+					withKafkaNames(a.denied(TopicACL("Create", name), topicErrs[name])))
+			}
+		}
+	}
+	return failed
+}
+
+func (s TopicSpec) detail() *sarama.TopicDetail {
+	d := &sarama.TopicDetail{NumPartitions: s.Partitions, ReplicationFactor: s.ReplicationFactor, ConfigEntries: make(map[string]*string, len(s.Configs))}
+	for key, value := range s.Configs {
+		d.ConfigEntries[key] = &value
+	}
+	return d
+}
+
+// CreatePartitions increases a topic's partition count to count. It succeeds without a change if the topic already has
+// at least that many partitions.
+func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32) error {
+	return a.createPartitions(ctx, "create partitions of", topic, count, false)
+}
+
+// TryPartitions checks whether CreatePartitions would succeed, without creating anything (KIP-195, validate only).
+func (a *Admin) TryPartitions(ctx context.Context, topic string, count int32) error {
+	return a.createPartitions(ctx, "validate adding partitions to", topic, count, true)
+}
+
+func (a *Admin) createPartitions(ctx context.Context, operation, topic string, count int32, validateOnly bool) error {
+	_, err := do(ctx, a, operation+" "+topic, func(s *session) (struct{}, error) {
+		err := s.admin.CreatePartitions(topic, count, nil, validateOnly)
+		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count, a.metadataDelay) {
+			err = nil
+		}
+		return struct{}{}, a.denied(TopicACL("Alter", topic), err)
+	})
+	return err
+}
+
+// createTopics sends one CreateTopics request and returns the errors by topic. It bypasses sarama's ClusterAdmin, which
+// can create only one topic per request.
+func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateOnly bool) (map[string]error, error) {
+	controller, err := s.client.Controller()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.adaptToBroker(controller, details); err != nil {
+		return nil, err
+	}
+	response, err := controller.CreateTopics(sarama.NewCreateTopicsRequest(s.client.Config().Version, details, adminTimeout, validateOnly))
+	if err != nil {
+		return nil, err
+	}
+	failed := map[string]error{}
+	for name := range details {
+		switch reply := response.TopicErrors[name]; {
+		case reply == nil:
+			failed[name] = sarama.ErrIncompleteResponse
+		case errors.Is(reply.Err, sarama.ErrNotController):
+			// NOT_CONTROLLER applies to the whole request. The retry uses a new sarama client, which finds the new
+			// controller.
+			return nil, reply
+		case reply.Err != sarama.ErrNoError && !errors.Is(reply.Err, sarama.ErrTopicAlreadyExists):
+			failed[name] = reply
+		}
+	}
+	return failed, nil
+}
+
+// hasPartitions polls until the topic has at least the given number of partitions. It returns false if the time limit
+// expires first.
+func (s *session) hasPartitions(ctx context.Context, topic string, count int32, within time.Duration) bool {
+	for deadline := time.Now().Add(within); ; {
+		described, err := s.admin.DescribeTopics([]string{topic})
+		if err == nil && len(described) == 1 && len(described[0].Partitions) >= int(count) {
+			return true
+		}
+		if err != nil || time.Now().After(deadline) || !backoff.Sleep(ctx, 100*time.Millisecond) {
+			return false
+		}
+	}
+}
+
+// TryTopics checks whether CreateTopics would succeed, without creating anything (KIP-4, validate only).
+func (a *Admin) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
+	return a.createTopics(ctx, "try to create topic", specs, true)
+}
+
+// RejectionReason returns the broker's error code and message for a rejected topic. It removes the text that Admin adds
+// to the error. It returns any other error unchanged.
+func RejectionReason(err error) error {
+	if rejected, ok := errors.AsType[*sarama.TopicError](err); ok {
+		return withKafkaNames(rejected)
+	}
+	return err
+}
+
+// adaptToBroker prepares a CreateTopics request for an old controller. Before version 4 of the request (Kafka 2.4,
+// KIP-464), the replication factor -1 is rejected, so the client must look up the default.
+func (s *session) adaptToBroker(controller *sarama.Broker, details map[string]*sarama.TopicDetail) error {
+	version, err := newestVersion(controller, kmsg.CreateTopics)
+	switch {
+	case err != nil:
+		return err
+	case version >= 4:
+		return nil
+	case version < 2: // version 0 has no validate-only flag, so it would create the topic
+		return fmt.Errorf("broker %d is older than Kafka 0.11; upgrade it: %w", controller.ID(), sarama.ErrUnsupportedVersion)
+	}
+	var factor int16
+	for _, detail := range details {
+		if detail.ReplicationFactor != -1 {
+			continue
+		}
+		if factor == 0 {
+			if factor, err = s.defaultReplicationFactor(controller.ID()); err != nil {
+				return fmt.Errorf("a broker before Kafka 2.4 needs an explicit replication factor, and its default cannot be "+
+					"read; set route.topics.replication_factor, or grant DescribeConfigs on the cluster: %w", err)
+			}
+		}
+		detail.ReplicationFactor = factor
+	}
+	return nil
+}
+
+func (s *session) defaultReplicationFactor(broker int32) (int16, error) {
+	configs, err := s.brokerSettings(broker)
+	if err != nil {
+		return 0, err
+	}
+	factor, err := strconv.ParseInt(configs["default.replication.factor"], 10, 16)
+	if err != nil {
+		return 0, fmt.Errorf("parse default.replication.factor: %w", err)
+	}
+	return int16(factor), nil
+}
