@@ -1,6 +1,10 @@
 package helix
 
-import "time"
+import (
+	"fmt"
+	"strings"
+	"time"
+)
 
 // State is a state of the OnlineOffline model. States are stored in upper case.
 type State string
@@ -100,3 +104,87 @@ const configTrue = "true"
 
 // pollInterval is how often a watched znode is also polled, in case a watch event is lost.
 const pollInterval = time.Second
+
+// Cluster is the name of a Helix cluster. Its methods return znode paths relative to the session's chroot.
+type Cluster string
+
+// join builds a path under the cluster's root.
+func (c Cluster) join(parts ...string) string {
+	return "/" + string(c) + "/" + strings.Join(parts, "/")
+}
+
+// Root returns the path of the cluster's root znode.
+func (c Cluster) Root() string { return "/" + string(c) }
+
+// Paths of the standard Helix znodes.
+func (c Cluster) configCluster() string             { return c.join("CONFIGS", "CLUSTER", string(c)) }
+func (c Cluster) configParticipants() string        { return c.join("CONFIGS", "PARTICIPANT") }
+func (c Cluster) configParticipant(i string) string { return c.join("CONFIGS", "PARTICIPANT", i) }
+func (c Cluster) configResources() string           { return c.join("CONFIGS", "RESOURCE") }
+func (c Cluster) configResource(r string) string    { return c.join("CONFIGS", "RESOURCE", r) }
+func (c Cluster) idealStates() string               { return c.join("IDEALSTATES") }
+func (c Cluster) idealState(r string) string        { return c.join("IDEALSTATES", r) }
+func (c Cluster) externalViews() string             { return c.join("EXTERNALVIEW") }
+func (c Cluster) externalView(r string) string      { return c.join("EXTERNALVIEW", r) }
+func (c Cluster) stateModels() string               { return c.join("STATEMODELDEFS") }
+func (c Cluster) stateModel(name string) string     { return c.join("STATEMODELDEFS", name) }
+func (c Cluster) liveInstances() string             { return c.join("LIVEINSTANCES") }
+func (c Cluster) liveInstance(i string) string      { return c.join("LIVEINSTANCES", i) }
+func (c Cluster) instances() string                 { return c.join("INSTANCES") }
+func (c Cluster) instance(i string) string          { return c.join("INSTANCES", i) }
+func (c Cluster) messages(i string) string          { return c.join("INSTANCES", i, "MESSAGES") }
+func (c Cluster) message(i, id string) string       { return c.join("INSTANCES", i, "MESSAGES", id) }
+func (c Cluster) currentStates(i string) string     { return c.join("INSTANCES", i, "CURRENTSTATES") }
+func (c Cluster) sessionStates(i, s string) string  { return c.join("INSTANCES", i, "CURRENTSTATES", s) }
+func (c Cluster) currentState(i, s, r string) string {
+	return c.join("INSTANCES", i, "CURRENTSTATES", s, r)
+}
+func (c Cluster) history(i string) string            { return c.join("INSTANCES", i, "HISTORY") }
+func (c Cluster) controller() string                 { return c.join("CONTROLLER") }
+func (c Cluster) leader() string                     { return c.join("CONTROLLER", "LEADER") }
+func (c Cluster) controllerHistory() string          { return c.join("CONTROLLER", "HISTORY") }
+func (c Cluster) controllerMessages() string         { return c.join("CONTROLLER", "MESSAGES") }
+func (c Cluster) controllerMessage(id string) string { return c.join("CONTROLLER", "MESSAGES", id) }
+func (c Cluster) pause() string                      { return c.join("CONTROLLER", "PAUSE") }
+func (c Cluster) maintenance() string                { return c.join("CONTROLLER", "MAINTENANCE") }
+
+// Property returns a path in the property store, which holds application data. Example: Property("causeway", "epoch").
+func (c Cluster) Property(parts ...string) string {
+	return c.join(append([]string{"PROPERTYSTORE"}, parts...)...)
+}
+
+// required returns the znodes that must exist before a Java HelixManager can connect.
+func (c Cluster) required() []string {
+	return []string{
+		c.idealStates(), c.configCluster(), c.configParticipants(), c.configResources(), c.Property(), c.liveInstances(), c.instances(),
+		c.externalViews(), c.controller(), c.stateModels(), c.controllerMessages(), c.join("CONTROLLER", "ERRORS"),
+		c.join("CONTROLLER", "STATUSUPDATES"), c.controllerHistory(),
+	}
+}
+
+// instanceDirs returns the child znodes of an instance. Only some Helix versions require the last three; the other
+// versions ignore them.
+func (c Cluster) instanceDirs(i string) []string {
+	dirs := []string{"MESSAGES", "CURRENTSTATES", "ERRORS", "STATUSUPDATES", "HISTORY", "TASKCURRENTSTATES", "CUSTOMIZEDSTATES"}
+	for n, dir := range dirs {
+		dirs[n] = c.join("INSTANCES", i, dir)
+	}
+	return dirs
+}
+
+// requiredInstanceDirs is the number of mandatory child znodes of an instance. They come first in the result of
+// instanceDirs. An instance is set up when all of them exist.
+const requiredInstanceDirs = 4
+
+// checkName returns an error if name is not a valid znode name.
+func checkName(kind, name string) error {
+	if name == "" || name == "." || name == ".." || strings.ContainsRune(name, '/') || strings.IndexFunc(name, unprintable) >= 0 {
+		return fmt.Errorf("%s: %q: must be a valid znode name (not empty, . or .., and without / or control characters)", kind, name)
+	}
+	return nil
+}
+
+// unprintable reports whether ZooKeeper rejects the character in a path.
+func unprintable(r rune) bool {
+	return r <= 0x1f || r >= 0x7f && r <= 0x9f || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0
+}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -296,4 +298,59 @@ func (s *Store) markStored(batch []write) {
 // isConflict reports whether a write failed because a znode was changed, deleted or created by another client.
 func isConflict(err error) bool {
 	return errors.Is(err, zkconn.ErrBadVersion) || errors.Is(err, zkconn.ErrNotFound) || errors.Is(err, zkconn.ErrExists)
+}
+
+// parents caches the parent znodes that are known to exist.
+type parents struct {
+	mu    sync.Mutex
+	known map[string]bool // guarded by mu
+}
+
+func (p *parents) has(path string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.known[path]
+}
+
+func (p *parents) add(path string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.known == nil {
+		p.known = map[string]bool{}
+	}
+	p.known[path] = true
+}
+
+func (p *parents) forget() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.known = nil
+}
+
+// makeParents creates empty znodes and their ancestors if they do not exist. It never creates the chroot.
+func (s *Store) makeParents(ctx context.Context, paths ...string) error {
+	for _, path := range paths {
+		if err := s.makeParent(ctx, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Store) makeParent(ctx context.Context, path string) error {
+	if path == s.root || s.parents.has(path) {
+		return nil
+	}
+	if err := s.makeParent(ctx, path[:strings.LastIndexByte(path, '/')]); err != nil {
+		return err
+	}
+	err := s.session.ExistsIfDenied(ctx, path, s.session.Create(ctx, path, nil))
+	if errors.Is(err, zkconn.ErrNotFound) && path[:strings.LastIndexByte(path, '/')] == s.root {
+		return s.noRoot()
+	}
+	if err != nil && !errors.Is(err, zkconn.ErrExists) {
+		return err
+	}
+	s.parents.add(path)
+	return nil
 }

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 )
@@ -88,4 +91,132 @@ func (c *cluster) forget(ctx context.Context, topics []string) error {
 		maps.DeleteFunc(c.pins, func(p route.Partition, _ string) bool { return slices.Contains(topics, p.Topic) })
 	})
 	return nil
+}
+
+// partitionKey is the path of a partition's record in the property store.
+func partitionKey(node string, p route.Partition) []string {
+	return []string{propertyNode, node, p.Topic, partitionName(p.Partition)}
+}
+
+// Command implements coordination.Cluster.
+func (c *cluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
+	if err := c.term.Admin().RemoveProperty(ctx, partitionKey(rejectionsNode, p)...); err != nil {
+		return translate(err)
+	}
+	return translate(c.update(ctx, func(r *helix.Record) error {
+		if pending, err := control.ReadCommand(r.Simple); err != nil || command.Replaces(pending) {
+			command.Write(r.Simple)
+		}
+		return nil
+	}, partitionKey(commandsNode, p)...))
+}
+
+// Pending implements coordination.Cluster.
+func (c *cluster) Pending(ctx context.Context) ([]coordination.Command, error) {
+	tree := helix.NewSubtree(c.term.Session(), c.cluster.Property(propertyNode, commandsNode), 2, c.log)
+	return readCommands(ctx, tree, func(key string, _ int32, err error) {
+		c.log.Warn("skipping an unreadable command", "record", key, "error", err)
+	})
+}
+
+// AwaitCommand implements coordination.Cluster.
+func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command control.Command) (string, error) {
+	session := c.term.Session()
+	for {
+		changed := make(chan struct{})
+		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, p)...), func(helix.Event) { close(changed) })
+		if errors.Is(err, helix.ErrNotFound) {
+			break
+		}
+		if err != nil {
+			return "", translate(err)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+	record, _, err := session.GetRecord(ctx, c.cluster.Property(partitionKey(rejectionsNode, p)...), nil)
+	if errors.Is(err, helix.ErrNotFound) || err == nil && record.Simple[fieldRejected] != command.String() {
+		return "", nil
+	}
+	if err != nil {
+		return "", translate(err)
+	}
+	return record.Simple[fieldReason], nil
+}
+
+// commands implements coordination.Commands for one session.
+type commands struct {
+	*helix.Subtree
+
+	member  *Member
+	session *helix.Session
+}
+
+func newCommands(m *Member, s *helix.Session) *commands {
+	return &commands{Subtree: helix.NewSubtree(s, m.cfg.Cluster.Property(propertyNode, commandsNode), 2, m.log), member: m, session: s}
+}
+
+func (c *commands) path(node string, p route.Partition) string {
+	return c.member.cfg.Cluster.Property(partitionKey(node, p)...)
+}
+
+// Pending implements coordination.Commands.
+func (c *commands) Pending(ctx context.Context) ([]coordination.Command, error) {
+	return readCommands(ctx, c.Subtree, c.member.logUnreadable)
+}
+
+// readCommands reads the records of the pending commands, and calls skip for each unreadable record.
+func readCommands(ctx context.Context, tree *helix.Subtree, skip func(key string, version int32, err error)) ([]coordination.Command, error) {
+	if err := tree.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	var pending []coordination.Command
+	for key, v := range tree.Records() {
+		topic, name, _ := strings.Cut(key, "/")
+		p, partitionErr := partitionOf(helix.Partition{Resource: topic, Name: name})
+		command, err := control.ReadCommand(v.Record.Simple)
+		if err = errors.Join(partitionErr, err); err != nil {
+			skip(commandsNode+"/"+key, v.Version, err)
+			continue
+		}
+		pending = append(pending, coordination.Command{Command: command, Partition: p, Version: v.Version})
+	}
+	return pending, nil
+}
+
+// SaveFrom implements coordination.Commands.
+func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, from control.Epoch) error {
+	at := c.path(commandsNode, command.Partition)
+	record, _, err := c.session.GetRecord(ctx, at, nil) // read the record first, to keep its other fields
+	if err != nil {
+		return translate(err)
+	}
+	control.Command{To: command.To, From: &from}.Write(record.Simple)
+	data, err := record.Encode()
+	if err != nil {
+		return err
+	}
+	stat, err := c.session.Set(ctx, at, data, command.Version)
+	if err == nil {
+		command.Version = stat.Version
+	}
+	return translate(err)
+}
+
+// Complete implements coordination.Commands.
+func (c *commands) Complete(ctx context.Context, command coordination.Command, rejection string) error {
+	if rejection != "" { // store the rejection first, because AwaitCommand returns as soon as the command is removed
+		at := c.path(rejectionsNode, command.Partition)
+		err := c.session.Update(ctx, at, path.Base(at), func(r *helix.Record) error {
+			r.Simple[fieldRejected], r.Simple[fieldReason] = command.String(), rejection
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("store the rejection: %w", err)
+		}
+	}
+	return translate(c.session.DeleteUnchanged(ctx, c.path(commandsNode, command.Partition), command.Version))
 }
