@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -63,9 +62,6 @@ type Liveness interface {
 	// the target cluster. The second is whether all workers with partitions had that problem. It does no I/O.
 	Degraded() (some, all bool)
 }
-
-// partitionName formats a partition number for a metric label.
-func partitionName(p int32) string { return strconv.Itoa(int(p)) }
 
 // sortedKeys returns the keys of a map in sorted order.
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -13,8 +14,8 @@ import (
 type Config struct {
 	Discovery Discovery
 	Rebalance Rebalance
-	Lag       Lag
-	Stuck     Stuck
+	Lag       lag.Config
+	Stuck     lag.StuckConfig
 	Backup    Backup
 	// SingleProcess is true if the route's only worker runs in this process and shares the controller's event log. The
 	// controller then emits no events about workers joining or leaving. It also omits the events that the worker emits
@@ -71,23 +72,6 @@ type Rebalance struct {
 	Standbys, MaxActive int
 }
 
-// Lag configures how lag is measured and when a partition counts as lagging.
-type Lag struct {
-	Interval time.Duration // 0 disables the measurement
-	First    time.Duration // delay between the election of a leader and its first lag measurement
-	// A partition is lagging if its lag exceeds both MinRecords and MinTime.
-	MinRecords int64
-	MinTime    time.Duration
-	// Valid is how long a measurement may be used for decisions before it is too old.
-	Valid time.Duration
-}
-
-// Stuck configures when a partition that makes no progress moves to another worker.
-type Stuck struct {
-	After    time.Duration // 0 means that stuck partitions never move
-	MaxMoves int           // 0 means that stuck partitions never move
-}
-
 // Backup configures where backups of the assignment are written.
 type Backup struct {
 	Dir  string // empty disables backups
@@ -102,8 +86,8 @@ func DefaultConfig() Config {
 	return Config{
 		Discovery:        Discovery{Interval: 30 * time.Second, Expand: true},
 		Rebalance:        Rebalance{SettleTime: 30 * time.Second, Period: time.Minute, MinInterval: 10 * time.Second, Threshold: assign.DefaultThreshold},
-		Lag:              Lag{Interval: 10 * time.Second, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute},
-		Stuck:            Stuck{After: 20 * time.Minute, MaxMoves: 3},
+		Lag:              lag.Config{Interval: 10 * time.Second, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute},
+		Stuck:            lag.StuckConfig{After: 20 * time.Minute, MaxMoves: 3},
 		Backup:           Backup{Interval: time.Minute},
 		WeighInterval:    10 * time.Second,
 		ValidateInterval: time.Minute,

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -130,7 +131,7 @@ type Term struct {
 	start      time.Time
 	writeToken chan struct{} // a lock on the ideal states; the channel is empty while the lock is held
 	kick       chan struct{} // wakes the watch goroutine
-	lag        *lagTable
+	lag        *lag.Table
 	loads      *loadTable
 	repairs    *repairs
 	lastRun    atomic.Int64 // time of the last load-based rebalance, in Unix nanoseconds
@@ -145,7 +146,8 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 		cfg: c.cfg, deps: c.deps, metrics: c.metrics, cluster: cluster, start: now,
 		writeToken: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
-		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg), lag: newLagTable(c.cfg), repairs: newRepairs(),
+		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg), repairs: newRepairs(),
+		lag: lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.metrics.lagRecords, c.deps.Log),
 	}
 	t.writeToken <- struct{}{}
 	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
@@ -166,7 +168,7 @@ func (t *Term) run(ctx context.Context) {
 		}
 	}
 	start("validation", t.cfg.ValidateInterval, t.cfg.ValidateInterval, true, t.validate)
-	start("lag", t.cfg.Lag.First, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Checkpoints != nil, t.measure)
+	start("lag", t.cfg.Lag.First, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Checkpoints != nil, t.MeasureLag)
 	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
 	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)

@@ -116,6 +116,6 @@ func (t *Term) checkOutage(now time.Time) {
 		t.wake()
 	}
 	if all {
-		t.lag.recordOutage(now)
+		t.lag.RecordOutage(now)
 	}
 }

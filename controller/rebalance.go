@@ -195,7 +195,7 @@ func (t *Term) recordMoves(moves []assign.Move) {
 		t.metrics.moves.WithLabelValues(string(m.Reason)).Inc()
 		t.deps.Log.Info("partition reassigned", "partition", m.Partition, "from", m.From, "to", m.To, "reason", m.Reason)
 		if m.Reason == assign.Stuck {
-			t.lag.moved(m.Partition, now)
+			t.lag.RecordMove(m.Partition, now)
 		}
 	}
 }
@@ -304,12 +304,12 @@ func (t *Term) weightedPartitions(s *coordination.State) []assign.Partition {
 		topic := s.Topics[p.Topic]
 		part := assign.Partition{
 			Partition: p, Weight: assign.UnknownWeight, Owner: topic.Owner(p.Partition), Pin: s.Pins[p],
-			Blacklisted: topic.Blacklisted(p.Partition), Stuck: !s.Paused(p.Topic) && t.lag.stuck(p, now),
+			Blacklisted: topic.Blacklisted(p.Partition), Stuck: !s.Paused(p.Topic) && t.lag.Stuck(p, now),
 		}
 		if known, ok := t.loads.get(p); ok {
 			part.Weight = max(known.mean, idleWeight)
 		}
-		if lag, ok := t.lag.lagging(p, now); ok {
+		if lag, ok := t.lag.Lagging(p, now); ok {
 			part.Lag = lag.Time
 		}
 		out = append(out, part)

@@ -107,7 +107,7 @@ func TestWaitDoesNotSucceedForHeldBackRecordsOrATruncatedSource(t *testing.T) {
 		require.False(t, ok)
 		require.Equal(t, int64(5001), present)
 		require.NoError(t, term.MeasureLag(t.Context()))
-		sample, _ := term.Lag(p)
+		sample, _ := term.Lags().Latest(p)
 		require.Equal(t, int64(5001), sample.HeldBack)
 		require.Zero(t, sample.Records, "another worker could not copy them either")
 

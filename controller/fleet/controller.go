@@ -14,9 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/controller/progress"
-	"github.com/causeway-mirror/causeway/controller/recoverypoint"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -162,11 +161,11 @@ func (c *Controller) Monitor(ctx context.Context) {
 		return
 	}
 	// The interval follows the lag interval, except that uReplicator's default of five minutes would be too long.
-	interval := min(cmp.Or(c.file.Controller.LagInterval.Duration(), recoverypoint.MaxInterval), recoverypoint.MaxInterval)
+	interval := min(cmp.Or(c.file.Controller.LagInterval.Duration(), lag.MaxInterval), lag.MaxInterval)
 	r := routeProgress{view: c.view, checkpoints: c.deps.Store, log: c.deps.Log.Named("progress")}
-	jobs.Go(func() { c.view.recovery.Run(ctx, interval, r, recoverypoint.NewSource(c.deps.Source.Control), r.log) })
+	jobs.Go(func() { c.view.recovery.Run(ctx, interval, r, lag.NewSource(c.deps.Source.Control), r.log) })
 	if group := c.file.Route.ProgressGroup; group != "" {
-		publisher := progress.NewPublisher(group, c.deps.Source.Groups, c.deps.Events)
+		publisher := lag.NewPublisher(group, c.deps.Source.Groups, c.deps.Events)
 		backoff.Every(ctx, interval, func() {
 			if state, ok := r.published(ctx, c.file.RouteName()); ok {
 				publisher.Publish(ctx, state)

@@ -113,7 +113,7 @@ func (m *cutoverMirror) Status(ctx context.Context) (map[route.Partition]failove
 			Reason: cmp.Or(p.Risk, p.Reason, p.State), Fetched: p.Position, Acked: p.Acked, SourceEnd: p.SourceEnd,
 			RecoveryPointSeconds: p.RecoveryPointSeconds, Spilled: p.SpilledBytes > 0,
 		}
-		if lag, measured := term.Lag(id); measured && lag.End >= 0 {
+		if lag, measured := term.Lags().Latest(id); measured && lag.End >= 0 {
 			s.SourceEnd = max(s.SourceEnd, lag.End+route.Offset(lag.HeldBack))
 		}
 		s.Halted = p.State == api.StateHalted || p.State == api.StateStopped

@@ -9,15 +9,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/progress"
-	"github.com/causeway-mirror/causeway/controller/recoverypoint"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // progress converts the report of a partition's owner. Without a recent report, the result has no offsets.
-func (r *reports) progress(p route.Partition, owner string, now time.Time) recoverypoint.Progress {
-	out := recoverypoint.Progress{Partition: p, Acked: route.NoOffset, End: route.NoOffset, At: now}
+func (r *reports) progress(p route.Partition, owner string, now time.Time) lag.Progress {
+	out := lag.Progress{Partition: p, Acked: route.NoOffset, End: route.NoOffset, At: now}
 	w := r.byWorker[owner]
 	if w == nil || w.index[p] == nil || now.Sub(w.at) > maxReportAge {
 		return out
@@ -42,24 +41,24 @@ func secondsBefore(t time.Time, age float64) time.Time {
 }
 
 // recoveryPointSeconds returns the recovery point of a partition in the given state, or -1 if it is unknown.
-func (v *view) recoveryPointSeconds(state string, p recoverypoint.Progress) float64 {
+func (v *view) recoveryPointSeconds(state string, p lag.Progress) float64 {
 	if state == api.StateStopped { // the source topic was deleted
 		return 0
 	}
-	if age := v.recovery.Age(p); age != recoverypoint.Unknown {
+	if age := v.recovery.Age(p); age != lag.Unknown {
 		return age.Round(time.Millisecond).Seconds()
 	}
 	return -1
 }
 
-// routeProgress implements recoverypoint.Route.
+// routeProgress implements lag.Route.
 type routeProgress struct {
 	view        *view
 	checkpoints controller.Checkpoints // may be nil
 	log         hclog.Logger
 }
 
-// PartitionCount implements recoverypoint.Route.
+// PartitionCount implements lag.Route.
 func (r routeProgress) PartitionCount() (n int) {
 	if t, err := r.view.controller.Term(); err == nil {
 		for _, topic := range t.State().Topics {
@@ -69,8 +68,8 @@ func (r routeProgress) PartitionCount() (n int) {
 	return n
 }
 
-// Progress implements recoverypoint.Route.
-func (r routeProgress) Progress(ctx context.Context) []recoverypoint.Progress {
+// Progress implements lag.Route.
+func (r routeProgress) Progress(ctx context.Context) []lag.Progress {
 	t, err := r.view.controller.Term()
 	if err != nil {
 		return nil
@@ -79,10 +78,10 @@ func (r routeProgress) Progress(ctx context.Context) []recoverypoint.Progress {
 }
 
 // of returns the progress of all partitions. It reads only the checkpoints of partitions that no worker reports.
-func (r routeProgress) of(ctx context.Context, t *controller.Term) []recoverypoint.Progress {
+func (r routeProgress) of(ctx context.Context, t *controller.Term) []lag.Progress {
 	s, known, now := t.State(), r.view.workers.current(), time.Now()
 	parts := s.Partitions()
-	all, unreported := make([]recoverypoint.Progress, len(parts)), map[route.Partition]*recoverypoint.Progress{}
+	all, unreported := make([]lag.Progress, len(parts)), map[route.Partition]*lag.Progress{}
 	for i, p := range parts {
 		if all[i] = known.progress(p, s.Topics[p.Topic].Owner(p.Partition), now); all[i].Acked < 0 {
 			unreported[p] = &all[i]
@@ -91,7 +90,7 @@ func (r routeProgress) of(ctx context.Context, t *controller.Term) []recoverypoi
 	if len(unreported) == 0 || r.checkpoints == nil {
 		return all
 	}
-	ctx, cancel := context.WithTimeout(ctx, recoverypoint.MaxInterval)
+	ctx, cancel := context.WithTimeout(ctx, lag.MaxInterval)
 	defer cancel()
 	stored, err := r.checkpoints.Load(ctx, slices.Collect(maps.Keys(unreported)))
 	if err != nil { // the lag measurement reports this failure
@@ -109,20 +108,20 @@ func (r routeProgress) of(ctx context.Context, t *controller.Term) []recoverypoi
 // published returns the state for the progress group. It returns false if this controller is not the leader,
 // and while the route is starting.
 // Before the first topic discovery, the offsets of all topics would be deleted as no longer mirrored.
-func (r routeProgress) published(ctx context.Context, name route.Route) (progress.State, bool) {
+func (r routeProgress) published(ctx context.Context, name route.Route) (lag.GroupState, bool) {
 	t, err := r.view.controller.Term()
 	if err != nil {
-		return progress.State{}, false
+		return lag.GroupState{}, false
 	}
 	if discovered, _ := t.DiscoveryStatus(); !discovered {
-		return progress.State{}, false
+		return lag.GroupState{}, false
 	}
 	stored, err := r.checkpoints.Route(ctx)
 	if err != nil || stored.TargetCluster == "" {
 		r.log.Debug("the target's cluster ID is not known yet; the progress is not committed", "error", err)
-		return progress.State{}, false
+		return lag.GroupState{}, false
 	}
-	state := progress.State{Tag: progress.Tag(name, stored.TargetCluster), Offsets: map[route.Partition]route.Offset{}}
+	state := lag.GroupState{Tag: lag.Tag(name, stored.TargetCluster), Offsets: map[route.Partition]route.Offset{}}
 	for _, p := range r.of(ctx, t) {
 		state.Offsets[p.Partition] = p.Acked
 	}

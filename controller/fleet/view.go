@@ -12,7 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/controller/recoverypoint"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -29,7 +29,7 @@ type view struct {
 	controller *controller.Controller
 	mapped     func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	workers    *workerPool
-	recovery   recoverypoint.Monitor
+	recovery   lag.Monitor
 	backend    Backend           // may be nil
 	cutovers   *failover.Manager // may be nil
 	draining   atomic.Bool
@@ -96,8 +96,8 @@ func (v *view) mirrored(t *controller.Term) api.Snapshot {
 			// Use the controller's own lag measurement if the worker reports no lag, which can happen for a paused
 			// partition. During a Kafka outage, the controller's measurement is not used because it may be stale.
 			if (!reported || one.LagRecords < 0 || one.State == api.StatePaused) && out.Unreachable == "" {
-				if lag, ok := t.Lag(p); ok {
-					addMeasuredLag(lag, &one)
+				if sample, ok := t.Lags().Latest(p); ok {
+					addMeasuredLag(sample, &one)
 				}
 			}
 			one.RecoveryPointSeconds = v.recoveryPointSeconds(one.State, known.progress(p, topic.Owner(n), now))
@@ -143,17 +143,17 @@ func (v *view) standbySnapshot(leader coordination.Leader, err error) api.Snapsh
 }
 
 // addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
-func addMeasuredLag(lag controller.Sample, one *api.Partition) {
+func addMeasuredLag(sample lag.Sample, one *api.Partition) {
 	if one.State == api.StateStopped {
 		return // the source topic was deleted, so the last lag measurement is stale
 	}
-	one.SourceLastStable, one.Committed = lag.End, lag.Committed
-	one.SourceEnd, one.HeldBackRecords = lag.End+route.Offset(lag.HeldBack), lag.HeldBack
-	if one.State == api.StateHalted && lag.Records == 0 {
+	one.SourceLastStable, one.Committed = sample.End, sample.Committed
+	one.SourceEnd, one.HeldBackRecords = sample.End+route.Offset(sample.HeldBack), sample.HeldBack
+	if one.State == api.StateHalted && sample.Records == 0 {
 		return // the checkpoint may be for another target cluster, or for a deleted source topic
 	}
-	one.LagRecords, one.LagSeconds = lag.Records, lag.Time.Seconds()
-	if one.LagBytes = 0; lag.Records != 0 {
+	one.LagRecords, one.LagSeconds = sample.Records, sample.Time.Seconds()
+	if one.LagBytes = 0; sample.Records != 0 {
 		one.LagBytes = -1 // only a worker knows the size of the records
 	}
 }
@@ -229,7 +229,7 @@ func (v *view) Excluded() []api.Excluded {
 }
 
 // WaitCaughtUp implements api.Mirror.
-func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
+func (v *view) WaitCaughtUp(ctx context.Context, topic string, limit int64) (present int64, ok bool, err error) {
 	t, err := v.controller.Term()
 	if err != nil {
 		return 0, false, err
@@ -237,7 +237,7 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, lag int64) (prese
 	if promoted, err := v.onlyPromoted(ctx, topic); promoted || err != nil {
 		return 0, err == nil, err // the API checks the stranded tails in the status
 	}
-	if present, ok, err = t.CaughtUp(ctx, topic, lag); ok {
+	if present, ok, err = t.CaughtUp(ctx, topic, limit); ok {
 		err = v.refresh(ctx, t, topic)
 	}
 	return present, ok && err == nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -307,7 +308,7 @@ func TestMeasuredLagDoesNotShowAHaltedPartitionAsCaughtUp(t *testing.T) {
 		measured, want int64
 	}{{api.StateHalted, 0, -1}, {api.StateHalted, 5, 5}, {api.StatePaused, 0, 0}, {api.StateStopped, 0, -1}} {
 		one := api.Partition{State: row.state, LagRecords: -1}
-		addMeasuredLag(controller.Sample{Records: row.measured}, &one)
+		addMeasuredLag(lag.Sample{Records: row.measured}, &one)
 		require.Equal(t, row.want, one.LagRecords, "%+v", row)
 	}
 }

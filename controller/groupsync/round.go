@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/progress"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -167,7 +167,7 @@ func (r *round) track(name string) bool {
 		m = &memory{current: r.start, written: map[route.Partition]*marker{}, reported: reported{}}
 	}
 	read, err := r.source.group(name)
-	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return progress.IsTag(c.Metadata) })
+	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
 	dropPromoted(r.cutovers, read)
 	listed, exists := r.source.listing.Groups[name]
 	tracked := len(read) > 0

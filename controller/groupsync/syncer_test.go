@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/controller/progress"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -273,7 +273,7 @@ func TestSelection(t *testing.T) {
 		r.source.commit(name, orders(0), 150)
 	}
 	r.source.listed["connect"] = groups.Listed{ProtocolType: "connect"}
-	r.source.offsets["progress"][orders(0)] = groups.Committed{Offset: 150, Metadata: progress.Tag(route.Route{}, "b")}
+	r.source.offsets["progress"][orders(0)] = groups.Committed{Offset: 150, Metadata: lag.Tag(route.Route{}, "b")}
 	r.source.commit("partial", route.Partition{Topic: "audit"}, 3)
 	r.target.commit("only-on-target", orders(0), 1)
 	r.source.groupErrs["hidden"] = kerr.GroupAuthorizationFailed

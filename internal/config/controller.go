@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/handler"
 )
 
@@ -16,7 +17,7 @@ func (f *File) ControllerConfig(h *handler.Handler) controller.Config {
 	c.Rebalance.SettleTime = r.SettleTime.Duration()
 	c.Rebalance.Threshold, c.Rebalance.Standbys = r.Threshold, f.Controller.StandbyWorkers
 	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
-	c.Stuck = controller.Stuck{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
+	c.Stuck = lag.StuckConfig{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
 	c.Backup.Dir, c.Backup.Name = f.Controller.Backup.Dir, f.ClusterName()
 	if t := f.Compat.Tuning; t != nil {
 		c.Discovery, c.WeighInterval, c.Backup.Name = t.Discovery, t.WeighInterval, t.BackupName

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/causeway-mirror/causeway/controller/progress"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -120,8 +120,8 @@ func (s *scenario) requireRealGroupIsProtected(t *testing.T, group string) {
 	defer source.Close()
 	before, err := source.Groups.GroupOffsets(t.Context(), group)
 	require.NoError(t, err)
-	state := progress.State{Tag: progress.Tag(route.Route{}, "target"), Offsets: map[route.Partition]route.Offset{{Topic: s.dense}: 400}}
-	progress.NewPublisher(group, source.Groups, log).Publish(t.Context(), state)
+	state := lag.GroupState{Tag: lag.Tag(route.Route{}, "target"), Offsets: map[route.Partition]route.Offset{{Topic: s.dense}: 400}}
+	lag.NewPublisher(group, source.Groups, log).Publish(t.Context(), state)
 	after, err := source.Groups.GroupOffsets(t.Context(), group)
 	require.NoError(t, err)
 	require.Equal(t, before, after)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 )
@@ -109,7 +109,7 @@ server: {listen: "127.0.0.1:0"}
 		require.Equal(t, 6*time.Second, s.coordination.SessionTimeout)
 		require.Equal(t, 3*time.Second, s.controller.Rebalance.Delay)
 		require.Equal(t, 1, s.controller.Rebalance.Standbys)
-		require.Equal(t, controller.Stuck{After: 5 * time.Minute, MaxMoves: 3}, s.controller.Stuck)
+		require.Equal(t, lag.StuckConfig{After: 5 * time.Minute, MaxMoves: 3}, s.controller.Stuck)
 		require.Empty(t, s.controller.Discovery.SkipReason("orders.eu"))
 		require.NotEmpty(t, s.controller.Discovery.SkipReason("orders.tmp"))
 		require.Equal(t, "causeway-sjc1-dca1", s.checkpoints.Group)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"math"
 
-	"github.com/causeway-mirror/causeway/controller/progress"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 )
@@ -19,7 +19,7 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 	found := result{OK, "route.progress_group (--progress-group)", group, "the mirror may commit its progress to this group on the source", ""}
 	contents, err := source.Groups.InspectGroup(ctx, group)
 	if err == nil {
-		if err = progress.CheckUnused(contents, progress.Tag(p.file.RouteName(), target.id)); err != nil {
+		if err = lag.CheckUnused(contents, lag.Tag(p.file.RouteName(), target.id)); err != nil {
 			p.add(result{Error, found.Key, group, err.Error(), "choose a name that no consumer and no other route uses"})
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkbrokers"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
@@ -27,8 +28,8 @@ func TestOldOptionsKeepTheirDefaults(t *testing.T) {
 	require.Equal(t, ":9000", s.File.Server.Listen)
 	c := s.File.ControllerConfig(nil)
 	require.Equal(t, controller.Rebalance{Delay: 2 * time.Minute, MinInterval: 10 * time.Minute, Threshold: 1.2}, c.Rebalance)
-	require.Equal(t, controller.Lag{Interval: 5 * time.Minute, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute}, c.Lag)
-	require.Equal(t, controller.Stuck{After: 20 * time.Minute, MaxMoves: 3}, c.Stuck)
+	require.Equal(t, lag.Config{Interval: 5 * time.Minute, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute}, c.Lag)
+	require.Equal(t, lag.StuckConfig{After: 20 * time.Minute, MaxMoves: 3}, c.Stuck)
 	require.Equal(t, 10*time.Minute, c.Discovery.Interval)
 	require.Equal(t, 2*time.Minute, c.Discovery.First)
 	require.Nil(t, c.Discovery.SkipReason)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -169,7 +170,7 @@ func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
 }
 
 func (c *Controller) getHealth(w http.ResponseWriter, req request) {
-	measured := req.term.LagRun()
+	measured := req.term.Lags().MeasuredAt()
 	if measured.IsZero() { // no lag measurement has run yet
 		measured = req.term.StartTime()
 	}
@@ -206,17 +207,17 @@ func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 	})
 }
 
-// lagOf returns the latest lag measurement of a partition. For a lagging partition, the result comes from Term.Lagging,
+// lagOf returns the latest lag measurement of a partition. For a lagging partition, the result comes from Table.Lagging,
 // and its Time field is an estimate.
-func lagOf(t *controller.Term, p route.Partition) (controller.Sample, bool) {
-	if lag, lagging := t.Lagging(p); lagging {
-		return lag, true
+func lagOf(t *controller.Term, p route.Partition) (lag.Sample, bool) {
+	if sample, lagging := t.Lags().Lagging(p, time.Now()); lagging {
+		return sample, true
 	}
-	return t.Lag(p)
+	return t.Lags().Latest(p)
 }
 
 // lagBody returns a partition's lag in the format of GET /offset.
-func lagBody(l controller.Sample) map[string]any {
+func lagBody(l lag.Sample) map[string]any {
 	return map[string]any{
 		"latestOffset": l.End, "commitOffset": l.Committed, "timeStamp": l.At.UnixMilli(), "lag": l.Records, "lagTime": int64(l.Time.Seconds()),
 	}
@@ -226,8 +227,8 @@ func (*Controller) getOffset(w http.ResponseWriter, req request) {
 	if len(req.args) == 0 {
 		all := map[string]any{}
 		for _, p := range req.term.State().Partitions() {
-			if lag, ok := lagOf(req.term, p); ok {
-				all[p.String()] = lagBody(lag)
+			if sample, ok := lagOf(req.term, p); ok {
+				all[p.String()] = lagBody(sample)
 			}
 		}
 		writeJSON(w, all)
@@ -238,17 +239,17 @@ func (*Controller) getOffset(w http.ResponseWriter, req request) {
 		writeStatus(w, req.Request, http.StatusInternalServerError)
 		return
 	}
-	lag, ok := lagOf(req.term, route.Partition{Topic: req.arg(0), Partition: int32(n)})
+	sample, ok := lagOf(req.term, route.Partition{Topic: req.arg(0), Partition: int32(n)})
 	if !ok {
 		const text = "Failed to get offset for topic partition: %s:%d, with exception: it was not measured"
 		writeText(w, http.StatusInternalServerError, text, req.arg(0), n)
 		return
 	}
-	writeJSON(w, lagBody(lag))
+	writeJSON(w, lagBody(sample))
 }
 
 func (*Controller) getNoProgress(w http.ResponseWriter, req request) {
-	stalled := req.term.Stalled()
+	stalled := req.term.Lags().Stalled()
 	if len(stalled) == 0 {
 		writeJSON(w, map[string]any{})
 		return

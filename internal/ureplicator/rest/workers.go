@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -167,7 +168,7 @@ func (c *Controller) workload(term *controller.Term) map[string]any {
 			rate := rateOf(term, worker, p)
 			own.add(rate)
 			total.add(rate)
-			if lag, ok := term.Lagging(p); ok {
+			if lag, ok := term.Lags().Lagging(p, time.Now()); ok {
 				entry := lagBody(lag)
 				entry["topicName"], entry["partitionId"] = p.Topic, p.Partition
 				laggingPartitions = append(laggingPartitions, entry)

@@ -1,4 +1,4 @@
-package progress
+package lag
 
 import (
 	"context"
@@ -41,7 +41,7 @@ var (
 	running, unknown, removed = route.Partition{Topic: "running"}, route.Partition{Topic: "unknown"}, route.Partition{Topic: "removed"}
 
 	name  = route.Route{Source: "source", Target: "target", ID: "1"}
-	state = State{Tag: Tag(name, "b"), Offsets: map[route.Partition]route.Offset{running: 7, unknown: route.NoOffset}}
+	state = GroupState{Tag: Tag(name, "b"), Offsets: map[route.Partition]route.Offset{running: 7, unknown: route.NoOffset}}
 )
 
 func newPublisher(g *group) (*Publisher, *events.Log) {

@@ -1,4 +1,4 @@
-package progress
+package lag
 
 import (
 	"context"
@@ -19,8 +19,8 @@ import (
 var ErrInUse = errors.New("the group is in use")
 
 const (
-	tagPrefix = "causeway-progress "
-	timeout   = 30 * time.Second
+	tagPrefix      = "causeway-progress "
+	publishTimeout = 30 * time.Second
 )
 
 // Tag returns the metadata string of the offsets that a route commits. It includes the ID of the target cluster, because
@@ -49,15 +49,15 @@ func CheckUnused(g groups.Contents, tag string) error {
 	return nil
 }
 
-// Source is the group API of the source cluster. *groups.Client implements it.
-type Source interface {
+// GroupClient is the group API of the source cluster. *groups.Client implements it.
+type GroupClient interface {
 	InspectGroup(ctx context.Context, group string) (groups.Contents, error)
 	CommitGroup(ctx context.Context, group string, offsets groups.Offsets, skipUnknown bool) error
 	DeleteGroupOffsets(ctx context.Context, group string, parts []route.Partition) error
 }
 
-// State is the progress of a route.
-type State struct {
+// GroupState is the progress of a route.
+type GroupState struct {
 	// Tag is the result of the function Tag for the route.
 	Tag string
 	// Offsets has an entry for every mirrored partition: the next source offset to copy, or NoOffset if it is unknown.
@@ -67,21 +67,21 @@ type State struct {
 // Publisher commits the progress of one route. It is not safe for concurrent use.
 type Publisher struct {
 	group    string
-	source   Source
+	source   GroupClient
 	events   *events.Log
 	reported map[string]bool // the kinds of failure that were reported since the last success
 }
 
 // NewPublisher returns a Publisher that commits to the named group, and reports failures to log.
-func NewPublisher(group string, source Source, log *events.Log) *Publisher {
+func NewPublisher(group string, source GroupClient, log *events.Log) *Publisher {
 	return &Publisher{group: group, source: source, events: log, reported: map[string]bool{}}
 }
 
 // Publish commits all known offsets, and deletes the offsets of partitions that are no longer mirrored. Unchanged
 // offsets are committed too, so that offsets.retention.minutes never expires them. Each kind of failure is reported
 // once, until a call succeeds.
-func (p *Publisher) Publish(ctx context.Context, s State) {
-	request, cancel := context.WithTimeout(ctx, timeout)
+func (p *Publisher) Publish(ctx context.Context, s GroupState) {
+	request, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	message, err := p.publish(request, s)
 	if err == nil {
@@ -99,7 +99,7 @@ func (p *Publisher) Publish(ctx context.Context, s State) {
 }
 
 // publish returns the message of the event together with an error.
-func (p *Publisher) publish(ctx context.Context, s State) (string, error) {
+func (p *Publisher) publish(ctx context.Context, s GroupState) (string, error) {
 	const notCommitted = "cannot commit the mirror's progress on the source; mirroring is not affected"
 	stored, err := p.source.InspectGroup(ctx, p.group)
 	if err != nil {

@@ -1,4 +1,4 @@
-package recoverypoint
+package lag
 
 import (
 	"testing"
