@@ -70,7 +70,7 @@ func TestStandbySendsNoCredentialsToAnUnverifiedLeader(t *testing.T) {
 	}
 	for _, server := range []*Server{s, standbyOf(t, evil.URL, unchanged)} {
 		for _, path := range []string{"/topics", "/api/v1/topics"} {
-			require.Equal(t, http.StatusOK, send(t, server, http.MethodGet, path, credentials...).Code, "a leader of an older release still serves reads")
+			require.Equal(t, http.StatusOK, send(t, server, http.MethodGet, path, credentials...).Code, "an unverified leader still serves reads")
 		}
 	}
 	require.NotContains(t, evil.headers(), "s3cret")
@@ -143,7 +143,7 @@ func TestStandbyForwardsEveryDocumentedRequest(t *testing.T) {
 func TestStandbyShowsTheLeadersRouteWithItsOwnIdentity(t *testing.T) {
 	t.Parallel()
 	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, http.StatusOK, Status{ID: "c1", Version: "v0", Leader: "c1", LeaderAddress: "http://c1", Workers: 3, Route: Route{State: StateDegraded}})
+		respond(w, http.StatusOK, Status{ID: "c1", Version: "v0", Leader: "c1", Workers: 3, Route: Route{State: StateDegraded}})
 	}))
 	var status Status
 	require.NoError(t, json.NewDecoder(send(t, standbyOf(t, leader.URL, unchanged), http.MethodGet, "/api/v1/status").Body).Decode(&status))

@@ -96,7 +96,6 @@ func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) withIdentity(status Status) Status {
 	id := s.deps.Identity
 	status.ID, status.Role, status.Version, status.UptimeSeconds = id.Worker, id.Role, id.Version, time.Since(id.Started).Seconds()
-	status.LeaderAddress = ""
 	return status
 }
 

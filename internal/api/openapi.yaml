@@ -1052,13 +1052,12 @@ components:
         problem: {type: string, description: Why the list may be incomplete. Absent if it is complete.}
     Status:
       type: object
-      required: [id, role, version, leader, leader_address, route, workers, uptime_seconds]
+      required: [id, role, version, leader, route, workers, uptime_seconds]
       properties:
         id: {type: string, description: 'The ID of the responding process. The role, version and uptime also describe this process.'}
         role: {type: string, enum: [standalone, worker, controller]}
         version: {type: string}
         leader: {type: string, description: The ID of the leading controller. A worker or standalone process returns its own ID.}
-        leader_address: {type: string, description: Always empty. Older releases referred clients to the leader.}
         route: {$ref: '#/components/schemas/Route'}
         workers: {type: integer, description: The number of live workers.}
         uptime_seconds: {type: number}
@@ -1106,7 +1105,7 @@ components:
         origin:
           type: string
           enum: [discovered, manual, unknown]
-          description: Whether a pattern or an operator added the topic; unknown if an older release or uReplicator added it. Workers omit it.
+          description: Whether a pattern or an operator added the topic; unknown if uReplicator added it. Workers omit it.
         partition_count: {type: integer}
         states: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
         lag_records: {type: integer, format: int64, description: 'The sum of the known lags. It is -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}

@@ -132,7 +132,7 @@ func (s *Server) addProof(w http.ResponseWriter, r *http.Request) {
 
 // WithToken returns an HTTP transport for the read requests that one cluster member sends to another. It adds the token
 // of cfg to a request if the peer proves that it already knows the token. Otherwise it sends the request without the
-// token. That works if the peer does not require the token for reads, as in older releases.
+// token. That keeps reads working while the token is being replaced, unless the peer requires the token for reads.
 func WithToken(peers http.RoundTripper, cfg Config) http.RoundTripper {
 	return &tokenTransport{next: peers, tokenFile: cfg.TokenFile, requireTLS: cfg.CertFile != ""}
 }

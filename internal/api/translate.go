@@ -31,8 +31,8 @@ type Translation struct {
 	Reason          string `json:"reason"`
 }
 
-// translations is the response of GET /api/v1/offsets/translate.
-type translations struct {
+// Translations is the response of GET /api/v1/offsets/translate.
+type Translations struct {
 	List[Translation]
 
 	// Partial is set by a worker, which translates a consumer group's offsets only for the partitions that it mirrors.
@@ -89,6 +89,6 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if page, ok := pageOf(w, r, translationLister(), all); ok {
-		respond(w, http.StatusOK, translations{page, group != "" && s.deps.Identity.Role == "worker"})
+		respond(w, http.StatusOK, Translations{page, group != "" && s.deps.Identity.Role == "worker"})
 	}
 }

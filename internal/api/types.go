@@ -137,7 +137,6 @@ type Status struct {
 	Role          string  `json:"role"`
 	Version       string  `json:"version"`
 	Leader        string  `json:"leader"`
-	LeaderAddress string  `json:"leader_address"` // always empty; older releases put the leader's address here
 	Route         Route   `json:"route"`
 	Workers       int     `json:"workers"`
 	UptimeSeconds float64 `json:"uptime_seconds"`

@@ -267,18 +267,6 @@ func TestALeaderThatCannotBeReachedIsNamed(t *testing.T) {
 	require.Contains(t, stderr, "(no_leader, http 503)")
 }
 
-func TestRedirectOfAnOlderStandbyNamesTheLeader(t *testing.T) {
-	t.Parallel()
-	old := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Location", "http://controller-0:8080/api/v1/topics")
-		w.WriteHeader(http.StatusTemporaryRedirect)
-		_, _ = w.Write([]byte(`{"code":"not_leader","message":"the leader is at controller-0:8080"}`))
-	}))
-	code, _, stderr := command(t.Context(), "topics", "add", "audit", "--api", old)
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "the leader is at controller-0:8080")
-}
-
 func TestTokenIsNotSentAfterRedirectToHTTP(t *testing.T) {
 	t.Parallel()
 	plain := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s came with %v", r.URL, r.Header) }))

@@ -29,7 +29,7 @@ func getStatusReport(ctx context.Context, c *client.Client, args []string) (stat
 
 func (v statusView) rows(t *table) { statusRows(t, v) }
 
-// The status of one route has always had the exit code 0, and scripts use it to check that the process responds.
+// The status of one route exits with 0, so that scripts can use it to check that the process responds.
 func (statusView) verdict() error { return nil }
 
 // routesView is the status of all routes.

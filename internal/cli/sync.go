@@ -80,17 +80,11 @@ func planOffline(ctx context.Context, path, route string) (metasync.Plan, error)
 // fetchSyncPlan requests the largest page size, because the server reads both clusters again for every page.
 func fetchSyncPlan(ctx context.Context, c *client.Client) (metasync.Plan, error) {
 	plan := metasync.Plan{Changes: []metasync.Change{}}
-	for query := (url.Values{"limit": {"100000"}}); ; {
-		var page api.SyncPlan
-		if err := c.Waiting(api.SyncPlanTimeout).Get(ctx, "/api/v1/sync/plan", query, &page); err != nil {
-			return plan, c.ExplainRole(ctx, err)
-		}
+	err := client.Pages(ctx, c.Waiting(api.SyncPlanTimeout), "/api/v1/sync/plan", url.Values{"limit": {"100000"}}, func(page *api.SyncPlan) string {
 		plan.Configs, plan.ACLs, plan.Changes = page.Configs, page.ACLs, append(plan.Changes, page.Items...)
-		if page.Next == "" {
-			return plan, nil
-		}
-		query.Set("after", page.Next)
-	}
+		return page.Next
+	})
+	return plan, c.ExplainRole(ctx, err)
 }
 
 func syncPlanTable(t *table, plan metasync.Plan) {

@@ -69,7 +69,11 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		q.Set("partition", strconv.Itoa(int(t.part)))
 		q.Set("offset", strconv.FormatInt(t.offset, 10))
 	}
-	all, err := client.All[api.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
+	all, partial := []api.Translation{}, false
+	err := client.Pages(ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q, func(page *api.Translations) string {
+		all, partial = append(all, page.Items...), page.Partial
+		return page.Next
+	})
 	if err != nil {
 		return err
 	}
@@ -83,16 +87,8 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 	}); err != nil {
 		return err
 	}
-	if t.group != "" {
-		// A worker translates only its own partitions. Check the server's role, because workers of older releases do
-		// not set the "partial" field in their response.
-		var status api.Status
-		if err = c.Get(ctx, "/api/v1/status", nil, &status); err != nil {
-			return err
-		}
-		if status.Role == "worker" {
-			return errors.New("the result is partial, because a worker translates only its own partitions; set --api to a controller")
-		}
+	if partial {
+		return errors.New("the result is partial, because a worker translates only its own partitions; set --api to a controller")
 	}
 	if len(all) == 0 { // Kafka returns the same response for an unknown group and a group without offsets
 		return config.InvalidValue("--group", t.group, "has no committed offsets in any mirrored partition")

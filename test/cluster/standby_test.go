@@ -36,7 +36,6 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	status := statusOf(t, standby.base)
 	require.Equal(t, map[string]int{api.StateMirroring: 2}, status.Route.Partitions)
 	require.Equal(t, 2, status.Workers)
-	require.Empty(t, status.LeaderAddress)
 	for path, want := range map[string]string{
 		"/api/v1/status":                     `"id":"standby"`,
 		"/api/v1/events?type=leader_changed": `"type":"leader_changed"`, // only the leader has this event

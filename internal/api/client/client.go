@@ -59,8 +59,7 @@ func New(cfg Config, log hclog.Logger) *Client {
 			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.RootCAs},
 			IdleConnTimeout:     idleTimeout,
 		},
-		// Do not follow redirects, because a redirect could send the token to any address. Only older Causeway releases
-		// respond with a redirect, and their error message contains the leader's address.
+		// Do not follow redirects, because a redirect could send the token to any address.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
@@ -101,18 +100,32 @@ func (c *Client) Send(ctx context.Context, method, path string, body, v any) (er
 
 // All reads every page of a list.
 func All[T any](ctx context.Context, c *Client, path string, query url.Values) ([]T, error) {
+	all := []T{}
+	err := Pages(ctx, c, path, query, func(page *api.List[T]) string {
+		all = append(all, page.Items...)
+		return page.Next
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// Pages passes each page of a list to the function each, which returns the page's field Next. Use it instead of All if
+// the response has more fields than api.List.
+func Pages[P any](ctx context.Context, c *Client, path string, query url.Values, each func(page *P) (next string)) error {
 	q := url.Values{"limit": {pageSize}}
 	maps.Copy(q, query)
-	all := []T{}
 	for {
-		var page api.List[T]
+		var page P
 		if err := c.Get(ctx, path, q, &page); err != nil {
-			return nil, err
+			return err
 		}
-		if all = append(all, page.Items...); page.Next == "" {
-			return all, nil
+		next := each(&page)
+		if next == "" {
+			return nil
 		}
-		q.Set("after", page.Next)
+		q.Set("after", next)
 	}
 }
 
