@@ -208,12 +208,20 @@ func command(run func(*http.Request, Admin) error) adminHandler {
 // onPartition is like command, and also parses the topic and partition in the path.
 func onPartition(run func(*http.Request, Admin, route.Partition) error) adminHandler {
 	return command(func(r *http.Request, admin Admin) error {
-		n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
+		p, err := partitionInPath(r)
 		if err != nil {
-			return fmt.Errorf("%w: partition %q is not a number", control.ErrInvalid, r.PathValue("partition"))
+			return err
 		}
-		return run(r, admin, route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)})
+		return run(r, admin, p)
 	})
+}
+
+func partitionInPath(r *http.Request) (route.Partition, error) {
+	n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
+	if err != nil {
+		return route.Partition{}, fmt.Errorf("%w: partition %q is not a number", control.ErrInvalid, r.PathValue("partition"))
+	}
+	return route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)}, nil
 }
 
 // writeAdminError responds with the HTTP status and error code that correspond to err.

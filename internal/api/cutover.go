@@ -35,8 +35,7 @@ func (s *Server) cutover(call func(context.Context, http.ResponseWriter, *http.R
 				"checkpoint store", control.ErrUnsupported))
 			return
 		}
-		s.extendDeadline(w, cutoverTimeout)
-		ctx, cancel := context.WithTimeout(r.Context(), cutoverTimeout)
+		ctx, cancel := s.longRequest(w, r, cutoverTimeout)
 		defer cancel()
 		body, err := call(ctx, w, r)
 		if refused, ok := errors.AsType[*failover.RefusedError](err); ok {
@@ -93,9 +92,9 @@ func (s *Server) failoverReadiness(ctx context.Context, _ http.ResponseWriter, r
 // strandedRecords is served for POST, because reads need no token by default and this response has the contents of
 // records.
 func (s *Server) strandedRecords(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
-	n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
+	p, err := partitionInPath(r)
 	if err != nil {
-		return nil, fmt.Errorf("%w: partition %q is not a number", control.ErrInvalid, r.PathValue("partition"))
+		return nil, err
 	}
 	var from int64
 	if q := r.URL.Query(); q.Has("offset") {
@@ -105,7 +104,7 @@ func (s *Server) strandedRecords(ctx context.Context, _ http.ResponseWriter, r *
 	}
 	var page failover.StrandedPage
 	err = s.admission.scan(ctx, func() (err error) {
-		page, err = s.deps.Cutovers.Stranded(ctx, route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)}, route.Offset(from))
+		page, err = s.deps.Cutovers.Stranded(ctx, p, route.Offset(from))
 		return err
 	})
 	return page, err

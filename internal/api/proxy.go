@@ -62,8 +62,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 		return
 	}
 	timeout := s.waitTime(r) + forwardTimeout
-	s.extendDeadline(w, timeout)
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	ctx, cancel := s.longRequest(w, r, timeout)
 	defer cancel()
 	proxy := &httputil.ReverseProxy{
 		Transport: cmp.Or(s.deps.Peers, http.DefaultTransport),

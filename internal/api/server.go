@@ -51,28 +51,6 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate returns an error for every timeout or limit that is not positive. It does not read any files.
-func (c Config) Validate() error {
-	var errs []error
-	for name, d := range map[string]time.Duration{
-		"header_timeout": c.HeaderTimeout, "write_timeout": c.WriteTimeout, "idle_timeout": c.IdleTimeout,
-		"max_wait": c.MaxWait, "drain_timeout": c.DrainTimeout,
-	} {
-		if d <= 0 {
-			errs = append(errs, fmt.Errorf("server.%s: %s: must be greater than 0", name, d))
-		}
-	}
-	for name, n := range map[string]int{
-		"max_connections_per_address": c.Connections.PerAddress, "max_connections": c.Connections.Total,
-		"max_requests": c.MaxRequests, "max_waits": c.MaxWaits,
-	} {
-		if n <= 0 {
-			errs = append(errs, fmt.Errorf("server.%s: %d: must be at least 1", name, n))
-		}
-	}
-	return errors.Join(errs...)
-}
-
 // Deps are the dependencies of a Server.
 type Deps struct {
 	Log      hclog.Logger
@@ -137,11 +115,8 @@ type Server struct {
 	verifier *PeerVerifier
 }
 
-// New validates cfg, loads the TLS certificate if there is one, and returns a server. It opens no sockets.
+// New loads the TLS certificate if there is one, and returns a server. It opens no sockets.
 func New(cfg Config, deps Deps) (*Server, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
 	s := &Server{
 		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admission: newAdmission(cfg, deps),
 		guard: &guard{

@@ -438,16 +438,6 @@ func TestMetrics(t *testing.T) {
 	require.Contains(t, body, `causeway_build_info{`)
 }
 
-func TestValidateReportsEveryError(t *testing.T) {
-	t.Parallel()
-	err := Config{}.Validate()
-	for _, key := range []string{"header_timeout", "write_timeout", "idle_timeout", "max_wait", "drain_timeout"} {
-		require.ErrorContains(t, err, "server."+key)
-	}
-	_, err = New(Config{}, Deps{})
-	require.Error(t, err)
-}
-
 func id10(n int64) string { return strconv.FormatInt(n, 10) }
 
 // Regression test: if the listener fails, the server must also stop serving existing connections.

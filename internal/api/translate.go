@@ -71,8 +71,7 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 	if _, ok := pageOf(w, r, translationLister(), nil); !ok {
 		return
 	}
-	s.extendDeadline(w, s.cfg.MaxWait)
-	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
+	ctx, cancel := s.longRequest(w, r, s.cfg.MaxWait)
 	defer cancel()
 	var all []Translation
 	err = s.admission.scan(ctx, func() (err error) {

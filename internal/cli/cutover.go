@@ -70,7 +70,7 @@ func newFailback(stdout, stderr io.Writer) *cobra.Command {
 	cmd := c.command("Mirror promoted topics back to the old source, starting at the cutover offsets", `  causeway failback --topics orders --dry-run
   causeway failback --topics orders --export-stranded stranded.jsonl`)
 	cmd.Flags().DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the producers on the old source to stop")
-	cmd.Flags().BoolVar(&c.request.Force, "force", false, "fail back although the old source is still written, or a cluster has lost records")
+	cmd.Flags().BoolVar(&c.request.Force, "force", false, "fail back although producers still write to the old source, or a cluster has lost records")
 	cmd.Flags().StringVar(&c.exportFile, "export-stranded", "", "write the records that only the old source has to `FILE`, as JSON lines")
 	cmd.Flags().StringVar(&c.request.ReverseRoute, "reverse-route", "", "`NAME` of the reverse route (default: an existing reverse route, or TARGET-SOURCE)")
 	return cmd
@@ -117,7 +117,7 @@ func (c *cutoverCommand) run(ctx context.Context, api *client.Client) error {
 	if c.request.DryRun {
 		return c.dryRun(ctx, api)
 	}
-	api = pinRoute(ctx, api)
+	api = withRouteName(ctx, api)
 	shown, err := c.confirm(ctx, api)
 	if err != nil {
 		return err
@@ -141,9 +141,10 @@ func (c *cutoverCommand) run(ctx context.Context, api *client.Client) error {
 	return err
 }
 
-// pinRoute names the only route in all requests. A failback adds a second route, after which the server rejects requests
-// without a name. If the routes cannot be listed, the next request reports the error.
-func pinRoute(ctx context.Context, api *client.Client) *client.Client {
+// withRouteName returns a client that adds the route's name to every request, also if --route was omitted because there
+// is only one route. A failback adds a second route, after which the server rejects requests without a name. If the
+// routes cannot be listed, the client is returned unchanged, and its next request reports the error.
+func withRouteName(ctx context.Context, api *client.Client) *client.Client {
 	if api.Route != "" {
 		return api
 	}

@@ -45,7 +45,7 @@ type committedOffset struct {
 	end route.Offset // the log end offset of the source, for the table
 }
 
-func (p committedOffset) partitionsByReason() route.Partition {
+func (p committedOffset) id() route.Partition {
 	return route.Partition{Topic: p.Topic, Partition: p.Partition}
 }
 
@@ -70,7 +70,7 @@ func newOffsetsShow(stdout io.Writer) *cobra.Command {
 		table: func(t *table, shown []committedOffset) {
 			t.row("PARTITION", "COMMITTED", "LOG-END")
 			for _, p := range shown {
-				t.row(p.partitionsByReason().String(), human.Count(p.Offset), human.Count(p.end))
+				t.row(p.id().String(), human.Count(p.Offset), human.Count(p.end))
 			}
 		},
 	}.command(stdout)
@@ -157,7 +157,7 @@ func resetAll(ctx context.Context, c *client.Client, entries []committedOffset) 
 	partitionsByReason := map[string][]string{}
 	for _, p := range entries {
 		body := map[string]any{"to": p.Offset}
-		err := c.Send(ctx, http.MethodPost, partitionPath(p.partitionsByReason(), "reset"), body, nil)
+		err := c.Send(ctx, http.MethodPost, partitionPath(p.id(), "reset"), body, nil)
 		if err == nil {
 			continue
 		}
@@ -165,7 +165,7 @@ func resetAll(ctx context.Context, c *client.Client, entries []committedOffset) 
 		if len(partitionsByReason[reason]) == 0 {
 			reasons = append(reasons, reason)
 		}
-		partitionsByReason[reason] = append(partitionsByReason[reason], p.partitionsByReason().String())
+		partitionsByReason[reason] = append(partitionsByReason[reason], p.id().String())
 		if _, rejected := errors.AsType[*client.Error](err); !rejected {
 			break // the API is unreachable, so the remaining requests would fail too
 		}
@@ -193,7 +193,7 @@ func readExportFile(file string) (exportFile, error) {
 	var errs []error
 	for _, p := range saved.Offsets {
 		if p.Topic == "" || p.Partition < 0 || p.Offset < 0 {
-			errs = append(errs, config.InvalidValue("FILE", file, fmt.Sprintf("%s: offset %d: the topic must be set, and the partition and offset must be 0 or more", p.partitionsByReason(), p.Offset)))
+			errs = append(errs, config.InvalidValue("FILE", file, fmt.Sprintf("%s: offset %d: the topic must be set, and the partition and offset must be 0 or more", p.id(), p.Offset)))
 		}
 	}
 	return saved, errors.Join(errs...)
@@ -234,19 +234,19 @@ func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 // importWarnings warns if an import moves a partition's offset backward. It also warns if the topic ID in the file
 // could not be checked. It takes the state of the partitions before the import.
 func importWarnings(entries []committedOffset, parts []api.Partition) (warnings []string) {
-	copied, handled := map[route.Partition]route.Offset{}, map[string]bool{}
+	copied, comparedOrWarned := map[route.Partition]route.Offset{}, map[string]bool{}
 	for i := range parts {
 		p := &parts[i]
 		copied[route.Partition{Topic: p.Topic, Partition: p.Partition}] = max(p.Acked, p.Committed)
-		handled[p.Topic] = handled[p.Topic] || p.SourceTopicID != ""
+		comparedOrWarned[p.Topic] = comparedOrWarned[p.Topic] || p.SourceTopicID != ""
 	}
 	for _, p := range entries {
-		if was := copied[p.partitionsByReason()]; was > p.Offset {
+		if was := copied[p.id()]; was > p.Offset {
 			warnings = append(warnings, fmt.Sprintf("warning: %s was rewound from offset %d to %d, which copies at least %s again",
-				p.partitionsByReason(), was, p.Offset, human.Plural(was-p.Offset, "offset")))
+				p.id(), was, p.Offset, human.Plural(was-p.Offset, "offset")))
 		}
-		if p.TopicID != "" && !handled[p.Topic] {
-			handled[p.Topic] = true
+		if p.TopicID != "" && !comparedOrWarned[p.Topic] {
+			comparedOrWarned[p.Topic] = true
 			warnings = append(warnings, "warning: the ID of source topic "+p.Topic+" is unknown and was not compared with the file")
 		}
 	}
