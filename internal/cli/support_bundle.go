@@ -1,9 +1,18 @@
 package cli
 
 import (
+	"archive/tar"
+	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
+	"net/http"
+	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -11,9 +20,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
-	"github.com/causeway-mirror/causeway/internal/cli/bundle"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 func newSupportBundle(stdout io.Writer) *cobra.Command {
@@ -35,18 +44,170 @@ func newSupportBundle(stdout io.Writer) *cobra.Command {
 			now := time.Now().UTC()
 			name := "causeway-support-" + now.Format("20060102T150405Z")
 			path = cmp.Or(path, name+".tar.gz")
-			collected, err := bundle.Collect(ctx, c, cpuTime)
+			collected, err := collectBundle(ctx, c, cpuTime)
 			if err != nil {
 				return "", err
 			}
-			archive, err := collected.Archive(name, now)
+			archive, err := collected.archive(name, now)
 			if err != nil {
 				return "", err
 			}
 			if err = program.ReplaceFile(path, archive); err != nil {
 				return "", config.InvalidValue("--output", path, "cannot be written: "+causeOf(err).Error())
 			}
-			return strings.Join(append([]string{path + ": support bundle written"}, collected.Failures...), "\n  missing "), nil
+			return strings.Join(append([]string{path + ": support bundle written"}, collected.failures...), "\n  missing "), nil
 		},
 	}.command(stdout)
+}
+
+// wholeList selects the largest page that the API allows.
+const wholeList = "?limit=100000"
+
+// supportBundle holds the files of `causeway support-bundle`: the state of all routes and the profiles of one process.
+//
+// A bundle is needed most when something is broken, so a failed request is recorded in the archive and does not stop
+// the collection. The API masks the secrets of the configuration. The bundle also masks all text that looks like a
+// credential.
+type supportBundle struct {
+	// failures describes each request that failed, with the name of the file that is therefore missing.
+	failures []string
+
+	files []bundleFile
+}
+
+type bundleFile struct {
+	name    string
+	content []byte
+}
+
+// collectBundle reads the state of every route, or only of c.Route if that is set. cpuTime is the length of the CPU profile,
+// and 0 omits that profile. collectBundle returns an error only if the API is unreachable or ctx ends.
+func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration) (*supportBundle, error) {
+	process := c.ForRoute("")
+	if err := process.Get(ctx, "/healthz", nil, nil); err != nil {
+		return nil, err
+	}
+	b := &supportBundle{}
+	b.addProfiles(ctx, process, cpuTime) // first, so that the profiles do not show the work for this bundle
+	b.addJSON(ctx, process, "log-level.json", api.LogLevelPath)
+	var metrics []byte
+	if b.get(ctx, process, "metrics.txt", "/metrics", &metrics) == nil {
+		b.add("metrics.txt", []byte(redact.Text(string(metrics))))
+	}
+	for _, name := range b.addRoutes(ctx, c) {
+		b.addRoute(ctx, c.ForRoute(name))
+	}
+	if len(b.failures) > 0 {
+		b.add("failures.txt", []byte(strings.Join(b.failures, "\n")+"\n"))
+	}
+	return b, ctx.Err()
+}
+
+// addRoutes adds the list of routes, and returns the names of the routes to collect.
+func (b *supportBundle) addRoutes(ctx context.Context, c *client.Client) (names []string) {
+	var list struct{ Routes []struct{ Name string } }
+	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list) // a failure is already recorded
+	if c.Route != "" || len(list.Routes) == 0 {
+		return []string{c.Route}
+	}
+	for _, r := range list.Routes {
+		names = append(names, r.Name)
+	}
+	return names
+}
+
+func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {
+	dir := strings.TrimSuffix("route-"+url.PathEscape(c.Route), "-") + "/"
+	var effective api.ConfigResponse
+	if b.get(ctx, c, dir+"config.yaml", "/api/v1/config", &effective) == nil {
+		b.add(dir+"config.yaml", []byte(redact.Text(effective.YAML)))
+	}
+	b.addJSON(ctx, c, dir+"status.json", "/api/v1/status")
+	b.addJSON(ctx, c, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
+	// Dead letters and stranded records are omitted, because they describe or contain the users' records.
+	for _, list := range []string{"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions"} {
+		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+wholeList)
+	}
+}
+
+func (b *supportBundle) addProfiles(ctx context.Context, c *client.Client, cpuTime time.Duration) {
+	profiles := [][2]string{{"heap.pprof", "heap"}, {"goroutines.txt", "goroutine?debug=2"}}
+	if cpuTime > 0 {
+		profiles = append(profiles, [2]string{"cpu.pprof", "profile?seconds=" + strconv.Itoa(int(max(cpuTime/time.Second, 1)))})
+	}
+	for _, p := range profiles {
+		var content []byte
+		err := b.get(ctx, c.Waiting(cpuTime), "profiles/"+p[0], api.ProfilePath+p[1], &content)
+		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code == api.CodeProfilingDisabled {
+			return
+		}
+		if err == nil {
+			b.add("profiles/"+p[0], content)
+		}
+	}
+}
+
+// get sends a request and records its failure. A 404 for a list is not a failure, because the lists that a process
+// serves depend on its role and its configuration.
+func (b *supportBundle) get(ctx context.Context, c *client.Client, name, path string, into any) error {
+	err := c.Get(ctx, path, nil, into)
+	failed, ok := errors.AsType[*client.Error](err)
+	notServed := ok && failed.Status == http.StatusNotFound && strings.HasSuffix(path, wholeList)
+	if err != nil && !notServed {
+		b.failures = append(b.failures, name+": "+redact.Text(err.Error()))
+	}
+	return err
+}
+
+// addJSON adds the masked and indented response to a request, and returns it. It returns nil after a failure.
+func (b *supportBundle) addJSON(ctx context.Context, c *client.Client, name, path string) []byte {
+	var raw json.RawMessage
+	if b.get(ctx, c, name, path, &raw) != nil {
+		return nil
+	}
+	var value any
+	decoder := json.NewDecoder(bytes.NewReader(raw))
+	decoder.UseNumber()                                      // a float64 cannot hold every offset
+	_ = decoder.Decode(&value)                               // the client has checked the syntax
+	text, _ := json.MarshalIndent(maskJSON(value), "", "  ") // a decoded value can be encoded
+	b.add(name, append(text, '\n'))
+	return text
+}
+
+// maskJSON masks the credentials in all strings of a JSON value. Masking the encoded text could break its quoting.
+func maskJSON(value any) any {
+	switch v := value.(type) {
+	case string:
+		return redact.Text(v)
+	case []any:
+		for i := range v {
+			v[i] = maskJSON(v[i])
+		}
+	case map[string]any:
+		for key := range v {
+			v[key] = maskJSON(v[key])
+		}
+	}
+	return value
+}
+
+func (b *supportBundle) add(name string, content []byte) {
+	b.files = append(b.files, bundleFile{name, content})
+}
+
+// archive returns the files as a tar.gz archive with one top-level directory.
+func (b *supportBundle) archive(dir string, now time.Time) ([]byte, error) {
+	var out bytes.Buffer
+	compressed := gzip.NewWriter(&out)
+	archive := tar.NewWriter(compressed)
+	var errs []error
+	for _, f := range b.files {
+		errs = append(errs, archive.WriteHeader(&tar.Header{Name: dir + "/" + f.name, Mode: 0o600, Size: int64(len(f.content)), ModTime: now}))
+		_, err := archive.Write(f.content)
+		errs = append(errs, err)
+	}
+	if err := errors.Join(append(errs, archive.Close(), compressed.Close())...); err != nil {
+		return nil, fmt.Errorf("failed to create the archive: %w", err)
+	}
+	return out.Bytes(), nil
 }
