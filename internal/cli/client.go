@@ -5,14 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/redact"
@@ -120,4 +126,140 @@ func localAPI(s *config.File) (string, error) {
 		scheme = "https://"
 	}
 	return scheme + net.JoinHostPort(host, port), nil
+}
+
+const clearScreen = "\x1b[H\x1b[2J"
+
+// watchInterval is the interval of --watch. Tests shorten it.
+var watchInterval = 2 * time.Second
+
+// query is a command that reads a value from the API and prints it as a table, JSON or YAML, once or with --watch.
+type query[T any] struct {
+	use, short string
+	flags      func(set *pflag.FlagSet) // registers additional flags; may be nil
+	get        func(ctx context.Context, c *client.Client, args []string) (T, error)
+	table      func(t *table, value T)
+	verdict    func(value T) error // decides on the exit code after the value was printed; may be nil
+}
+
+func (q query[T]) command(stdout io.Writer) *cobra.Command {
+	cmd := &cobra.Command{Use: q.use, Short: q.short, Args: argsFromUsage}
+	var out output
+	out.flag(cmd)
+	watching := cmd.Flags().Bool("watch", false, "refresh the output every 2s until interrupted")
+	if q.flags != nil {
+		q.flags(cmd.Flags())
+	}
+	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		show := func() error {
+			value, err := q.get(ctx, c, args)
+			if err != nil {
+				return err
+			}
+			if err = out.print(stdout, value, func(t *table) { q.table(t, value) }); err != nil || q.verdict == nil {
+				return err
+			}
+			return q.verdict(value)
+		}
+		if !*watching {
+			return show()
+		}
+		watch(ctx, stdout, out, show)
+		return nil
+	})
+	return cmd
+}
+
+// watch calls the show function periodically until ctx ends.
+func watch(ctx context.Context, stdout io.Writer, out output, show func() error) {
+	for again := true; again; again = backoff.Sleep(ctx, watchInterval) {
+		if isTerminal(stdout) {
+			fmt.Fprint(stdout, clearScreen)
+		} else if out == "table" { // a separator would break JSON and YAML parsers
+			fmt.Fprintf(stdout, "--- %s\n", time.Now().Format(time.RFC3339))
+		}
+		if err := show(); err != nil && ctx.Err() == nil {
+			fmt.Fprintln(stdout, redact.Text(err.Error())) // the mirror may be restarting
+		}
+	}
+}
+
+// mutation is a command that changes something through the API and prints the result as one line.
+type mutation struct {
+	use, short string
+	example    string
+	args       cobra.PositionalArgs
+	flags      func(cmd *cobra.Command) // registers additional flags; may be nil
+	do         func(ctx context.Context, c *client.Client, args []string) (done string, err error)
+}
+
+func (v mutation) command(stdout io.Writer) *cobra.Command {
+	cmd := &cobra.Command{Use: v.use, Short: v.short, Example: v.example, Args: v.args}
+	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		done, err := v.do(ctx, c, args)
+		if err == nil {
+			_, err = fmt.Fprintln(stdout, done)
+		}
+		return err
+	})
+	if v.flags != nil {
+		v.flags(cmd)
+	}
+	return cmd
+}
+
+// requireFlags extends an argument check with required flags. All errors are reported together.
+func requireFlags(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, positional []string) error {
+		errs := []error{args(cmd, positional)}
+		for _, name := range flags {
+			if !cmd.Flags().Changed(name) {
+				errs = append(errs, fmt.Errorf("--%s: is required", name))
+			}
+		}
+		return errors.Join(errs...)
+	}
+}
+
+// requireAnyFlag extends an argument check to require at least one of the flags.
+func requireAnyFlag(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, positional []string) error {
+		err := args(cmd, positional)
+		if slices.ContainsFunc(flags, cmd.Flags().Changed) {
+			return err
+		}
+		return errors.Join(err, fmt.Errorf("--%s: is required", strings.Join(flags, " or --")))
+	}
+}
+
+// number is an integer flag with a minimum value.
+type number struct {
+	value   *int32
+	minimum int32
+}
+
+var _ pflag.Value = number{}
+
+// String implements pflag.Value.
+func (n number) String() string {
+	if n.value == nil {
+		return ""
+	}
+	return strconv.FormatInt(int64(*n.value), 10)
+}
+
+// Type names the value in help texts.
+func (number) Type() string { return "number" }
+
+// Set implements pflag.Value.
+func (n number) Set(text string) error {
+	v, err := strconv.ParseInt(text, 10, 32)
+	if errors.Is(err, strconv.ErrRange) {
+		return err // flagError rewrites this error, as for other numeric flags
+	}
+	if err != nil || v < int64(n.minimum) {
+		return fmt.Errorf("must be an integer of at least %d", n.minimum)
+	}
+	*n.value = int32(v)
+	return nil
 }

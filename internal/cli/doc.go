@@ -3,7 +3,7 @@
 // The subpackages check, verify and demo implement the commands with those names. The packages in internal/app run
 // standalone mode and the gateway, and internal/api/client calls the API of a running mirror.
 //
-// A command that reads from the API is a query (query.go). A command that changes something is a mutation
-// (mutation.go). Each command is declared in the file of its resource, such as topics.go, and is listed in that file's
+// A command that reads from the API is a query. A command that changes something is a mutation. Both are in
+// client.go. Each command is declared in the file of its resource, such as topics.go, and is listed in that file's
 // command group.
 package cli

@@ -1,12 +1,15 @@
 package api
 
 import (
-	"embed"
-	"io"
-	"io/fs"
-	"net/http"
+"embed"
+"io"
+"io/fs"
+"net/http"
+_ "embed"
 
-	"github.com/causeway-mirror/causeway/docs"
+
+
+"github.com/causeway-mirror/causeway/docs"
 )
 
 //go:embed web
@@ -36,4 +39,17 @@ func ui() http.Handler {
 		}
 		files.ServeHTTP(w, r)
 	})
+}
+
+
+// document is the OpenAPI description of the native API. A test checks it against the handlers.
+//
+//go:embed openapi.yaml
+var document []byte
+
+// openAPI handles GET /api/v1/openapi.yaml.
+func openAPI(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/yaml")
+	w.Header().Set("Cache-Control", "no-store")
+	_, _ = w.Write(document)
 }

@@ -1,8 +1,15 @@
 package api
 
 import (
-	"context"
-	"net/http"
+"context"
+"crypto/sha256"
+"encoding/base64"
+"encoding/json"
+"net/http"
+
+
+
+
 )
 
 // WorkerHeader marks a request of the leader to a worker. A process that is both a controller and a worker responds to
@@ -52,4 +59,37 @@ func (s *Server) readiness() Readiness {
 		}
 	}
 	return r
+}
+
+
+// CommitPath is the path of the POST request that makes a worker of a cluster commit its checkpoints now.
+const CommitPath = "/api/v1/checkpoints/commit"
+
+// isCommit reports whether the request is for CommitPath. Such a request needs the token, like every write. It only
+// does earlier what the worker does anyway, and group sync sends it in every round. It is therefore allowed with
+// server.read_only, and is written to the audit log only if it is rejected.
+func isCommit(r *http.Request) bool { return r.URL.Path == CommitPath }
+
+func (s *Server) commitCheckpoints(w http.ResponseWriter, r *http.Request) {
+	s.deps.CommitCheckpoints(r.Context())
+	w.WriteHeader(http.StatusNoContent)
+}
+
+
+// respondIfChanged is like respond with status 200, and adds an entity tag. If the request names that tag in
+// If-None-Match, the response is 304 without a body (RFC 9110, section 13.1.2). The leader polls the partitions of all
+// workers this way, because decoding the unchanged status of thousands of idle partitions would be most of its work.
+func respondIfChanged(w http.ResponseWriter, r *http.Request, body any) {
+	text, err := json.Marshal(body)
+	if err != nil {
+		respond(w, http.StatusOK, body) // reports the error
+		return
+	}
+	sum := sha256.Sum256(text)
+	tag := `"` + base64.RawURLEncoding.EncodeToString(sum[:]) + `"`
+	if w.Header().Set("ETag", tag); r.Header.Get("If-None-Match") == tag {
+		w.WriteHeader(http.StatusNotModified)
+		return
+	}
+	writeJSON(w, http.StatusOK, text)
 }
