@@ -98,7 +98,7 @@ func selectedName(r *http.Request, all []HostedRoute) string {
 		return name
 	case len(all) == 1:
 		return all[0].Name
-	case !isNative(r) || r.Header.Get(WorkerHeader) != "": // uReplicator's clients and older leaders know only one route
+	case !isNative(r): // uReplicator's clients know only one route
 		return route.DefaultName
 	case isWorkerCommand(r): // any route applies it to all routes
 		if i := slices.IndexFunc(all, func(h HostedRoute) bool { return h.Server != nil }); i >= 0 {

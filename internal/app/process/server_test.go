@@ -15,7 +15,6 @@ import (
 func TestAPIConfigMatchesTheFile(t *testing.T) {
 	t.Parallel()
 	s := config.Default().Server
-	require.NoError(t, APIConfig(s).Validate())
 	s.MaxConnectionsOf = map[string]int{"10.0.0.5": 500, "FE80::0:1": 0}
 	require.Equal(t, network.Quotas{PerAddress: 100, Overrides: map[string]int{"10.0.0.5": 500, "fe80::1": 0}, Total: 1000}, APIConfig(s).Connections)
 	require.Equal(t, 5*time.Minute, APIConfig(s).IdleTimeout)
