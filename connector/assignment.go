@@ -119,7 +119,7 @@ func (c *Connector) topicAssignment() topics.Assignment {
 	for _, p := range c.parts {
 		if target := p.target.Topic; target != "" {
 			targetOf[p.source.Topic] = target
-			a.Reports[target] = a.Reports[target] || !c.cfg.Share || p.source.Partition == 0
+			a.Reports[target] = a.Reports[target] || p.source.Partition == 0
 		}
 	}
 	c.mu.Unlock()

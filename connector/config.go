@@ -66,8 +66,6 @@ type Config struct {
 	Merge bool
 	// Linger is how long a partition that has caught up may wait, so that its records share requests. 0 means no delay.
 	Linger time.Duration
-	// Share is set if the route's partitions are distributed across several workers.
-	Share bool
 	// Selection has the patterns that select source topics. They are published in the loop markers for replication loop
 	// detection. Selection is empty if topics are added by name.
 	Selection loops.Selection
@@ -184,7 +182,7 @@ func (c Config) fetcher(rack string) fetcher.Config {
 func (c Config) topics() topics.Config {
 	return topics.Config{
 		Create: c.CreateTopics, ReplicationFactor: c.ReplicationFactor, Policy: c.TopicConfigs, Selection: c.Selection,
-		Clustered: c.Share, RequestTimeout: requestTimeout,
+		RequestTimeout: requestTimeout,
 	}
 }
 

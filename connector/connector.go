@@ -136,7 +136,7 @@ func (c *Connector) buildDataPath() {
 
 func (c *Connector) buildComponents() {
 	cfg, deps := c.cfg, c.deps
-	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Standalone: !cfg.Share, Drop: cfg.DropLoops},
+	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Drop: cfg.DropLoops},
 		deps.Source.Groups, deps.Target.Groups, deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{

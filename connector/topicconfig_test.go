@@ -194,7 +194,7 @@ func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "9000"}))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"retention.ms": "1000"}))
-	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.Share = true })
+	l.mirror(nil)
 	l.awaitEvents(events.ConfigConflict, 1)
 	l.alter(l.target, "orders-copy", "retention.ms", "2000")
 	l.awaitEvents(events.ConfigConflict, 2)
@@ -206,7 +206,7 @@ func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 		require.Equal(t, "orders", found[i].Topic)
 		require.Contains(t, found[i].Reason, want)
 	}
-	// The events must be in the store, because in cluster mode the controller lists only stored events.
+	// The events must be in the store, because the controller lists only stored events.
 	require.Eventually(t, func() bool {
 		stored, err := l.store.Events(t.Context())
 		return err == nil && len(stored) == 3
@@ -257,7 +257,7 @@ func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	require.NoError(t, l.source.CreateTopic("stock", 2, nil))
 	require.NoError(t, l.target.CreateTopic("stock-copy", 2, map[string]string{"retention.ms": "1000"}))
-	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.Share = true })
+	l.mirror(nil)
 	l.connector.Add(parts("stock", 2)[1])
 	require.Eventually(t, func() bool { return l.connector.Status().Partitions[1].State == "degraded" }, 20*time.Second, 5*time.Millisecond)
 	require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))

@@ -18,8 +18,7 @@ var errNoLocalPartition = errors.New("none of its partitions is assigned to this
 
 // WaitCaughtUp waits until a topic has caught up, or until ctx ends. It first lists the log end offsets of the source
 // topic, once. The lag is the number of unacknowledged records before those offsets. The topic has caught up when its
-// lag is at most the lag argument. remainingLag is the lag on return. In a cluster, only this worker's partitions
-// count.
+// lag is at most the lag argument. remainingLag is the lag on return. Only this worker's partitions count.
 func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
 	meta, err := c.source.Metadata(ctx, topic)
 	if err != nil {
@@ -33,7 +32,7 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	leaders, acked := map[route.Partition]int32{}, map[route.Partition]route.Offset{}
 	c.mu.Lock()
 	for _, p := range source.Partitions {
-		if key := (route.Partition{Topic: topic, Partition: p.Partition}); !c.cfg.Share || c.parts[key] != nil {
+		if key := (route.Partition{Topic: topic, Partition: p.Partition}); c.parts[key] != nil {
 			leaders[key], acked[key] = p.Leader, c.ackedOffsetLocked(key, source.ID)
 		}
 	}

@@ -25,22 +25,15 @@ func TestWaitOnAWorkerCountsOnlyItsPartitions(t *testing.T) {
 	t.Cleanup(cl.Close)
 	produce(t, cl, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("ours")}, &kgo.Record{Topic: "orders", Partition: 1, Value: []byte("not ours")})
 
-	state := t.TempDir()
-	for _, share := range []bool{true, false} {
-		c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, func(cfg *connector.Config) { cfg.Share = share })
-		require.NoError(t, c.Online(t.Context(), route.Partition{Topic: "orders"}))
-		awaitCopied(t, c, route.Partition{Topic: "orders"})
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		remainingLag, ok, err := c.WaitCaughtUp(ctx, "orders", 0)
-		cancel()
-		require.NoError(t, err)
-		require.Equal(t, share, ok, "share %v, %d behind", share, remainingLag)
-		_, _, err = c.WaitCaughtUp(t.Context(), "others", 1)
-		if share {
-			require.ErrorContains(t, err, "none of its partitions is assigned to this worker")
-		} else {
-			require.NoError(t, err)
-		}
-		stop()
-	}
+	c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), func(*connector.Config) {})
+	defer stop()
+	require.NoError(t, c.Online(t.Context(), route.Partition{Topic: "orders"}))
+	awaitCopied(t, c, route.Partition{Topic: "orders"})
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	remainingLag, ok, err := c.WaitCaughtUp(ctx, "orders", 0)
+	require.NoError(t, err)
+	require.True(t, ok, "%d behind", remainingLag)
+	_, _, err = c.WaitCaughtUp(t.Context(), "others", 1)
+	require.ErrorContains(t, err, "none of its partitions is assigned to this worker")
 }

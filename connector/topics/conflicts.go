@@ -15,7 +15,7 @@ import (
 // Assignment lists the topics that are assigned to one worker.
 type Assignment struct {
 	Groups Groups // the source topics of each target topic, sorted
-	// Reports has the target topics for which this worker emits config conflict events. In a cluster, every worker
+	// Reports has the target topics for which this worker emits config conflict events. Every worker
 	// compares the configs of its own topics, but only the owner of partition 0 emits the event.
 	Reports map[string]bool
 }
@@ -257,16 +257,16 @@ func conflictEvent(source, message, reason string) events.Event {
 // events, and a wrong broker default that affects thousands of topics must not evict the error events.
 const maxStoredConflicts = 100
 
-// reportConflicts emits events. In a cluster it also stores them, because the controller lists stored events only.
+// reportConflicts emits events and stores them, because the controller lists stored events only.
 func (m *Manager) reportConflicts(ctx context.Context, reports []events.Event) {
 	for i, e := range reports {
-		if m.cfg.Clustered && i < maxStoredConflicts {
+		if i < maxStoredConflicts {
 			m.deps.Events.EmitStored(e)
 		} else {
 			m.deps.Events.Emit(e)
 		}
 	}
-	if !m.cfg.Clustered || len(reports) == 0 {
+	if len(reports) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)

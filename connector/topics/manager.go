@@ -30,10 +30,7 @@ type Config struct {
 	ReplicationFactor int16 // replication factor of created topics; 0 means the target's default
 	Policy            topicconfig.Policy
 	Selection         loops.Selection // the source topics that the route selects by name
-	// Clustered is set if the route has other workers. Events are then written to the store, because the controller
-	// lists only stored events.
-	Clustered      bool
-	RequestTimeout time.Duration
+	RequestTimeout    time.Duration
 }
 
 // Deps are the clients that a Manager uses. The caller closes them.

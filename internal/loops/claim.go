@@ -96,14 +96,11 @@ func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool 
 	return true
 }
 
-// usesClaims reports whether each producer ID must also be stored in its own consumer group. That is necessary if two
-// conditions hold: the reverse route needs the IDs, and other workers can overwrite this route's loop markers.
-func (w *Watch) usesClaims() bool { return w.cfg.Drop && !w.cfg.Standalone }
-
-// maybeClaim stores each producer ID in its own consumer group on the target, if the route needs that. It also rewrites
+// maybeClaim stores each producer ID in its own consumer group on the target, if the route has `loops: drop`. The reverse
+// route then needs every ID, and other workers can overwrite this route's loop markers. maybeClaim also rewrites
 // IDs that were already stored, because recreating the target topic deletes its committed offsets.
 func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers ids) error {
-	if !w.usesClaims() {
+	if !w.cfg.Drop {
 		return nil
 	}
 	for _, id := range producers.with() {
@@ -120,7 +117,7 @@ func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers 
 // during requests, because partitions that are starting wait for that lock.
 func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	w.ioMu.Lock()
-	due := w.usesClaims() && len(w.topics) > 0 && time.Since(w.claimsRenewedAt) >= renewAfter
+	due := w.cfg.Drop && len(w.topics) > 0 && time.Since(w.claimsRenewedAt) >= renewAfter
 	groups := w.unrenewedGroups
 	w.ioMu.Unlock()
 	if !due && len(groups) == 0 {

@@ -43,7 +43,7 @@ func (l *hookedStore) GroupMetadata(ctx context.Context, group string) (map[stri
 func (w clusters) worker(t *testing.T, topic string) (*mirror, *hookedStore) {
 	t.Helper()
 	m := w.dropper("A", "B", topic)
-	m.cfg.Standalone, m.topics[topic] = false, "t"
+	m.topics[topic] = "t"
 	target := &hookedStore{fakeCluster: w["B"]}
 	m.Watch = NewWatch(m.cfg, w["A"], target, hclog.NewNullLogger(), m.events)
 	require.Empty(t, m.start(t.Context()))

@@ -208,7 +208,7 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		return why
 	}
 	c.declared = true
-	if markers := w.changedMarkers(map[string]string{topic: c.target}, false); len(markers) > 0 {
+	if markers := w.changedMarkers(map[string]string{topic: c.target}); len(markers) > 0 {
 		if err := w.write(ctx, markers); err != nil {
 			return fmt.Errorf("loop prevention (loops: drop): failed to write the producer IDs of topic %s to the loop marker on the target: %w", topic, err)
 		}

@@ -68,9 +68,6 @@ const (
 type Config struct {
 	Route     string     // as in route.Route.String
 	Selection *Selection // nil if the route may select any topic
-	// Standalone is set if the route has no other workers. The worker then deletes a topic's loop marker when it stops
-	// mirroring the topic. It also does not store producer IDs in separate consumer groups.
-	Standalone bool
 	// Drop makes the route skip the batches that the reverse route has written, instead of rejecting the topic as a
 	// replication loop.
 	Drop bool
@@ -180,21 +177,21 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 			c.declared, fresh = true, true
 		}
 	}
-	if !fresh || len(w.changedMarkers(topics, false)) == 0 {
+	if !fresh || len(w.changedMarkers(topics)) == 0 {
 		return w.rejectedAmong(topics)
 	}
-	w.retry(ctx, func(ctx context.Context) error { return w.write(ctx, w.changedMarkers(topics, false)) })
+	w.retry(ctx, func(ctx context.Context) error { return w.write(ctx, w.changedMarkers(topics)) })
 	w.retry(ctx, w.readMarkers)
 	w.evaluate()
-	if gone := w.changedMarkers(topics, false); len(gone) > 0 { // remove the topics that are now rejected from the loop markers
+	if gone := w.changedMarkers(topics); len(gone) > 0 { // remove the topics that are now rejected from the loop markers
 		_ = w.write(ctx, gone) // write reports the error, and Review retries
 	}
 	return w.rejectedAmong(topics)
 }
 
 // Review checks the mirrored topics for loops again, renews their loop markers, and returns the rejected topics. It
-// stops tracking the topics that are no longer mirrored on this worker. If another worker may have taken those topics
-// over, their loop markers stay until they expire.
+// stops tracking the topics that are no longer mirrored on this worker. Their loop markers stay until they expire,
+// because another worker may have taken those topics over.
 func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[string]bool) (rejected []string) {
 	w.maybeRenewClaims(ctx)
 	w.ioMu.Lock()
@@ -219,9 +216,7 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 	for topic, c := range w.topics {
 		all[topic] = c.target
 	}
-	// With `loops: drop`, loop markers are never deleted: their producer IDs are needed as long as the batches are in
-	// the log.
-	if wanted := w.changedMarkers(all, w.cfg.Standalone && !w.cfg.Drop); len(wanted) > 0 {
+	if wanted := w.changedMarkers(all); len(wanted) > 0 {
 		_ = w.write(round, wanted) // write reports the error, and the next Review retries
 	}
 	return slices.Sorted(maps.Keys(w.Rejected()))
@@ -437,21 +432,16 @@ func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 }
 
 // changedMarkers returns the loop markers that need to be rewritten for the given topics. The result is keyed by target
-// topic. If prune is true, it also removes the entries of topics that are no longer mirrored.
-func (w *Watch) changedMarkers(topics map[string]string, prune bool) map[string]string {
+// topic.
+func (w *Watch) changedMarkers(topics map[string]string) map[string]string {
 	rejected := w.Rejected()
 	hops := map[string][]Hop{}
 	for _, target := range topics {
 		hops[target] = nil
 	}
-	if prune {
-		for target := range w.stored {
-			hops[target] = nil
-		}
-	}
 	for target := range hops {
 		for _, h := range fresh(w.stored[target].Hops) {
-			if c := w.topics[h.Topic]; w.isOwnHop(h, h.Topic) && (c != nil && c.target == target || prune && w.abandoned(h)) {
+			if c := w.topics[h.Topic]; w.isOwnHop(h, h.Topic) && c != nil && c.target == target {
 				continue // this entry is rebuilt below, or removed
 			}
 			hops[target] = append(hops[target], h)
@@ -484,13 +474,6 @@ func (w *Watch) marker(target string, hops []Hop) string {
 	}
 	w.truncated[target] = truncated
 	return text
-}
-
-// abandoned reports whether a stored loop marker entry has this route's current producer ID. That ID proves that this
-// deployment wrote the entry, and not another deployment with the same route name. The entry can therefore be removed
-// once its topic is no longer mirrored.
-func (w *Watch) abandoned(h Hop) bool {
-	return w.ends.Producer >= 0 && slices.Contains(h.Producers, w.ends.Producer)
 }
 
 // renewed returns this route's loop marker entry for a topic. It keeps the stored timestamp until a renewal is due, so

@@ -97,7 +97,7 @@ func (w clusters) mirror(from, to string, topics ...string) *mirror {
 		m.topics[topic] = topic
 	}
 	m.events = events.NewLog(r, "w", 100, hclog.NewNullLogger(), prometheus.NewRegistry())
-	cfg := Config{Route: r.String(), Selection: &Selection{Include: topics, Rename: "{topic}"}, Standalone: true}
+	cfg := Config{Route: r.String(), Selection: &Selection{Include: topics, Rename: "{topic}"}}
 	m.Watch = NewWatch(cfg, w[from], w[to], hclog.NewNullLogger(), m.events)
 	return m
 }
@@ -154,12 +154,14 @@ func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 		require.Equal(t, []string{"t"}, back.review(t.Context()))
 
 		// A topic that would form a loop stays rejected after a restart. Mirroring starts once the other route no
-		// longer copies the topic.
+		// longer copies the topic, and its loop marker has expired.
 		back = w.mirror("B", "A", "t", "own")
 		require.Len(t, back.start(t.Context()), 1)
 		forward = w.mirror("A", "B", "u")
 		require.Empty(t, forward.start(t.Context()))
 		require.Empty(t, forward.review(t.Context()))
+		require.Equal(t, []string{"t"}, back.review(t.Context()), "another worker may have taken the topic over")
+		time.Sleep(staleAfter + time.Hour)
 		require.Empty(t, back.review(t.Context()))
 		require.NotContains(t, w["A"].markers[Group("@B@A@1")], "t", "no marker is written before the target topic exists")
 		require.Empty(t, back.start(t.Context()))

@@ -58,7 +58,6 @@ func New(f *config.File, worker string, deps Deps) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Share = true
 	if cfg.DropLoops {
 		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
 	}
