@@ -3,5 +3,5 @@
 // to it.
 //
 // It accepts either a configuration file (--config FILE.yaml) or the options of uReplicator's controller, with one dash
-// or two. It is implemented in internal/app/controller.
+// or two. It is implemented in internal/ureplicator.
 package main

@@ -2,5 +2,5 @@
 // uReplicator's.
 //
 // It accepts either a configuration file (--config FILE.yaml) or the options and properties files of uReplicator's
-// worker, with one dash or two. It is implemented in internal/app/worker.
+// worker, with one dash or two. It is implemented in internal/ureplicator.
 package main

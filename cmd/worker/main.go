@@ -3,8 +3,8 @@ package main
 import (
 	"os"
 
-	"github.com/causeway-mirror/causeway/internal/app/worker"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/ureplicator"
 )
 
-func main() { os.Exit(program.Main(worker.Run)) }
+func main() { os.Exit(program.Main(ureplicator.RunWorker)) }

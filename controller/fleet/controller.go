@@ -181,6 +181,45 @@ func (c *Controller) Reconfigure(f *config.File) {
 	c.SetDiscovery(d)
 }
 
+// The limits of AwaitLeader. The timeout covers the route check while a cluster is unreachable.
+const (
+	leaderTimeout      = coordination.ProbeTimeout + time.Second
+	leaderPollInterval = 10 * time.Millisecond
+)
+
+// AwaitLeader waits briefly until this process or another one leads a route that has just started.
+func (c *Controller) AwaitLeader(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	for {
+		if leader, _ := c.Leader(ctx); leader.ID != "" && leader.ID != c.deps.ID {
+			return
+		}
+		select {
+		case <-c.Elected():
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(leaderPollInterval):
+		}
+	}
+}
+
+// LeadsOneWorker reports whether this controller is the leader, and exactly one worker is live. It does no I/O.
+func (c *Controller) LeadsOneWorker() bool {
+	term, err := c.Term()
+	if err != nil {
+		return false
+	}
+	live := 0
+	for _, w := range term.State().Workers {
+		if w.Live {
+			live++
+		}
+	}
+	return live == 1
+}
+
 // SetDraining makes the status show that the process is shutting down.
 func (c *Controller) SetDraining() { c.view.draining.Store(true) }
 

@@ -4,12 +4,10 @@ import (
 	"context"
 	"io"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/app/node"
-	"github.com/causeway-mirror/causeway/internal/app/process"
+	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -31,12 +29,11 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 			}
 			s, err := load()
 			if err == nil {
-				var reload process.Loader
+				prog := app.Program{AnyPort: !f.isSet("listen") && s.Server.Listen == config.DefaultForRun().Server.Listen}
 				if f.config != "" {
-					reload = load
+					prog.Reload = load
 				}
-				anyPort := !f.isSet("listen") && s.Server.Listen == config.DefaultForRun().Server.Listen
-				err = runNode(ctx, node.Config{File: s, AnyPort: anyPort}, reload, stdout, stderr)
+				err = runMirror(ctx, s, prog, stdout, stderr)
 			}
 			return program.WithLogFormat(s.Log.Format, err)
 		}),
@@ -46,25 +43,19 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	return cmd
 }
 
-// runNode takes part in a deployment until ctx ends.
-func runNode(ctx context.Context, cfg node.Config, reload process.Loader, stdout, stderr io.Writer) error {
-	f := cfg.File
+// runMirror runs a process that is both a worker and a controller, until ctx ends.
+func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, stderr io.Writer) error {
 	worker.LimitMemory(f)
 	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
 	defer finish()
-	n, err := node.Open(ctx, cfg, f.Logger("causeway", logs))
-	if err != nil {
-		return err
+	prog.Worker, prog.Controller, prog.OpenBackend = true, true, app.OpenState
+	prog.ID, prog.Log, prog.Hangups = f.WorkerID("causeway"), f.Logger("causeway", logs), program.Hangups()
+	prog.Started = func(ctx context.Context, p *app.Process) {
+		screen.printf("starting %s, API and UI at %s", describeRoutes(f), p.ListenURL())
+		prog.Log.Info("joining the deployment", "api", p.Address(), "name", f.Coordination.Name, "id", prog.ID, "version", program.Version())
+		showProgress(ctx, screen, p.Routes().Progress)
 	}
-	n.Host.ReloadOnSIGHUP(reload)
-	screen.printf("starting %s, API and UI at %s", describeRoutes(f), n.ListenURL())
-	n.Log.Info("joining the deployment", "api", n.Address(), "name", f.Coordination.Name, "id", n.ID(), "version", program.Version())
-	var progress sync.WaitGroup
-	defer progress.Wait()
-	showing, stop := context.WithCancel(ctx) // stop the progress line before the last log lines are flushed
-	defer stop()
-	progress.Go(func() { showProgress(showing, screen, n.Host.Progress) })
-	return n.Run(ctx)
+	return app.Run(ctx, f, prog)
 }
 
 // describeRoutes summarizes the routes of a configuration for the first line of output.

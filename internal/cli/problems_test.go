@@ -16,8 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/app/controller"
-	"github.com/causeway-mirror/causeway/internal/app/worker"
+	"github.com/causeway-mirror/causeway/internal/ureplicator"
 )
 
 func TestStatusShowsTheReasonOnTheStateLine(t *testing.T) {
@@ -145,10 +144,10 @@ func TestJSONLogFormatAppliesToFatalErrors(t *testing.T) {
 		{Run, []string{"run", "--config", invalid}},
 		{Run, []string{"run", "--config", unusablePort, "--state", t.TempDir()}},
 		{Run, []string{"gateway", "--config", writeFile(t, "log_format: json")}},
-		{worker.Run, []string{"--config", invalid}},
-		{worker.Run, []string{"--config", unusablePort}},
-		{controller.Run, []string{"--config", invalid}},
-		{controller.Run, []string{"--config", unusablePort}},
+		{ureplicator.RunWorker, []string{"--config", invalid}},
+		{ureplicator.RunWorker, []string{"--config", unusablePort}},
+		{ureplicator.RunController, []string{"--config", invalid}},
+		{ureplicator.RunController, []string{"--config", unusablePort}},
 	} {
 		var out safeBuffer
 		require.Equal(t, exitFailure, row.run(t.Context(), row.args, &out, &out), row.args)

@@ -47,7 +47,7 @@ func TestCertificateExpiryMetric(t *testing.T) {
 	tls := writeCertificate(t, dir, time.Hour)
 	gone := cluster.TLS{CertFile: filepath.Join(dir, "gone"), KeyFile: tls.KeyFile}
 	reg := prometheus.NewPedanticRegistry()
-	reg.MustRegister(NewCertificates("@a@b@1", cluster.Config{Name: "ours", TLS: tls}, cluster.Config{Name: "plain"}, cluster.Config{Name: "broken", TLS: gone}))
+	reg.MustRegister(newCertificates("@a@b@1", cluster.Config{Name: "ours", TLS: tls}, cluster.Config{Name: "plain"}, cluster.Config{Name: "broken", TLS: gone}))
 	problems, err := testutil.GatherAndLint(reg)
 	require.NoError(t, err)
 	require.Empty(t, problems)

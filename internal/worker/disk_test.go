@@ -15,9 +15,9 @@ func TestStateDirectoryFreeSpaceMetric(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("free space is measured only on Linux")
 	}
-	require.Positive(t, testutil.ToFloat64(NewDisk("@a@b@1", t.TempDir())))
+	require.Positive(t, testutil.ToFloat64(newDisk("@a@b@1", t.TempDir())))
 	reg := prometheus.NewPedanticRegistry()
-	reg.MustRegister(NewDisk("@a@b@1", filepath.Join(t.TempDir(), "none")))
+	reg.MustRegister(newDisk("@a@b@1", filepath.Join(t.TempDir(), "none")))
 	found, err := reg.Gather()
 	require.NoError(t, err)
 	require.Empty(t, found, "no metric is reported for a missing directory")

@@ -1,6 +1,7 @@
-// Package engine builds the data path of a worker from the configuration file, and converts its status to the types of
-// the API. It also monitors certificate expiry and free disk space.
+// Package worker is the worker of one route. It builds the data path from the configuration, executes the controller's
+// transitions and commands, and converts the status to the types of the API. It also monitors the client certificates,
+// the topic mapping file and the free disk space.
 //
-// Engine.Run owns all goroutines. The package must not import helix, statemodel or controller, because it does not
-// decide which partitions run.
+// Mirror, Participate and Monitor own all goroutines. The caller decides in which order they start and stop. The package
+// does not know which backend it runs on, and does not decide which partitions run.
 package worker

@@ -1,10 +1,12 @@
 package worker
 
 import (
+	"runtime/debug"
 	"sync"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
@@ -29,26 +31,31 @@ func NewResources(f *config.File) *Resources {
 	}
 }
 
-// Share is the part of the Resources that one route uses.
-type Share struct {
+// share is the part of the Resources that one route uses.
+type share struct {
 	buffers *slab.Pool
 	spill   *slab.Budget
 }
 
-// Join adds a route. It fails if worker.memory is too small for another route. The caller must close the share after
-// the route's Engine has stopped.
-func (r *Resources) Join() (*Share, error) {
+// join adds a route. It fails if worker.memory is too small for another route. The caller must call leave after
+// the route's data path has stopped.
+func (r *Resources) join() (*share, error) {
 	r.joining.Lock()
 	defer r.joining.Unlock()
 	if err := r.file.CheckMemory(r.memory.Budgets() + 1); err != nil {
 		return nil, err
 	}
-	return &Share{buffers: r.buffers.For(r.memory.Join()), spill: r.spill.Join()}, nil
+	return &share{buffers: r.buffers.For(r.memory.Join()), spill: r.spill.Join()}, nil
 }
 
-// Close makes the share available to the other routes. It always returns nil.
-func (s *Share) Close() error {
+// leave makes the share available to the other routes.
+func (s *share) leave() {
 	s.buffers.Budget().Leave()
 	s.spill.Leave()
-	return nil
+}
+
+// LimitMemory applies worker.memory to the whole process. Near the limit, the runtime collects garbage more often.
+func LimitMemory(f *config.File) {
+	debug.SetMemoryLimit(int64(f.Worker.Memory))
+	batch.SetMemoryLimit(int64(f.Worker.Memory))
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/internal/app/routecheck"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -231,7 +230,7 @@ func (s *side) add(ctx context.Context, c coordination.Cluster, all *state) erro
 
 // identity returns the part of the route record that follows from the side's configuration.
 func (s *side) identity() coordination.Route {
-	return routecheck.New(s.coordinator, s.file, nil, s.log).Route
+	return s.file.RouteCheck(nil).Route
 }
 
 func (*side) merge(record *coordination.Route, other coordination.Route) error {

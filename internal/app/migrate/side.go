@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/causeway-mirror/causeway/internal/app/backend"
+	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -63,7 +63,7 @@ type deployment struct {
 	id      string // of this process
 	log     hclog.Logger
 	file    *config.File
-	state   *backend.State // nil on ZooKeeper
+	state   app.Backend // nil on ZooKeeper
 	catalog coordination.Catalog
 	close   func() error
 }
@@ -83,14 +83,14 @@ func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment
 		d.catalog, d.close = catalog, func() error { catalog.Close(); return nil }
 		return d, nil
 	}
-	state, err := backend.OpenState(ctx, f, coordination.NodeConfig{ID: d.id, Candidate: true}, log)
+	state, err := app.OpenState(ctx, f, coordination.NodeConfig{ID: d.id, Candidate: true}, log)
 	if errors.Is(err, bolt.ErrLocked) {
 		err = fmt.Errorf("%w: %w", ErrRunning, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	d.state, d.catalog, d.close = state, state.Catalog, state.Close
+	d.state, d.catalog, d.close = state, state.Catalog(), state.Close
 	return d, nil
 }
 
@@ -98,9 +98,11 @@ func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment
 func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
 	s := &side{id: d.id, log: d.log, file: f, location: location(d.file)}
 	if d.state != nil {
-		stored := d.state.Route(f.RouteName().Key())
-		s.store, s.coordinator, s.problem = stored.Store, stored, d.state.Problem
-		s.close = func() error { stored.Close(); return nil }
+		stored, err := d.state.OpenRoute(ctx, f, prometheus.NewRegistry(), d.log)
+		if err != nil {
+			return nil, err
+		}
+		s.store, s.coordinator, s.problem, s.close = stored.Store, stored.Coordinator, stored.Health.Problem, stored.Close
 		return s, nil
 	}
 	trees, err := f.ZooKeeperTrees()

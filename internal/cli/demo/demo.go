@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/app/node"
+	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
 )
@@ -81,34 +81,30 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	}
 	f.Offsets.Dir = filepath.Join(dir, "state")
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = started.addresses()
-	cfg := node.Config{File: f, ResetError: errSharedEpoch}
-	mirror, err := node.Open(ctx, cfg, out.Log)
-	if err != nil {
-		return err
-	}
-	out.Printf("clusters        SOURCE=%s TARGET=%s", strings.Join(f.Route.Source.Bootstrap, ","), strings.Join(f.Route.Target.Bootstrap, ","))
-	out.Printf("API and UI      %s", mirror.ListenURL())
-	out.Printf("topics          %s", strings.Join(f.Route.Topics.Include, ", "))
 
 	// The mirror keeps running after ctx is canceled, so that it can copy the remaining records.
 	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
 	ctx, cancel := context.WithCancel(ctx)
-	var background sync.WaitGroup
-	var mirrorErr error
-	background.Go(func() {
-		defer cancel()
-		mirrorErr = mirror.Run(mirroring)
-	})
+	defer cancel()
 	if c.Duration == 0 {
-		background.Go(func() { started.applyRetention(mirroring) })
+		defer inBackground(mirroring, started.applyRetention)()
 	}
-	if c.Failover {
-		err = c.playFailover(ctx, started, mirror.ListenURL(), out)
-	} else {
-		err = c.playMirror(ctx, f, mirror.Route, out)
+	play := func(running context.Context, p *app.Process) {
+		defer stop()
+		context.AfterFunc(running, cancel) // the demo ends if the mirror fails
+		out.Printf("clusters        SOURCE=%s TARGET=%s", strings.Join(f.Route.Source.Bootstrap, ","), strings.Join(f.Route.Target.Bootstrap, ","))
+		out.Printf("API and UI      %s", p.ListenURL())
+		out.Printf("topics          %s", strings.Join(f.Route.Topics.Include, ", "))
+		if c.Failover {
+			err = c.playFailover(ctx, started, p.ListenURL(), out)
+		} else if r, found := p.Routes().Route(f.RouteName().Key()); found {
+			err = c.playMirror(ctx, f, r.Mirror(), out)
+		}
 	}
-	stop()
-	background.Wait()
+	mirrorErr := app.Run(mirroring, f, app.Program{
+		Worker: true, Controller: true, ID: f.WorkerID("causeway"), Log: out.Log, OpenBackend: app.OpenState, Started: play, ResetError: errSharedEpoch,
+	})
 	return errors.Join(err, mirrorErr)
 }
 

@@ -1,0 +1,129 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/network"
+)
+
+// probeTimeout limits the request to the process that uses the port. That process may still be starting.
+const probeTimeout = 10 * time.Second
+
+// listen opens the port of the API.
+func (p *Process) listen(ctx context.Context) error {
+	f := p.initial
+	if f.Compat.NoServer {
+		return nil
+	}
+	err := p.listenAt(ctx, f.Server.Listen)
+	if err == nil || !p.program.AnyPort || f.OnDisk() { // a state directory has only one process
+		return err
+	}
+	// Only a process of the same deployment may keep the address. Otherwise commands such as `causeway wait` would query
+	// another mirror there.
+	if deploymentAt(ctx, f.Server) != deploymentID(f) {
+		return fmt.Errorf("%w; no process with the same --name, --source and --target responds there, so choose another "+
+			"address with --listen, and pass it to other commands with --api", err)
+	}
+	host, _, _ := net.SplitHostPort(f.Server.Listen) // the address was validated
+	return p.listenAt(ctx, net.JoinHostPort(host, "0"))
+}
+
+func (p *Process) listenAt(ctx context.Context, address string) (err error) {
+	if p.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", address); err != nil {
+		return config.InvalidValue("server.listen (--listen)", address, err.Error())
+	}
+	return nil
+}
+
+// Address is the base URL under which other processes reach the API. It is empty if no HTTP is served.
+func (p *Process) Address() string {
+	if p.listener == nil {
+		return ""
+	}
+	return advertisedAddress(p.listener.Addr(), p.initial.Server, p.initial.Compat.Hostname)
+}
+
+// ListenURL is the base URL of the address that the API is bound to. The process must serve HTTP.
+func (p *Process) ListenURL() string { return scheme(p.initial.Server) + p.listener.Addr().String() }
+
+func scheme(s config.Server) string {
+	if s.TLS.Enabled() {
+		return "https://"
+	}
+	return "http://"
+}
+
+// deploymentID is equal for processes with the same name and the same bootstrap addresses. It is a hash, because
+// GET /healthz needs no token.
+func deploymentID(f *config.File) string {
+	if f.OnDisk() {
+		return "" // no other process can join
+	}
+	sorted := func(c cluster.Config) []string { return slices.Sorted(slices.Values(c.Bootstrap)) }
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", f.Coordination.Name, sorted(f.Route.Source), sorted(f.Route.Target), sorted(f.StateCluster())))
+	return hex.EncodeToString(sum[:])
+}
+
+// deploymentAt returns the deployment ID of the process at server.listen, or "" if it is unknown.
+func deploymentAt(ctx context.Context, s config.Server) string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme(s)+s.Listen+"/healthz", http.NoBody)
+	if err != nil {
+		return ""
+	}
+	request.Close = true
+	response, err := api.NewPeerTransport(s.TLS.CAFile).RoundTrip(request)
+	if err != nil {
+		return ""
+	}
+	defer response.Body.Close()
+	return response.Header.Get(api.DeploymentHeader)
+}
+
+// apiConfig converts the server section of the configuration file to the API's configuration.
+func apiConfig(s config.Server) api.Config {
+	cfg := api.DefaultConfig()
+	cfg.IdleTimeout = s.IdleTimeout.Duration()
+	cfg.Connections = network.Quotas{PerAddress: s.MaxConnectionsPerAddress, Overrides: map[string]int{}, Total: s.MaxConnections}
+	for text, n := range s.MaxConnectionsOf {
+		if address, err := netip.ParseAddr(text); err == nil { // validation has already rejected invalid addresses
+			cfg.Connections.Overrides[address.String()] = n // canonical form, to match the addresses of connections
+		}
+	}
+	cfg.CertFile, cfg.KeyFile, cfg.TokenFile = s.TLS.CertFile, s.TLS.KeyFile, s.Auth.TokenFile
+	cfg.ReadOnly, cfg.ProtectReads, cfg.AllowedHosts = s.ReadOnly, s.Auth.ProtectReads, s.AllowedHosts
+	cfg.Pprof = s.Pprof
+	cfg.ListenHost, _, _ = net.SplitHostPort(s.Listen) // the address was validated
+	return cfg
+}
+
+// advertisedAddress returns the base URL that other processes use to reach this API. It uses the host in server.listen
+// if possible, because a TLS certificate is issued for a host name. If the API listens on a wildcard address, it uses
+// the given host name, which defaults to the name of this machine. server.advertise overrides both.
+func advertisedAddress(at net.Addr, s config.Server, hostname string) string {
+	host, port, err := net.SplitHostPort(at.String())
+	if err != nil {
+		return scheme(s) + at.String()
+	}
+	if name, _, err := net.SplitHostPort(s.Listen); err == nil && name != "" && net.ParseIP(name) == nil {
+		host = name
+	}
+	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
+		host = hostname
+	}
+	return scheme(s) + net.JoinHostPort(cmp.Or(s.Advertise, config.HostName(host, "localhost")), port)
+}

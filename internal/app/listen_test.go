@@ -1,0 +1,76 @@
+package app
+
+import (
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/network"
+)
+
+func TestAPIConfigMatchesTheFile(t *testing.T) {
+	t.Parallel()
+	s := config.Default().Server
+	s.MaxConnectionsOf = map[string]int{"10.0.0.5": 500, "FE80::0:1": 0}
+	require.Equal(t, network.Quotas{PerAddress: 100, Overrides: map[string]int{"10.0.0.5": 500, "fe80::1": 0}, Total: 1000}, apiConfig(s).Connections)
+	require.Equal(t, 5*time.Minute, apiConfig(s).IdleTimeout)
+	s.TLS, s.Auth.TokenFile = config.ServerTLS{CertFile: "c", KeyFile: "k"}, "t"
+	c := apiConfig(s)
+	require.Equal(t, []string{"c", "k", "t"}, []string{c.CertFile, c.KeyFile, c.TokenFile})
+}
+
+func TestAdvertisedAddress(t *testing.T) {
+	t.Parallel()
+	own, err := os.Hostname()
+	require.NoError(t, err)
+	secure := config.ServerTLS{CertFile: "c", KeyFile: "k"}
+	for _, row := range []struct {
+		listen, at, hostname string
+		tls                  config.ServerTLS
+		want                 string
+	}{
+		{"127.0.0.1:0", "127.0.0.1:8080", "", config.ServerTLS{}, "http://127.0.0.1:8080"},
+		{"127.0.0.1:0", "127.0.0.1:8080", "named", config.ServerTLS{}, "http://127.0.0.1:8080"},
+		{":8080", "[::]:8080", "named", config.ServerTLS{}, "http://named:8080"},
+		{"0.0.0.0:0", "0.0.0.0:99", "", config.ServerTLS{}, "http://" + own + ":99"},
+		{"mirror-1.lab:8443", "10.0.0.5:8443", "", secure, "https://mirror-1.lab:8443"},
+		{"[::1]:0", "[::1]:8443", "", secure, "https://[::1]:8443"},
+	} {
+		at, err := net.ResolveTCPAddr("tcp", row.at)
+		require.NoError(t, err)
+		require.Equal(t, row.want, advertisedAddress(at, config.Server{Listen: row.listen, TLS: row.tls}, row.hostname))
+	}
+	everywhere := &net.TCPAddr{IP: net.IPv6unspecified, Port: 8080}
+	require.Equal(t, "http://[fd00::5]:8080", advertisedAddress(everywhere, config.Server{Listen: ":8080", Advertise: "fd00::5"}, "named"))
+}
+
+func TestOnlyAProcessOfTheSameDeploymentUsesAnotherPort(t *testing.T) {
+	t.Parallel()
+	open := func(name, target, listen string) (*Process, error) {
+		f := config.Default()
+		f.UseKafka()
+		f.Route.Source.Name, f.Route.Source.Bootstrap = "a", []string{"127.0.0.1:1"}
+		f.Route.Target.Name, f.Route.Target.Bootstrap = "b", []string{target}
+		f.Route.Topics.Include, f.Coordination.Name, f.Server.Listen = []string{"orders"}, name, listen
+		prog := bothRoles()
+		prog.AnyPort = true
+		p, err := launch(t, &f, prog)
+		return p.Process, err
+	}
+	first, err := open("one", "127.0.0.1:2", "127.0.0.1:0")
+	require.NoError(t, err)
+	taken := strings.TrimPrefix(first.ListenURL(), "http://")
+
+	second, err := open("one", "127.0.0.1:2", taken)
+	require.NoError(t, err)
+	require.NotEqual(t, first.ListenURL(), second.ListenURL())
+	_, err = open("two", "127.0.0.1:2", taken)
+	require.ErrorContains(t, err, "address already in use")
+	_, err = open("one", "127.0.0.1:3", taken)
+	require.ErrorContains(t, err, "address already in use")
+}

@@ -1,0 +1,155 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/worker"
+)
+
+// maxWorkerConnections limits the connections from the leader to one worker, for all routes together.
+const maxWorkerConnections = 32
+
+// Program is what distinguishes the programs from each other. All their settings are in the configuration.
+type Program struct {
+	// Worker and Controller are the roles that the process has for each route. At least one is set.
+	Worker, Controller bool
+
+	ID  string // the name of the process in its deployment
+	Log hclog.Logger
+	// OpenBackend is OpenState, or a function that opens the ZooKeeper backend.
+	OpenBackend func(ctx context.Context, f *config.File, self coordination.NodeConfig, log hclog.Logger) (Backend, error)
+	// Started runs in its own goroutine once the process is built. Its context ends when the process begins to stop.
+	Started func(ctx context.Context, p *Process)
+
+	// The remaining fields are optional.
+
+	// Hangups receives SIGHUP. Each signal calls Reload, which reads and validates the configuration again.
+	Hangups <-chan os.Signal
+	Reload  func() (*config.File, error)
+	// AnyPort makes the process use a free port if another process of its deployment uses the port of server.listen.
+	AnyPort bool
+	// ResetError disables offset resets: every request to reset a partition fails with this error.
+	ResetError error
+	// AdaptRoute completes the configuration of one route before the route is built.
+	AdaptRoute func(f *config.File) error
+	// ProcessAPI and RouteAPI add uReplicator's REST API to the API servers of the process and of each route.
+	ProcessAPI func(routes *Routes) api.Deps
+	RouteAPI   func(f *config.File, r *Route) http.Handler
+}
+
+// Process holds what all routes of one process share.
+type Process struct {
+	program  Program
+	initial  *config.File // the configuration that the process started with
+	log      hclog.Logger
+	registry *prometheus.Registry
+	reloaded prometheus.Gauge // whether the last reload was accepted
+	started  time.Time
+	// All routes share these transports. With idle connections for each route, the leader would exceed the other
+	// processes' server.max_connections_per_address, and they would reject every further connection from its host.
+	peers, workers *http.Transport
+	resources      *worker.Resources // the memory and spill limits of the workers
+	pool           controller.Pool   // balances all routes over the same workers
+
+	// Process.open sets these fields, in this order.
+	listener net.Listener // nil if the process serves no HTTP
+	backend  Backend
+	routes   *Routes
+	server   *api.Server
+}
+
+// newProcess does no I/O.
+func newProcess(f *config.File, prog Program) *Process {
+	p := &Process{
+		program: prog, initial: f, log: prog.Log, registry: prometheus.NewRegistry(), started: time.Now(),
+		peers: api.NewNamedPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName), resources: worker.NewResources(f),
+	}
+	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	p.reloaded = newReloadedGauge(p.registry, p.label())
+	p.workers = p.peers.Clone()
+	p.workers.MaxConnsPerHost, p.workers.MaxIdleConnsPerHost = maxWorkerConnections, maxWorkerConnections
+	return p
+}
+
+// Routes returns the routes of the process.
+func (p *Process) Routes() *Routes { return p.routes }
+
+func (p *Process) openBackend(ctx context.Context) error {
+	self := coordination.NodeConfig{ID: p.program.ID, Address: p.Address(), Worker: p.program.Worker, Candidate: p.program.Controller}
+	backend, err := p.program.OpenBackend(ctx, p.initial, self, p.log)
+	if err == nil {
+		p.backend, p.routes = backend, newRoutes(p, backend.Catalog())
+	}
+	return err
+}
+
+// buildServer builds the API server of the process, which passes most requests to the server of a route.
+func (p *Process) buildServer() (err error) {
+	var deps api.Deps
+	if p.program.ProcessAPI != nil {
+		deps = p.program.ProcessAPI(p.routes)
+	}
+	deps.Log, deps.Registry, deps.Identity, deps.Peers = p.log.Named("api"), p.registry, p.identity(p.label()), p.peers
+	deps.Routes, deps.Address, deps.Deployment = p.routes, p.Address(), deploymentID(p.initial)
+	p.server, err = api.New(apiConfig(p.initial.Server), deps)
+	return err
+}
+
+// label returns the label route of the process's own metrics, such as those of its listener.
+func (p *Process) label() route.Route {
+	if one, err := p.initial.ForRoute(&control.RouteSpec{Name: route.DefaultName}); err == nil {
+		return one.RouteName()
+	}
+	return route.Route{Name: p.initial.ClusterName()}
+}
+
+func (p *Process) identity(r route.Route) api.Identity {
+	role := "worker"
+	if p.program.Controller { // a process with both roles has the API of a controller
+		role = "controller"
+	}
+	return api.Identity{Role: role, Version: program.Version(), Revision: program.Revision(), Worker: p.program.ID, Route: r, Started: p.started}
+}
+
+// serve serves the API until ctx ends.
+func (p *Process) serve(ctx context.Context) error {
+	if p.listener == nil {
+		<-ctx.Done()
+	} else if err := p.server.Run(ctx, p.listener); err != nil {
+		return fmt.Errorf("%w: %w", program.ErrInternal, err)
+	}
+	return nil
+}
+
+func (p *Process) closeConnections() {
+	p.peers.CloseIdleConnections()
+	p.workers.CloseIdleConnections()
+}
+
+// abandon closes a process that was only partly built, and has not run.
+func (p *Process) abandon() error {
+	if p.listener != nil {
+		_ = p.listener.Close() // the listener was never used, so the error does not matter
+	}
+	if p.backend == nil {
+		return nil
+	}
+	return errors.Join(p.routes.stopControllers(), p.backend.Close())
+}

@@ -1,9 +1,0 @@
-package process
-
-import (
-	"testing"
-
-	"github.com/causeway-mirror/causeway/test/testkit"
-)
-
-func TestMain(m *testing.M) { testkit.Main(m) }

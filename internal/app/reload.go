@@ -1,0 +1,177 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// restartError means that a configuration reload was rejected, because it changes a key that takes effect only after a
+// restart.
+type restartError struct {
+	keys  []string
+	topic string // if set, the change was rejected only because this topic is currently being mirrored
+}
+
+func (e *restartError) Error() string {
+	text := strings.Join(e.keys, ", ") + ": a change needs a restart"
+	if e.topic != "" {
+		text += ", because it affects the target or the records of the running topic " + e.topic
+	}
+	return text
+}
+
+// reloadOnHangup reloads the configuration on each SIGHUP until ctx ends, and reports the result in every route's events.
+func (p *Process) reloadOnHangup(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.program.Hangups:
+		}
+		if p.program.Reload == nil {
+			p.log.Warn("SIGHUP ignored: the process was started without a YAML configuration file")
+			continue
+		}
+		next, err := p.program.Reload()
+		if err == nil {
+			err = p.routes.reload(next)
+		}
+		if err != nil {
+			p.reloaded.Set(0)
+			p.routes.emit(events.Event{
+				Type: events.ConfigReloadFailed, Severity: events.Error,
+				Message: "configuration reload rejected; the previous configuration stays in effect",
+				Reason:  redact.Text(strings.ReplaceAll(err.Error(), "\n", "; ")),
+			})
+			continue
+		}
+		p.reloaded.Set(1)
+		p.routes.emit(events.Event{Type: events.ConfigReloaded, Severity: events.Info, Message: "configuration reloaded"})
+	}
+}
+
+func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.Gauge {
+	g := promauto.With(reg).NewGauge(prometheus.GaugeOpts{
+		Name: "causeway_config_last_reload_successful", ConstLabels: prometheus.Labels{"route": label.String()},
+		Help: "0 if the last configuration reload was rejected, otherwise 1.",
+	})
+	g.Set(1)
+	return g
+}
+
+// emit adds an event of the process to every route.
+func (h *Routes) emit(e events.Event) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.slots) == 0 {
+		h.process.log.Info(e.Message, "reason", e.Reason)
+	}
+	for _, s := range h.slots {
+		if s.route != nil {
+			s.route.events.Emit(e)
+		}
+	}
+}
+
+// reload applies all of a validated configuration, or none of it. It also starts and stops the entries that were added
+// to or removed from the YAML list `routes`.
+func (h *Routes) reload(next *config.File) error {
+	p := h.process
+	keys := p.initial.RestartKeys(next)
+	if next.HasRoute(route.DefaultName) != p.initial.HasRoute(route.DefaultName) {
+		keys = append(keys, "routes[default]")
+	}
+	if len(keys) > 0 {
+		return &restartError{keys: keys}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err := h.checkCount(countRoutes(next, h.stored)); err != nil {
+		return err
+	}
+	var changes []func()
+	for _, spec := range next.RouteSpecs() {
+		f, err := next.ForRoute(&spec)
+		if err != nil {
+			return withName(spec.Name, err)
+		}
+		mapping, err := p.readMapping(f)
+		if s := h.slots[spec.Name]; err == nil && s != nil && s.route != nil && !s.retired { // any other route starts with the new file
+			err = s.route.checkReload(f, mapping)
+			changes = append(changes, func() { s.route.reconfigure(f, mapping) })
+		}
+		if err != nil {
+			return withName(spec.Name, err)
+		}
+	}
+
+	// The configuration has passed all checks, so nothing below can fail.
+	h.file = next
+	p.log.SetLevel(hclog.LevelFromString(next.Log.Level))
+	for _, apply := range changes {
+		apply()
+	}
+	p.backend.Reconfigure(next)
+	signal(h.wake)
+	return nil
+}
+
+// readMapping returns the topic mapping of a route. It returns nil if only the workers know the mapping, for example
+// because a process without a worker does not have the mapping file.
+func (p *Process) readMapping(f *config.File) (*handler.Handler, error) {
+	mapping, err := f.Handler()
+	if !p.program.Worker && errors.Is(err, fs.ErrNotExist) {
+		p.log.Warn("the names of target topics are shown only after a worker has reported them", "error", err)
+		return nil, nil
+	}
+	return mapping, err
+}
+
+// checkReload compares a new configuration of the route with the one that the route started with. It changes nothing.
+func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
+	if keys := r.initial.RestartKeys(next); len(keys) > 0 {
+		return &restartError{keys: keys}
+	}
+	if r.handler == nil {
+		return nil
+	}
+	if mapping == nil {
+		return config.InvalidValue("route.topics.mapping_file", next.Route.Topics.MappingFile, "does not exist")
+	}
+	// Producer sequence numbers depend on how the records of a topic are mapped to the target. A change is therefore safe
+	// only when a partition starts from its checkpoint.
+	partitions := r.mirror.Snapshot().Partitions
+	for i := range partitions {
+		if key := r.handler.ChangedKey(mapping, partitions[i].Topic); key != "" {
+			return &restartError{keys: []string{"route.topics." + key}, topic: partitions[i].Topic}
+		}
+	}
+	return nil
+}
+
+// reconfigure applies a configuration that checkReload has accepted.
+func (r *Route) reconfigure(next *config.File, mapping *handler.Handler) {
+	if r.handler != nil {
+		r.handler.Replace(mapping)
+	}
+	r.file.Store(next)
+	r.Log.SetLevel(hclog.LevelFromString(next.Log.Level))
+	if r.Worker != nil {
+		r.Worker.Reconfigure(next)
+	}
+	if r.Controller != nil {
+		r.Controller.Reconfigure(next)
+	}
+}

@@ -1,0 +1,224 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/controller/fleet"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/worker"
+)
+
+const (
+	// maxEventsInMemory is the number of events that stay in memory. The routes of a process divide it equally.
+	maxEventsInMemory = 10_000
+	// minEventsInMemory is the number of events that each route keeps, however many routes there are.
+	minEventsInMemory = 500
+	// eventPollInterval is how often a controller reads the events that the workers have stored.
+	eventPollInterval = 5 * time.Second
+)
+
+// Route is one route in one process: a controller, a worker or both, and what they share.
+type Route struct {
+	Log        hclog.Logger
+	Worker     *worker.Worker    // nil unless the process has this role
+	Controller *fleet.Controller // nil unless the process has this role
+
+	initial        *config.File                // the configuration that the route started with
+	file           atomic.Pointer[config.File] // the latest accepted configuration
+	registry       *prometheus.Registry        // every metric in it needs the label route
+	events         *events.History
+	handler        *handler.Handler // the topic mapping; nil if only the workers know it
+	source, target *clients.Set     // nil if uReplicator's options do not name the cluster
+	backend        *RouteBackend
+	check          *coordination.RouteCheck
+	mirror         api.Mirror // the status that the API serves
+	server         *api.Server
+	ready          chan struct{} // if not nil, the API holds its requests until it is closed
+}
+
+// buildRoute builds the route that f.Route describes, for any roles and any backend. It does no network I/O, because a
+// request of the API may be waiting for it. Route.run starts the components.
+func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err error) {
+	if p.program.AdaptRoute != nil {
+		if err = p.program.AdaptRoute(f); err != nil {
+			return nil, err
+		}
+	}
+	r := p.newRoute(f)
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, r.close())
+		}
+	}()
+
+	// What both roles use: the topic mapping, one client set for each cluster, and the route's part of the backend.
+	var handlerErr, sourceErr, targetErr, backendErr error
+	r.handler, handlerErr = p.readMapping(f)
+	r.source, sourceErr = connect(cluster.RoleSource, f.Route.Source, r.Log)
+	r.target, targetErr = connect(cluster.RoleTarget, f.Route.Target, r.Log)
+	r.backend, backendErr = p.backend.OpenRoute(ctx, f, r.registry, r.Log)
+	if err = errors.Join(handlerErr, sourceErr, targetErr, backendErr); err != nil {
+		return nil, err
+	}
+	r.check = p.routeCheck(r)
+
+	if p.program.Worker {
+		r.Worker, err = worker.New(f, worker.Deps{
+			Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
+			Store: r.backend.Store, Member: r.backend.Member, Admit: r.check.Admit, Resources: p.resources,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if p.program.Controller {
+		if r.Controller, err = p.buildController(r); err != nil {
+			return nil, err
+		}
+	}
+	p.buildRouteServer(r)
+	return r, nil
+}
+
+// newRoute returns a route that has only its log, its metrics and its events.
+func (p *Process) newRoute(f *config.File) *Route {
+	r, name := &Route{Log: p.log, initial: f, registry: prometheus.NewRegistry()}, f.RouteName()
+	r.file.Store(f)
+	if name.Name != "" {
+		r.Log = p.log.With("route", name.Name)
+	}
+	r.events = events.NewHistory(events.NewLog(name, p.program.ID, maxEventsInMemory, p.log.Named("events"), r.registry))
+	r.events.KeepUpTo(func() int { return max(maxEventsInMemory/max(len(p.routes.Hosted()), 1), minEventsInMemory) })
+	return r
+}
+
+// connect returns the client set of a cluster, or nil if the configuration does not name the cluster.
+func connect(role string, cfg cluster.Config, log hclog.Logger) (*clients.Set, error) {
+	if !cfg.Known() {
+		return nil, nil
+	}
+	return clients.New(role, cfg, log)
+}
+
+// routeCheck returns the check that compares the configuration of r with the route record in the backend.
+func (p *Process) routeCheck(r *Route) *coordination.RouteCheck {
+	f := r.initial
+	c := f.RouteCheck(r.handler)
+	c.Log, c.Store = r.Log, r.backend.Coordinator
+	c.Overlaps = func(targets map[string]string) map[string]string { return p.routes.overlaps(r, targets) }
+	if !p.program.Controller { // a worker cannot become the leader, and Admit keeps it from copying for the wrong route
+		c.Store, c.SourceBootstrap, c.TargetBootstrap = r.backend.Member, nil, nil
+	}
+	if r.source != nil {
+		c.Source = r.source.Control.ClusterID
+	}
+	if r.target != nil {
+		c.Target = r.target.Control.ClusterID
+	}
+	return c
+}
+
+func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
+	f := r.initial
+	deps := fleet.Deps{
+		Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
+		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, IgnoredPatterns: r.backend.IgnoredPatterns,
+		Transport: api.WithToken(p.workers, apiConfig(f.Server)), Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError,
+	}
+	if r.Worker != nil && f.OnDisk() {
+		deps.Worker = r.Worker
+	}
+	return fleet.New(f, deps)
+}
+
+// buildRouteServer builds the API server of a route. With both roles, it responds as the controller, except to the
+// leader's requests for the worker.
+func (p *Process) buildRouteServer(r *Route) {
+	var deps api.Deps
+	if r.Controller == nil {
+		deps = api.Deps{Mirror: r.Worker, Translator: r.Worker, CommitCheckpoints: r.Worker.CommitCheckpoints, Session: r.Worker.Session}
+	} else if deps = r.Controller.API(); r.Worker != nil {
+		deps.Worker = &api.LocalWorker{Mirror: r.Worker, Translator: r.Worker, CommitCheckpoints: r.Worker.CommitCheckpoints, Session: r.Worker.Session}
+		r.ready = make(chan struct{})
+		deps.Ready = r.ready
+	}
+	deps.Log, deps.Events, deps.Registry = r.Log.Named("api"), r.events, r.registry
+	deps.Identity, deps.Peers = p.identity(r.initial.RouteName()), p.peers
+	if !r.initial.Compat.NoCatalog { // otherwise the configuration holds only a part of uReplicator's options
+		deps.Config = func() any { return r.file.Load() }
+	}
+	if p.program.RouteAPI != nil {
+		deps.Fallback = p.program.RouteAPI(r.initial, r)
+	}
+	r.mirror, r.server = deps.Mirror, p.server.ForRoute(deps)
+}
+
+// jobs returns the background jobs of the route.
+func (r *Route) jobs() []func(context.Context) {
+	jobs, store := []func(context.Context){r.server.Sample}, r.backend.Store
+	if r.backend.Monitor != nil {
+		jobs = append(jobs, r.backend.Monitor)
+	}
+	if r.Worker != nil {
+		jobs = append(jobs, r.Worker.Monitor, func(ctx context.Context) {
+			if err := r.events.Persist(ctx); err != nil {
+				r.Log.Error("error events are no longer stored", "error", err)
+			}
+		})
+	}
+	if r.Controller == nil { // a worker shows only the events that were stored before it started
+		return append(jobs, func(ctx context.Context) { r.events.LoadWhenAvailable(ctx, store) })
+	}
+	if r.ready != nil { // a command that directly follows the start must not fail for lack of a leader
+		jobs = append(jobs, func(ctx context.Context) { r.Controller.AwaitLeader(ctx); close(r.ready) })
+	}
+	if store != nil {
+		jobs = append(jobs, func(ctx context.Context) { r.events.Follow(ctx, store, eventPollInterval) })
+	}
+	return append(jobs, r.Controller.Monitor)
+}
+
+// lead takes part in the leader election until ctx ends. The controller retries unreachable services, so each of its
+// errors other than a refusal is an internal error.
+func (r *Route) lead(ctx context.Context) error {
+	err := r.Controller.Run(ctx)
+	if err != nil && !errors.Is(err, coordination.ErrRefused) {
+		return fmt.Errorf("%w: %w", program.ErrInternal, err)
+	}
+	return err
+}
+
+// setDraining makes the status show that the route is stopping.
+func (r *Route) setDraining() {
+	if r.Controller != nil {
+		r.Controller.SetDraining()
+	}
+	if r.Worker != nil {
+		r.Worker.SetDraining()
+	}
+}
+
+// progress returns the status of the partitions that this process mirrors. The process must have both roles.
+func (r *Route) progress() api.Snapshot {
+	if r.Controller.LeadsOneWorker() { // the process has all partitions, and only the controller knows the route's problems
+		return r.mirror.Snapshot()
+	}
+	return r.Worker.Snapshot()
+}
+
+// Mirror returns the status that the route's API serves.
+func (r *Route) Mirror() api.Mirror { return r.mirror }

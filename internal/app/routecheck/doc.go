@@ -1,2 +1,0 @@
-// Package routecheck builds the coordination.RouteCheck of a process.
-package routecheck

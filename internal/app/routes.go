@@ -1,0 +1,417 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/fleet"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// retryInterval is the time until a route that has failed is started again.
+const retryInterval = 10 * time.Second
+
+// Routes starts and stops the routes of a process. A route comes from the configuration file, or from the catalog in the
+// backend. docs/adr/029-many-routes.md gives the reasons for the design. Routes implements api.Routes.
+type Routes struct {
+	process *Process
+	catalog coordination.Catalog // if nil, routes cannot be added at run time
+	// listed is the list of routes that the API serves. It is replaced after each change, so that a request never waits
+	// for a route to start.
+	listed  atomic.Pointer[listing]
+	reading chan struct{} // a lock that keeps an older catalog from replacing a newer one; full while the lock is held
+	wake    chan struct{} // makes supervise reconcile
+	reread  chan struct{} // makes followCatalog read
+	release chan struct{} // closed when the workers of all routes have stopped
+	running sync.WaitGroup
+
+	mu         sync.Mutex
+	file       *config.File
+	stored     []control.RouteSpec
+	catalogErr error // why the catalog may be out of date
+	slots      map[string]*slot
+	started    bool  // until then, routes are built but do not run
+	stopping   bool  // no route starts any more
+	fatal      error // ends the process
+}
+
+// slot is a route that has been built, is running, or has failed. Routes.mu guards its fields.
+type slot struct {
+	entry   control.RouteEntry
+	label   string
+	route   *Route // nil if the route has failed
+	err     error
+	retryAt time.Time
+	retired bool          // the route is stopping, so the same route needs a new instance if it is added again
+	stop    func()        // nil until the route runs
+	drained chan struct{} // closed when the route's worker has stopped
+	done    chan struct{} // closed when the route has stopped
+}
+
+// listing is an immutable snapshot of the routes.
+type listing struct {
+	routes     []api.HostedRoute
+	built      map[string]*Route // by name; without the routes that have failed or are being replaced
+	file       *config.File
+	catalogErr error
+	replaced   chan struct{} // closed when there is a newer listing
+}
+
+func newRoutes(p *Process, catalog coordination.Catalog) *Routes {
+	h := &Routes{
+		process: p, catalog: catalog, file: p.initial, slots: map[string]*slot{},
+		reading: make(chan struct{}, 1), wake: make(chan struct{}, 1), reread: make(chan struct{}, 1),
+		release: make(chan struct{}),
+	}
+	if catalog != nil {
+		h.catalogErr = errors.New("the routes that were added at run time have not been read yet")
+	}
+	h.publishLocked()
+	return h
+}
+
+// open builds the routes of the configuration file, and returns all their errors.
+func (h *Routes) open(ctx context.Context) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err := h.checkCount(countRoutes(h.file, nil)); err != nil {
+		return err
+	}
+	h.reconcileLocked(ctx)
+	errs := make([]error, 0, len(h.slots))
+	for _, name := range slices.Sorted(maps.Keys(h.slots)) {
+		errs = append(errs, withName(name, h.slots[name].err))
+	}
+	return errors.Join(errs...)
+}
+
+// checkCount returns an error if the process cannot run that many routes. Only workers need memory for each route.
+func (h *Routes) checkCount(routes int) error {
+	if !h.process.program.Worker {
+		return nil
+	}
+	return h.process.initial.CheckMemory(routes)
+}
+
+func withName(name string, err error) error {
+	if name == route.DefaultName {
+		return err
+	}
+	return config.PrefixEach(err, "route "+name+": ")
+}
+
+// supervise keeps the routes of the file and of the catalog running, until ctx ends or the process must exit. The routes
+// continue after it has returned. It always returns nil.
+func (h *Routes) supervise(ctx context.Context) error {
+	if h.catalog != nil {
+		defer background(ctx, h.followCatalog)()
+	}
+	for h.reconcile(ctx) {
+		select {
+		case <-ctx.Done():
+		case <-h.wake:
+		case <-time.After(retryInterval):
+		}
+	}
+	return nil
+}
+
+// reconcile returns false if supervise must end.
+func (h *Routes) reconcile(ctx context.Context) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if ctx.Err() != nil || h.fatal != nil {
+		return false
+	}
+	h.started = true
+	h.reconcileLocked(ctx)
+	return true
+}
+
+// drainWorkers tells all routes to stop, and waits until their workers have stopped.
+func (h *Routes) drainWorkers() {
+	h.mu.Lock()
+	h.stopping = true
+	var stopped []*slot
+	for _, s := range h.slots {
+		if s.stop != nil {
+			s.stop()
+			stopped = append(stopped, s)
+		}
+	}
+	h.mu.Unlock()
+	for _, s := range stopped {
+		select {
+		case <-s.drained:
+		case <-s.done:
+		}
+	}
+}
+
+// stopControllers lets the drained routes finish, and closes the routes that have never run. It returns the errors that
+// end the process.
+func (h *Routes) stopControllers() error {
+	close(h.release)
+	h.running.Wait()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	errs := []error{h.fatal}
+	for _, s := range h.slots {
+		if s.route != nil {
+			errs = append(errs, s.route.close())
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// entriesLocked returns the routes that should run. The file takes precedence, so an operator can move a run-time route
+// into the file.
+func (h *Routes) entriesLocked() map[string]control.RouteEntry {
+	all := map[string]control.RouteEntry{}
+	for i := range h.stored {
+		all[h.stored[i].Name] = control.RouteEntry{RouteSpec: h.stored[i], Origin: control.OriginAPI}
+	}
+	for _, spec := range h.file.RouteSpecs() {
+		all[spec.Name] = control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}
+	}
+	return all
+}
+
+// countRoutes returns the number of routes that run with a file and a catalog.
+func countRoutes(f *config.File, stored []control.RouteSpec) int {
+	n := len(f.RouteSpecs())
+	for i := range stored {
+		if !f.HasRoute(stored[i].Name) {
+			n++
+		}
+	}
+	return n
+}
+
+// reconcileLocked starts the missing routes, and stops the routes that were removed or changed. A changed route starts
+// again in a later call, after it has stopped.
+func (h *Routes) reconcileLocked(ctx context.Context) {
+	if h.stopping {
+		return
+	}
+	wanted := h.entriesLocked()
+	for name, s := range h.slots {
+		entry, exists := wanted[name]
+		switch current := exists && s.runs(&entry); {
+		case s.route == nil && (!current || !time.Now().Before(s.retryAt)):
+			delete(h.slots, name)
+		case current:
+		case s.stop != nil:
+			s.retired = true
+			s.stop()
+		default:
+			_ = s.route.close() // the route has never run, so it has nothing to store
+			delete(h.slots, name)
+		}
+	}
+	for name := range wanted {
+		if h.slots[name] == nil {
+			h.slots[name] = h.buildLocked(ctx, wanted[name])
+		}
+	}
+	h.publishLocked() // before any route starts, because a route compares its topics with those of the other routes
+	for _, s := range h.slots {
+		if s.route != nil && s.stop == nil && h.started {
+			own, stop := context.WithCancel(context.WithoutCancel(ctx))
+			s.stop = stop
+			h.running.Go(func() { h.run(own, s) })
+		}
+	}
+}
+
+// runs reports whether the slot can continue as the given route. A reload applies the changes to a route of the file.
+func (s *slot) runs(entry *control.RouteEntry) bool {
+	bothInFile := s.entry.Origin == control.OriginFile && entry.Origin == control.OriginFile
+	return !s.retired && (bothInFile || reflect.DeepEqual(&s.entry, entry))
+}
+
+func (h *Routes) buildLocked(ctx context.Context, entry control.RouteEntry) *slot {
+	s := &slot{entry: entry, label: entry.Name, drained: make(chan struct{}), done: make(chan struct{})}
+	f, err := h.file.ForRoute(&entry.RouteSpec)
+	if err == nil {
+		s.label = f.RouteName().String()
+		s.route, err = h.process.buildRoute(context.WithoutCancel(ctx), f)
+	}
+	if err != nil {
+		h.failLocked(s, err)
+	}
+	return s
+}
+
+func (h *Routes) failLocked(s *slot, err error) {
+	s.route, s.err, s.retryAt = nil, err, time.Now().Add(retryInterval)
+	if h.started && h.fatal == nil { // otherwise Run returns the error
+		h.process.log.Error("route failed; the other routes continue", "route", s.entry.Name, "error", err, "backoff", retryInterval)
+	}
+}
+
+func (h *Routes) run(ctx context.Context, s *slot) {
+	defer close(s.done)
+	drained := func() {
+		h.mu.Lock()
+		stopping := h.stopping
+		h.mu.Unlock()
+		if stopping {
+			close(s.drained)
+			<-h.release
+		}
+	}
+	err := errors.Join(s.route.run(ctx, drained), s.route.close())
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s.stop()
+	s.route, s.err = nil, err
+	if err != nil {
+		if h.isFatalLocked(s) {
+			h.fatal = errors.Join(h.fatal, withName(s.entry.Name, err))
+		}
+		h.failLocked(s, err)
+	}
+	if !h.stopping { // the API shows a draining route until the process exits
+		h.publishLocked()
+	}
+	signal(h.wake)
+}
+
+// isFatalLocked reports whether the error of a route must end the process. That is the case if the backend rejects the
+// process, if the process has an internal error, if the default route has failed, or if all routes of the file have failed.
+func (h *Routes) isFatalLocked(failed *slot) bool {
+	if errors.Is(failed.err, coordination.ErrRefused) {
+		return !errors.Is(h.fatal, coordination.ErrRefused) // every route gets the same error
+	}
+	if h.stopping || errors.Is(failed.err, program.ErrInternal) {
+		return true
+	}
+	if failed.entry.Origin != control.OriginFile {
+		return false
+	}
+	usable := func(s *slot) bool { return s.entry.Origin == control.OriginFile && s.err == nil }
+	// On ZooKeeper, the default route's election is that of the whole deployment.
+	return failed.entry.Name == route.DefaultName || !slices.ContainsFunc(slices.Collect(maps.Values(h.slots)), usable)
+}
+
+func (h *Routes) publishLocked() {
+	next := &listing{built: map[string]*Route{}, file: h.file, catalogErr: h.catalogErr, replaced: make(chan struct{})}
+	wanted := h.entriesLocked()
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		hosted := api.HostedRoute{RouteEntry: wanted[name], Label: name}
+		if s := h.slots[name]; s != nil && s.runs(&hosted.RouteEntry) {
+			hosted.Label, hosted.Err = s.label, s.err
+			if s.route != nil {
+				hosted.Server, next.built[name] = s.route.server, s.route
+			}
+		}
+		next.routes = append(next.routes, hosted)
+	}
+	if old := h.listed.Swap(next); old != nil {
+		close(old.replaced)
+	}
+}
+
+// Hosted implements api.Routes. The caller must not change the result.
+func (h *Routes) Hosted() []api.HostedRoute { return h.listed.Load().routes }
+
+// Entries returns the routes, sorted by name. It does no I/O.
+func (h *Routes) Entries() []control.RouteEntry {
+	all := h.Hosted()
+	entries := make([]control.RouteEntry, len(all))
+	for i := range all {
+		entries[i] = all[i].RouteEntry
+	}
+	return entries
+}
+
+// Clusters implements api.Routes.
+func (h *Routes) Clusters() []string { return slices.Sorted(maps.Keys(h.File().NamedClusters())) }
+
+// File returns the current configuration of the process.
+func (h *Routes) File() *config.File { return h.listed.Load().file }
+
+// Problem implements api.Routes.
+func (h *Routes) Problem() error {
+	if err := h.listed.Load().catalogErr; err != nil {
+		return err
+	}
+	isOwn := func(name string) bool {
+		return slices.ContainsFunc(h.Hosted(), func(r api.HostedRoute) bool { return r.Name == name })
+	}
+	if names := slices.DeleteFunc(h.process.backend.RoutesOfOthers(), isOwn); len(names) > 0 {
+		return fmt.Errorf("the routes %q are in the configuration of other processes, but not in that of process %s; "+
+			"a route is mirrored only if the leader has it", names, h.process.program.ID)
+	}
+	return nil
+}
+
+// Route returns a route that has been built and has not failed.
+func (h *Routes) Route(name string) (*Route, bool) {
+	r, found := h.listed.Load().built[name]
+	return r, found
+}
+
+// Controller implements fleet.Routes.
+func (h *Routes) Controller(name string) (*fleet.Controller, bool) {
+	if r, found := h.Route(name); found {
+		return r.Controller, true
+	}
+	return nil, false
+}
+
+// Progress combines the status of all routes in a process that has both roles. The state is that of the first route that
+// is not mirroring.
+func (h *Routes) Progress() api.Snapshot {
+	l := h.listed.Load()
+	all := api.Snapshot{State: api.StateMirroring}
+	for i := range l.routes {
+		r := &l.routes[i]
+		one := api.Snapshot{State: api.StateStarting}
+		if built := l.built[r.Name]; built != nil {
+			one = built.progress()
+		} else if r.Err != nil {
+			one.State, one.Reason = api.StateFailed, r.Err.Error()
+		}
+		if len(l.routes) == 1 {
+			return one
+		}
+		all.Partitions = append(all.Partitions, one.Partitions...)
+		if all.State == api.StateMirroring && one.State != api.StateMirroring && one.State != api.StatePromoted {
+			all.State, all.Reason = one.State, "route "+r.Name+": "+one.Reason
+		}
+	}
+	return all
+}
+
+// overlaps implements coordination.RouteCheck.Overlaps for a route. It uses only the configuration, so every process
+// gets the same result, and two routes cannot both win a race for a new topic.
+func (h *Routes) overlaps(own *Route, targets map[string]string) map[string]string {
+	found := map[string]string{}
+	for otherName, other := range h.listed.Load().built {
+		f := other.file.Load()
+		if other.initial.RouteName().Key() == own.initial.RouteName().Key() || other.handler == nil || len(f.Route.Topics.Include) == 0 || !f.SameClusters(own.file.Load()) {
+			continue
+		}
+		filter, _ := f.Filter() // the file was validated
+		for topic, target := range targets {
+			if filter.SkipReason(topic, false) == "" && other.handler.TargetName(topic) == target {
+				found[topic] = otherName
+			}
+		}
+	}
+	return found
+}

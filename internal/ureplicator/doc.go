@@ -1,0 +1,7 @@
+// Package ureplicator implements the programs that replace uReplicator's: causeway-worker, causeway-controller and
+// causeway-manager. It converts the command line to a configuration, and passes it to app.Run together with the ZooKeeper
+// backend and uReplicator's REST API.
+//
+// This package and its subdirectories hold everything that exists only for uReplicator's users. `causeway run` uses none
+// of it.
+package ureplicator

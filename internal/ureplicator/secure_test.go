@@ -1,0 +1,117 @@
+package ureplicator
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// launchSecure runs a controller with a configuration file, a certificate and a token.
+func launchSecure(t *testing.T, zookeeper, id string, ca *testkit.Authority, tokenFile string) *instance {
+	t.Helper()
+	ports, err := kafkad.FreePorts(1)
+	require.NoError(t, err)
+	peers := api.NewPeerTransport(ca.File)
+	t.Cleanup(peers.CloseIdleConnections)
+	p := &instance{
+		base: fmt.Sprintf("https://127.0.0.1:%d", ports[0]), log: &lockedBuffer{},
+		client: &http.Client{Transport: peers, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
+	}
+	cert, key := ca.Files(t, id)
+	path := filepath.Join(t.TempDir(), "causeway.yaml")
+	require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, `
+route: {source: {name: sjc1, bootstrap: ["127.0.0.1:1"]}, target: {name: dca1, bootstrap: ["127.0.0.1:2"]}}
+coordination: {zookeeper: %q, cluster: mirrors}
+controller: {id: %s}
+server: {listen: "127.0.0.1:%d", tls: {cert_file: %s, key_file: %s, ca_file: %s}, auth: {token_file: %s}}
+`, zookeeper, id, ports[0], cert, key, ca.File, tokenFile), 0o600))
+	p.start(t, id, []string{"--config", path})
+	return p
+}
+
+// publishWorker publishes the address of a worker's API, as the worker would.
+func publishWorker(t *testing.T, zookeeper, worker, address string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	cfg := helix.DefaultConfig()
+	cfg.ZooKeeper, cfg.Cluster = zookeeper, "mirrors"
+	s, err := helix.Open(ctx, cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(s.Close)
+	record := helix.NewRecord(worker)
+	record.Simple["address"] = address
+	text, err := record.Encode()
+	require.NoError(t, err)
+	require.NoError(t, s.CreateAll(ctx, cfg.Cluster.Property("causeway", "workers", worker), text))
+}
+
+func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
+	zookeeper := newChroot(t)
+	ca := testkit.NewAuthority(t)
+	token := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(token, []byte("s3cret\n"), 0o600))
+	first := launchSecure(t, zookeeper, "c1", ca, token)
+	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
+	second := launchSecure(t, zookeeper, "c2", ca, token)
+	second.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added") // forwarded to the leader
+	join(t, zookeeper, "mirrors", "w_1")
+	second.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_1","state":"active"`)
+
+	const body = `{"topic":"orders","numPartitions":2}`
+	status, text := second.request(http.MethodPost, "/topics", body)
+	require.Equal(t, http.StatusUnauthorized, status, text)
+	second.token = "s3cret"
+	status, text = second.request(http.MethodPost, "/topics", body)
+	require.Equal(t, http.StatusOK, status, text)
+	status, text = second.request(http.MethodPost, "/api/v1/rebalance", "")
+	require.Equal(t, http.StatusAccepted, status, text)
+	first.token = "s3cret"
+	status, text = first.request(http.MethodPost, "/api/v1/rebalance", "")
+	require.Equal(t, http.StatusAccepted, status, text)
+
+	status, text = second.request(http.MethodGet, "/api/v1/status", "")
+	require.Equal(t, http.StatusOK, status, text)
+	require.Contains(t, text, `"leader":"c1"`)
+
+	pair, err := tls.LoadX509KeyPair(ca.Files(t, "w_1"))
+	require.NoError(t, err)
+	var leaked, challenged atomic.Bool
+	worker := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			leaked.Store(true)
+		}
+		if r.Header.Get("Causeway-Peer-Challenge") != "" {
+			challenged.Store(true)
+		}
+		one := api.Partition{Topic: "orders", Worker: "w_1", State: api.StateDegraded, Reason: "reported over TLS"}
+		_ = json.NewEncoder(w).Encode(api.List[api.Partition]{Items: []api.Partition{one}})
+	}))
+	worker.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
+	worker.StartTLS()
+	defer worker.Close()
+	publishWorker(t, zookeeper, "w_1", worker.URL)
+	second.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"reported over TLS"`)
+	require.True(t, challenged.Load())
+	require.False(t, leaked.Load(), "the listener has a trusted certificate but did not prove that it has the token")
+	for _, p := range []*instance{first, second} {
+		require.Equal(t, program.OK, p.stop())
+		require.NotContains(t, p.log.String(), "s3cret")
+	}
+}

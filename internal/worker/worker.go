@@ -1,0 +1,151 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/statemodel"
+)
+
+// Store keeps the checkpoints and the error events of a route.
+type Store interface {
+	offsets.Store
+	// LastError returns the reason why the store is unusable at the moment, or nil. It does no I/O.
+	LastError() error
+}
+
+// Deps are the dependencies of a Worker. The caller closes them after the worker.
+type Deps struct {
+	Log            hclog.Logger
+	Registry       prometheus.Registerer
+	Events         *events.Log
+	ID             string // the ID of this process
+	Handler        *handler.Handler
+	Source, Target *clients.Set
+	Store          Store
+	Member         coordination.Member
+	Admit          connector.AdmitFunc
+	Resources      *Resources // shared with the workers of the process's other routes
+}
+
+// Worker runs the partitions of one route that the controller assigns to it. It implements api.Mirror and
+// api.Translator. The caller runs Mirror, Participate and Monitor at the same time.
+type Worker struct {
+	deps     Deps
+	file     atomic.Pointer[config.File] // the latest accepted configuration
+	share    *share
+	data     *connector.Connector
+	model    *statemodel.Model
+	mapped   atomic.Pointer[selection.Lists] // the source topics in the topic mapping file
+	mappings selection.Reporter
+	draining atomic.Bool
+}
+
+// New builds the worker of the route that f.Route describes. It does no network I/O. The caller must call Close.
+func New(f *config.File, deps Deps) (*Worker, error) {
+	cfg, err := Config(f, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if cfg.DropLoops {
+		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
+	}
+	w, name := &Worker{deps: deps}, f.RouteName()
+	w.file.Store(f)
+	w.readMappingFile(f)
+	if w.share, err = deps.Resources.join(); err != nil {
+		return nil, err
+	}
+	w.data, err = connector.New(cfg, connector.Deps{
+		Log: deps.Log, Registerer: deps.Registry, Route: name, Worker: deps.ID, Source: deps.Source, Target: deps.Target,
+		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Buffers: w.share.buffers, SpillSpace: w.share.spill,
+	})
+	if err != nil {
+		w.Close()
+		return nil, err
+	}
+	w.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
+	deps.Registry.MustRegister(newCertificates(name.String(), f.Route.Source, f.Route.Target))
+	if f.OnDisk() {
+		deps.Registry.MustRegister(newDisk(name.String(), f.Offsets.Dir))
+	}
+	for _, c := range []cluster.Config{f.Route.Source, f.Route.Target} {
+		if len(c.Ignored) > 0 {
+			deps.Log.Warn("ignoring Kafka client properties that do not apply to Causeway", "cluster", c.Name, "keys", strings.Join(c.Ignored, ","))
+		}
+	}
+	// The controller reads the stored events, so these warnings are stored like errors.
+	deps.Events.SetStore(deps.Store, offsets.MaxEvents)
+	deps.Events.StoreWarnings(events.DuplicatesPossible, events.TopicRecreated, events.TransactionStalled, events.OffsetsDiverged)
+	return w, nil
+}
+
+// Mirror runs the data path until ctx ends. It then stops the remaining partitions and commits their checkpoints. An
+// error wraps program.ErrInternal.
+func (w *Worker) Mirror(ctx context.Context) error { return w.exitError(w.data.Run(ctx)) }
+
+// exitError converts the error that the data path returned into the error that the process exits with.
+func (w *Worker) exitError(err error) error {
+	switch {
+	case err == nil, errors.Is(err, context.Canceled):
+		return nil
+	case errors.Is(err, offsets.ErrUnavailable):
+		w.deps.Log.Warn("failed to store the final checkpoints; the next owner will recover the progress from the target", "error", err)
+		return nil
+	}
+	return fmt.Errorf("%w: mirror stopped: %w", program.ErrInternal, err)
+}
+
+// Participate joins the deployment, and executes the controller's transitions and commands until ctx ends. It then
+// releases the partitions and leaves. Mirror must run until Participate has returned.
+func (w *Worker) Participate(ctx context.Context) error {
+	return w.deps.Member.Run(ctx, newHandler(w.model, w.data, w.deps.Log))
+}
+
+// Session returns the ID of the worker's session, or "" while the worker has not joined.
+func (w *Worker) Session() string { return w.deps.Member.Status().Session }
+
+// SetDraining makes the status show that the worker is stopping.
+func (w *Worker) SetDraining() {
+	w.draining.Store(true)
+	w.deps.Log.Info("draining")
+}
+
+// Close gives the worker's share of the Resources to the other routes.
+func (w *Worker) Close() { w.share.leave() }
+
+// Reconfigure applies a reloaded configuration file. A rate limit that was set with SetRecordRate stays in effect
+// unless route.limits has changed in the file.
+func (w *Worker) Reconfigure(f *config.File) {
+	w.data.Reconfigure(Selection(f))
+	w.readMappingFile(f)
+	if w.file.Swap(f).Route.Limits != f.Route.Limits {
+		w.SetRecordRate(f.Route.Limits.RecordsPerSecond)
+	}
+}
+
+// SetRecordRate overrides the configured rate limit route.limits.records_per_second.
+func (w *Worker) SetRecordRate(perSecond float64) {
+	w.data.SetLimits(mirror.Limits{RecordsPerSecond: perSecond, BytesPerSecond: float64(w.file.Load().Route.Limits.BytesPerSecond)})
+}
+
+// CommitCheckpoints commits the changed checkpoints now, and waits until that has been attempted or ctx ends.
+func (w *Worker) CommitCheckpoints(ctx context.Context) { w.data.CommitCheckpoints(ctx) }
