@@ -10,13 +10,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
-
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkbrokers"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // Regression test: while one request waited for an unresponsive ZooKeeper, it blocked all other requests and the
@@ -26,7 +25,7 @@ func TestBrokerLookupDoesNotBlockOtherCallers(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()
-	cfg := cluster.Config{Name: "source", Lookup: zkbrokers.Lookup{Address: silent.Addr().String()}}
+	cfg := cluster.Config{Name: "source", Lookup: zkconn.BrokerLookup{Address: silent.Addr().String()}}
 	k := kafka{Set: clientsOf(t, cluster.RoleSource, cfg)}
 	first, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkbrokers"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // The prefixes of the keys in uReplicator's clusters.properties. The name of a cluster follows each prefix.
@@ -89,7 +89,7 @@ func (c Clusters) lookUpServers(ctx context.Context, names []string, f *config.F
 		if err != nil {
 			return err
 		}
-		brokers, err := zkbrokers.Brokers(ctx, address, security)
+		brokers, err := zkconn.BrokerLookup{Address: address, Security: security}.Brokers(ctx)
 		if err != nil {
 			return fmt.Errorf("%s%s %q: look up the brokers: %w; or set %s%s", keyZooKeeper, name, address, err, keyServers, name)
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkbrokers"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
 // The default values of uReplicator's non-numeric options.
@@ -161,7 +161,7 @@ func readClusters(v *values, f *config.File) error {
 		c := cluster.Config{Name: clusterName(address, role), Bootstrap: v.list(brokers)}
 		if len(c.Bootstrap) == 0 && address != "" && err == nil {
 			resolved, resolveErr := own.Resolve(role, address, f.Coordination)
-			c.Lookup, errs = zkbrokers.Lookup{Address: address, Security: resolved}, append(errs, resolveErr)
+			c.Lookup, errs = zkconn.BrokerLookup{Address: address, Security: resolved}, append(errs, resolveErr)
 		}
 		return c
 	}

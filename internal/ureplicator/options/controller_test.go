@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkbrokers"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
@@ -138,6 +137,6 @@ func TestControllerOptionsCanSecureZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Coordination.Security.Digest)
 	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Offsets.Security.Digest)
-	require.Equal(t, zkconn.NewDigest("source", "b"), s.File.Route.Source.Lookup.(zkbrokers.Lookup).Security.Digest)
-	require.Nil(t, s.File.Route.Target.Lookup.(zkbrokers.Lookup).Security.Digest, "another ensemble does not inherit the credentials")
+	require.Equal(t, zkconn.NewDigest("source", "b"), s.File.Route.Source.Lookup.(zkconn.BrokerLookup).Security.Digest)
+	require.Nil(t, s.File.Route.Target.Lookup.(zkconn.BrokerLookup).Security.Digest, "another ensemble does not inherit the credentials")
 }

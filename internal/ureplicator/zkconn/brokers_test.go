@@ -1,4 +1,4 @@
-package zkbrokers
+package zkconn
 
 import (
 	"context"
@@ -9,13 +9,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-func TestMain(m *testing.M) { kafkatest.Main(m) }
-
-func TestParse(t *testing.T) {
+func TestParseBroker(t *testing.T) {
 	for _, row := range []struct{ name, data, want string }{
 		{"classic", `{"version":4,"host":"a","port":9092,"endpoints":["PLAINTEXT://a:9092"]}`, "a:9092"},
 		{"no endpoints", `{"version":1,"host":"a","port":9092}`, "a:9092"},
@@ -25,7 +22,7 @@ func TestParse(t *testing.T) {
 		{"truncated", `{"host":"a","po`, ""},
 		{"empty", ``, ""},
 	} {
-		t.Run(row.name, func(t *testing.T) { require.Equal(t, row.want, parse([]byte(row.data))) })
+		t.Run(row.name, func(t *testing.T) { require.Equal(t, row.want, parseBroker([]byte(row.data))) })
 	}
 }
 
@@ -42,23 +39,23 @@ func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	_, err = Brokers(ctx, z.Addr()+"/kafka", zkconn.Security{})
-	require.ErrorIs(t, err, ErrNone)
+	_, err = BrokerLookup{z.Addr() + "/kafka", Security{}}.Brokers(ctx)
+	require.ErrorIs(t, err, ErrNoBrokers)
 	for id, data := range map[string]string{"1": `{"host":"b","port":9092}`, "2": `{"host":"a","port":9092}`, "3": `{`} {
 		_, err = conn.Create("/kafka/brokers/ids/"+id, []byte(data), 0, zk.WorldACL(zk.PermAll))
 		require.NoError(t, err)
 	}
-	brokers, err := Brokers(ctx, z.Addr()+"/kafka/", zkconn.Security{})
+	brokers, err := BrokerLookup{z.Addr() + "/kafka/", Security{}}.Brokers(ctx)
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:9092", "b:9092"}, brokers)
 
-	reader := zkconn.Security{Digest: zkconn.NewDigest("reader", "s3cret")}
+	reader := Security{Digest: NewDigest("reader", "s3cret")}
 	_, err = conn.SetACL("/kafka/brokers/ids", reader.ACL(), -1)
 	require.NoError(t, err)
-	_, err = Brokers(ctx, z.Addr()+"/kafka", zkconn.Security{AuthKey: "source.auth"})
-	require.ErrorIs(t, err, zkconn.ErrDenied)
+	_, err = BrokerLookup{z.Addr() + "/kafka", Security{AuthKey: "source.auth"}}.Brokers(ctx)
+	require.ErrorIs(t, err, ErrDenied)
 	require.ErrorContains(t, err, "source.auth")
-	brokers, err = Brokers(ctx, z.Addr()+"/kafka", reader)
+	brokers, err = BrokerLookup{z.Addr() + "/kafka", reader}.Brokers(ctx)
 	require.NoError(t, err)
 	require.Len(t, brokers, 2)
 }
@@ -66,6 +63,6 @@ func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 func TestUnreachableZooKeeperRespectsContextDeadline(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	_, err := Brokers(ctx, "127.0.0.1:1", zkconn.Security{})
+	_, err := BrokerLookup{"127.0.0.1:1", Security{}}.Brokers(ctx)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }

@@ -1,4 +1,4 @@
-package zkbrokers
+package zkconn
 
 import (
 	"context"
@@ -12,44 +12,38 @@ import (
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
-// ErrNone means that no live broker has a plaintext listener.
-var ErrNone = errors.New("no live broker with a plaintext listener")
+// ErrNoBrokers means that no live broker has a plaintext listener.
+var ErrNoBrokers = errors.New("no live broker with a plaintext listener")
 
-// Lookup finds the brokers of a Kafka cluster in its ZooKeeper. It implements cluster.BrokerLookup.
-type Lookup struct {
+// BrokerLookup finds the brokers of a Kafka cluster in its ZooKeeper, because uReplicator's options identify a cluster by
+// that address. It implements cluster.BrokerLookup.
+type BrokerLookup struct {
 	Address  string // HOST:PORT,…/chroot
-	Security zkconn.Security
+	Security Security
 }
 
 // String returns the address.
-func (l Lookup) String() string { return l.Address }
+func (l BrokerLookup) String() string { return l.Address }
 
-// Brokers calls the function [Brokers].
-func (l Lookup) Brokers(ctx context.Context) ([]string, error) {
-	return Brokers(ctx, l.Address, l.Security)
-}
-
-// Brokers returns the sorted plaintext addresses (HOST:PORT) of the live brokers. address is a ZooKeeper connection
-// string: HOST:PORT,…/chroot. It returns ErrNone, a context error or a ZooKeeper error.
-func Brokers(ctx context.Context, address string, security zkconn.Security) ([]string, error) {
-	session, err := zkconn.Connect(ctx, zkconn.Config{Address: address, Security: security}, hclog.NewNullLogger())
+// Brokers returns the sorted plaintext addresses (HOST:PORT) of the live brokers. It returns ErrNoBrokers, a context
+// error or a ZooKeeper error. It closes its connection before it returns.
+func (l BrokerLookup) Brokers(ctx context.Context) ([]string, error) {
+	session, err := Connect(ctx, Config{Address: l.Address, Security: l.Security}, hclog.NewNullLogger())
 	if err != nil {
 		return nil, err
 	}
 	defer session.Close()
-	brokers, err := read(ctx, session)
+	brokers, err := readBrokers(ctx, session)
 	if err != nil {
-		return nil, fmt.Errorf("list brokers in ZooKeeper %s: %w", address, err)
+		return nil, fmt.Errorf("list brokers in ZooKeeper %s: %w", l.Address, err)
 	}
 	return brokers, nil
 }
 
-// read lists the registered brokers. It skips registrations that are deleted concurrently or cannot be parsed.
-func read(ctx context.Context, session *zkconn.Session) ([]string, error) {
+// readBrokers lists the registered brokers. It skips registrations that are deleted concurrently or cannot be parsed.
+func readBrokers(ctx context.Context, session *Session) ([]string, error) {
 	const parent = "/brokers/ids"
 	ids, err := session.Children(ctx, parent, nil)
 	if err != nil {
@@ -58,28 +52,28 @@ func read(ctx context.Context, session *zkconn.Session) ([]string, error) {
 	var out []string
 	for _, id := range ids {
 		data, _, err := session.Get(ctx, parent+"/"+id, nil)
-		if errors.Is(err, zkconn.ErrNotFound) {
+		if errors.Is(err, ErrNotFound) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		if broker := parse(data); broker != "" {
+		if broker := parseBroker(data); broker != "" {
 			out = append(out, broker)
 		}
 	}
 	if len(out) == 0 {
-		return nil, ErrNone
+		return nil, ErrNoBrokers
 	}
 	slices.Sort(out)
 	return out, nil
 }
 
-// parse returns the plaintext address in a broker registration, or "" if there is none.
+// parseBroker returns the plaintext address in a broker registration, or "" if there is none.
 //
 // In a registration, endpoints lists the listeners as NAME://host:port, and listener_security_protocol_map maps their
 // names to protocols. The host and port fields describe the plaintext listener, and port is -1 if there is none.
-func parse(data []byte) string {
+func parseBroker(data []byte) string {
 	var r struct {
 		Host      string            `json:"host"`
 		Port      int               `json:"port"`
