@@ -139,7 +139,7 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, IgnoredPatterns: r.backend.IgnoredPatterns,
 		Transport: api.WithToken(p.workers, apiConfig(f.Server)), Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError,
 	}
-	if r.Worker != nil && f.OnDisk() {
+	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil
 		deps.Worker = r.Worker
 	}
 	return fleet.New(f, deps)
