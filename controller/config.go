@@ -67,9 +67,9 @@ type Rebalance struct {
 	// MinInterval is the minimum time between two rebalances that are caused by uneven load.
 	MinInterval time.Duration
 	Threshold   float64 // see assign.Options
-	// Standbys is the number of usable workers that are kept without partitions. MaxActive limits the number of workers
+	// Spares is the number of usable workers that are kept without partitions. MaxActive limits the number of workers
 	// that own partitions; 0 means no limit.
-	Standbys, MaxActive int
+	Spares, MaxActive int
 }
 
 // Backup configures where backups of the assignment are written.
@@ -128,7 +128,7 @@ func (c Config) Validate() error {
 		bad("rebalance.threshold", c.Rebalance.Threshold, "must be at least 1 (the maximum ratio of a worker's load to its fair share)")
 	}
 	for key, n := range map[string]int{
-		"rebalance.standbys": c.Rebalance.Standbys, "rebalance.max_active": c.Rebalance.MaxActive, "stuck.max_moves": c.Stuck.MaxMoves,
+		"rebalance.spares": c.Rebalance.Spares, "rebalance.max_active": c.Rebalance.MaxActive, "stuck.max_moves": c.Stuck.MaxMoves,
 	} {
 		if n < 0 {
 			bad(key, n, "must not be negative")

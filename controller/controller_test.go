@@ -383,18 +383,18 @@ func TestFailoverDoesNotWaitForRepair(t *testing.T) {
 	})
 }
 
-func TestStandbyWorkerReplacesADeadWorker(t *testing.T) {
+func TestSpareWorkerReplacesADeadWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := DefaultConfig()
-		cfg.Rebalance.Standbys = 1
+		cfg.Rebalance.Spares = 1
 		r := newRig(t, cfg, "w1", "w2", "w3")
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "orders", 6))
 		pass(time.Second)
 		require.Equal(t, map[string]int{"w1": 3, "w2": 3}, r.cluster.owners())
 		loads := term.Loads()
-		require.False(t, loads[0].Standby)
-		require.True(t, loads[2].Standby)
+		require.False(t, loads[0].Spare)
+		require.True(t, loads[2].Spare)
 		r.cluster.live("w1", false)
 		pass(time.Second)
 		require.Equal(t, 6, r.cluster.owners()["w2"]+r.cluster.owners()["w3"])

@@ -48,7 +48,7 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 
 // firstTopics returns the partition counts of the topics to which the setting route.start applies. These are the
 // mirrored and newly discovered topics without checkpoints. If a mirrored topic has a checkpoint, the route has run
-// before, under an older release or without topic patterns. The newly discovered topics are then omitted, because this
+// before, under uReplicator or without topic patterns. The newly discovered topics are then omitted, because this
 // is not the route's first start.
 func (t *Term) firstTopics(ctx context.Context, s *coordination.State, source map[string]int32, found []coordination.Topic) (map[string]int32, error) {
 	first := map[string]int32{}

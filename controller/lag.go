@@ -49,7 +49,7 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, limit int64) (present
 	if t.deps.Checkpoints == nil {
 		return 0, false, control.ErrNoCheckpoints
 	}
-	if err = t.refreshTopics(ctx); err != nil {
+	if err = t.RefreshTopics(ctx); err != nil {
 		return 0, false, err
 	}
 	s := t.cluster.State()

@@ -12,8 +12,7 @@ import (
 )
 
 // A promoted topic is removed from the assignment and excluded from discovery, like a topic that an operator has
-// removed. Workers and controllers of older releases therefore leave it alone too. Deps.Promoted keeps an operator, a
-// restored backup or a lost exclusion from adding the topic again.
+// removed. Deps.Promoted keeps an operator, a restored backup or a lost exclusion from adding the topic again.
 
 // ReasonPromoted is the reason why a promoted topic is not mirrored.
 const ReasonPromoted = "it was promoted, so applications now write to the target; `causeway failback` mirrors it in the opposite direction"
@@ -108,9 +107,6 @@ func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error 
 		return err
 	})
 }
-
-// RefreshTopics runs topic discovery now. Deps.Source must be set.
-func (t *Term) RefreshTopics(ctx context.Context) error { return t.refreshTopics(ctx) }
 
 // WouldMirror reports whether the route would mirror a topic that the source lists.
 func (t *Term) WouldMirror(topic string) bool {

@@ -248,8 +248,8 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 		out = append(out, assign.Worker{ID: id, Live: w.Live, Enabled: !w.Disabled, Draining: w.Draining, Silent: quiet})
 	}
 	o := assign.Options{Threshold: t.cfg.Rebalance.Threshold, CatchUp: t.cfg.Lag.MinTime, MaxActive: t.cfg.Rebalance.MaxActive}
-	if t.cfg.Rebalance.Standbys > 0 && o.MaxActive == 0 {
-		o.MaxActive = max(1, usable-t.cfg.Rebalance.Standbys)
+	if t.cfg.Rebalance.Spares > 0 && o.MaxActive == 0 {
+		o.MaxActive = max(1, usable-t.cfg.Rebalance.Spares)
 	}
 	return out, o
 }

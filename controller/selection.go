@@ -82,9 +82,9 @@ func (d *Discovery) unknownOrigins(s *coordination.State) []selection.Problem {
 	}}
 }
 
-// refreshTopics brings topic discovery up to date, so that each current source topic and partition is either mirrored
-// or reported as not mirrored.
-func (t *Term) refreshTopics(ctx context.Context) error {
+// RefreshTopics brings topic discovery up to date, so that each current source topic and partition is either mirrored
+// or reported as not mirrored. Deps.Source must be set.
+func (t *Term) RefreshTopics(ctx context.Context) error {
 	if t.cfg.Discovery.Interval > 0 {
 		return t.discover(ctx)
 	}

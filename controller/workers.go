@@ -62,7 +62,7 @@ type Load struct {
 	coordination.Worker
 
 	Partitions []route.Partition // sorted; includes blacklisted partitions
-	Standby    bool              // the worker is kept without partitions as a spare
+	Spare      bool              // the worker is kept without partitions until another worker is lost
 	Silent     time.Duration     // for how long a live worker has not responded; see SilentFor
 	Rate       Rate              // total rate of the worker's measured partitions; zero while the worker does not respond
 }
@@ -97,7 +97,7 @@ func (t *Term) Loads() []Load {
 		w.Draining = w.Draining || draining[id]
 		l := Load{Worker: w, Partitions: owned[id]}
 		if options.MaxActive > 0 && !occupied[id] && w.Usable() {
-			if l.Standby = active >= options.MaxActive; !l.Standby {
+			if l.Spare = active >= options.MaxActive; !l.Spare {
 				active++
 			}
 		}

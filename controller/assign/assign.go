@@ -11,8 +11,7 @@ import (
 // UnknownWeight is the Weight of a partition whose load has not been measured.
 const UnknownWeight = -1
 
-// Worker is a process that can mirror partitions. Callers must also list dead workers. A standby worker receives
-// partitions only when it replaces an unusable worker in the list.
+// Worker is a process that can mirror partitions. Callers must also list dead workers.
 type Worker struct {
 	ID       string
 	Live     bool // the worker is connected to the coordination backend
@@ -20,9 +19,7 @@ type Worker struct {
 	Draining bool // the worker's partitions move away, and it gets no new partitions
 	// Silent means that the worker is still a cluster member but does not respond to the controller's requests. It
 	// keeps its partitions and gets no new ones. The flag is ignored if no usable worker responds.
-	Silent   bool
-	Standby  bool    // a spare worker, which gets no partitions while enough other workers are usable
-	Capacity float64 // share of the load relative to other workers; 0 counts as 1
+	Silent bool
 }
 
 // usable reports whether the worker can take partitions.
@@ -50,8 +47,7 @@ type Options struct {
 	// the range from share/Threshold to share*Threshold. If all weights are equal, Threshold is ignored and workers are
 	// balanced to within one partition. A value below 1 selects DefaultThreshold.
 	Threshold float64
-	// MaxActive limits the number of workers that own partitions. If it is 0, the limit is the number of listed workers
-	// that are not standbys. If all workers are standbys, there is no limit.
+	// MaxActive limits the number of workers that own partitions. The other workers are spares. 0 means no limit.
 	MaxActive int
 	// CatchUp is the time in which a lagging partition should catch up. To do so, it needs 1 + Lag/CatchUp times its
 	// normal rate, so its weight is multiplied by that factor, up to 10. If CatchUp is 0, lag is ignored.
@@ -97,9 +93,6 @@ type Move struct {
 type Plan struct {
 	Owners map[route.Partition]string // the owner of every assigned partition, including blacklisted partitions
 	Moves  []Move                     // the changes of owner, sorted by partition
-	// Waiting lists, in sorted order, the partitions that no worker mirrors under this plan. A partition waits if no
-	// worker is available, or if it must stay with an owner that cannot run it (see Partition.Held).
-	Waiting []route.Partition
 }
 
 // Decide returns the next assignment of all partitions. If a worker ID or a partition is listed twice, the first entry
@@ -149,9 +142,6 @@ func (p *pool) plan() Plan {
 		}
 		if to != "" {
 			plan.Owners[part.Partition.Partition] = to
-		}
-		if at := p.byID[to]; !part.Blacklisted && (at == nil || !at.Live || !at.Enabled) {
-			plan.Waiting = append(plan.Waiting, part.Partition.Partition)
 		}
 		if to != part.Owner {
 			plan.Moves = append(plan.Moves, Move{Partition: part.Partition.Partition, From: part.Owner, To: to, Reason: part.reason})

@@ -66,7 +66,7 @@ func TestSilentWorkerNeitherGainsNorLosesPartitions(t *testing.T) {
 	require.Equal(t, "w2", plan.Owners[route.Partition{Topic: "orders", Partition: 4}])
 
 	plan = Decide(workers, topic("orders", "w1", "w2"), Options{MaxActive: 2})
-	require.Empty(t, plan.Moves, "no standby replaces a worker that may still be alive")
+	require.Empty(t, plan.Moves, "no spare worker replaces a worker that may still be alive")
 
 	workers[0].Silent, workers[2].Silent = true, true
 	plan = Decide(workers, topic("orders", "", "", ""), Options{})
@@ -83,7 +83,6 @@ func TestDecide(t *testing.T) {
 		partitions []Partition
 		options    Options
 		want       []string
-		waiting    int
 	}{
 		{
 			name: "a new topic is spread across the workers", workers: fleet("a", "b"), partitions: topic("t", "", "", "", ""),
@@ -116,7 +115,7 @@ func TestDecide(t *testing.T) {
 			partitions: topic("t", "a", "b"), want: []string{"t-0 a>b drained"},
 		},
 		{
-			name: "no usable worker: all partitions keep their owners", workers: nil, partitions: topic("t", "a", ""), want: nil, waiting: 2,
+			name: "no usable worker: all partitions keep their owners", workers: nil, partitions: topic("t", "a", ""), want: nil,
 		},
 		{
 			name: "a pinned partition stays", workers: fleet("a", "b"),
@@ -152,7 +151,7 @@ func TestDecide(t *testing.T) {
 			name:       "a held partition waits for its owner even if it is pinned elsewhere",
 			workers:    edit(fleet("a", "b"), 0, func(w *Worker) { w.Live = false }),
 			partitions: change(change(topic("t", "a", "z"), 0, func(p *Partition) { p.Held, p.Pin = true, "b" }), 1, func(p *Partition) { p.Held = true }),
-			want:       nil, waiting: 2,
+			want:       nil,
 		},
 		{
 			name: "a stuck partition tries another worker", workers: fleet("a", "b", "c"),
@@ -174,36 +173,26 @@ func TestDecide(t *testing.T) {
 			want:       []string{"t-0 a>b owner_gone"},
 		},
 		{
-			name:       "a standby waits",
-			workers:    edit(fleet("a", "b", "c"), 0, func(w *Worker) { w.Standby = true }),
-			partitions: topic("t", "", ""), want: []string{"t-0 >b new", "t-1 >c new"},
+			name: "a spare worker waits", workers: fleet("a", "b", "c"), partitions: topic("t", "", "", ""),
+			options: Options{MaxActive: 2}, want: []string{"t-0 >a new", "t-1 >b new", "t-2 >a new"},
 		},
 		{
-			name:       "a standby replaces a dead worker",
-			workers:    edit(edit(fleet("a", "b", "c"), 0, func(w *Worker) { w.Standby = true }), 1, func(w *Worker) { w.Live = false }),
-			partitions: topic("t", "b", "c"), want: []string{"t-0 b>a owner_gone"},
+			name: "a spare worker replaces a dead worker", workers: edit(fleet("a", "b", "c"), 1, func(w *Worker) { w.Live = false }),
+			partitions: topic("t", "b", "c"), options: Options{MaxActive: 2}, want: []string{"t-0 b>a owner_gone"},
 		},
 		{
-			name:       "a returning worker becomes the standby",
-			workers:    edit(fleet("a", "b", "c"), 0, func(w *Worker) { w.Standby = true }),
-			partitions: topic("t", "a", "c"), want: nil,
+			name: "a returning worker becomes the spare", workers: fleet("a", "b", "c"), partitions: topic("t", "a", "c"),
+			options: Options{MaxActive: 2}, want: nil,
 		},
 		{
 			name: "more workers than may hold partitions", workers: fleet("a", "b", "c"), partitions: topic("t", "a", "a", "b", "b", "c"),
 			options: Options{MaxActive: 2}, want: []string{"t-4 c>a surplus"},
-		},
-		{
-			name:       "a larger worker takes more",
-			workers:    edit(fleet("a", "b"), 0, func(w *Worker) { w.Capacity = 3 }),
-			partitions: topic("t", "b", "b", "b", "b"),
-			want:       []string{"t-0 b>a balance", "t-1 b>a balance", "t-2 b>a balance"},
 		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			plan := Decide(row.workers, row.partitions, row.options)
 			require.Equal(t, row.want, moves(plan))
-			require.Len(t, plan.Waiting, row.waiting)
 		})
 	}
 }
@@ -215,7 +204,6 @@ func TestPlaceTouchesNoOtherTopic(t *testing.T) {
 	partitions[7].Pin = "a"
 	plan := Place(fleet("a", "b"), partitions, Options{})
 	require.Equal(t, []string{"new-0 >b new", "new-1 >b new", "new-2 >a new"}, moves(plan))
-	require.Len(t, plan.Waiting, 2)
 }
 
 func TestExpansionSpreadsATopic(t *testing.T) {

@@ -18,7 +18,7 @@ const partitionShare = 0.25
 // quadratic time when a worker with many partitions is relieved.
 const maxCandidates = 512
 
-// band is the allowed range of a worker's load per unit of capacity. The field level is the fair share. The field gain
+// band is the allowed range of a worker's load. The field level is the fair share. The field gain
 // is the minimum amount by which a partition move must improve the balance.
 type band struct{ low, level, high, gain float64 }
 
@@ -39,12 +39,12 @@ func (p *pool) balance() {
 	order, byIndivisible := slices.Clone(p.active), slices.Clone(p.active) // one move leaves both almost sorted
 	for {
 		slices.SortFunc(byIndivisible, func(x, y *worker) int {
-			return descending(x, y, x.indivisible()/x.Capacity, y.indivisible()/y.Capacity)
+			return descending(x, y, x.indivisible(), y.indivisible())
 		})
 		b := p.band(byIndivisible)
-		slices.SortFunc(order, func(x, y *worker) int { return descending(x, y, x.relativeLoad(0), y.relativeLoad(0)) })
+		slices.SortFunc(order, func(x, y *worker) int { return descending(x, y, x.load, y.load) })
 		low := order[len(order)-1]
-		if b.outside(order[0].relativeLoad(0)) == 0 && b.outside(low.relativeLoad(0)) == 0 {
+		if b.outside(order[0].load) == 0 && b.outside(low.load) == 0 {
 			return
 		}
 		if !p.moveOneTo(order, low, b) {
@@ -65,10 +65,10 @@ func descending(x, y *worker, ofX, ofY float64) int {
 // improves the balance. It reports whether it moved a partition.
 func (p *pool) moveOneTo(order []*worker, low *worker, b band) bool {
 	for _, from := range order[:len(order)-1] {
-		if b.outside(from.relativeLoad(0)) == 0 && b.outside(low.relativeLoad(0)) == 0 {
+		if b.outside(from.load) == 0 && b.outside(low.load) == 0 {
 			return false
 		}
-		if p.OnlyExcess && from.relativeLoad(0) <= b.level {
+		if p.OnlyExcess && from.load <= b.level {
 			return false
 		}
 		step := 1 + len(from.holds)/maxCandidates
@@ -107,20 +107,19 @@ func (p *pool) measure(w *worker) {
 // large partition. If that load alone puts a worker above the mean, the worker cannot be balanced. The worker and that
 // load are then excluded from the mean. The argument lists the active workers, with the most indivisible load first.
 func (p *pool) band(byIndivisible []*worker) band {
-	total, capacity, most := 0.0, 0.0, 1
+	total, workers, most := 0.0, float64(len(p.active)), 1
 	for _, w := range p.active {
 		total += w.load
-		capacity += w.Capacity
 		most = max(most, w.all.n)
 	}
 	for _, w := range byIndivisible[:len(byIndivisible)-1] {
-		if w.indivisible()/w.Capacity <= total/capacity {
+		if w.indivisible() <= total/workers {
 			break
 		}
 		total -= w.indivisible()
-		capacity -= w.Capacity
+		workers--
 	}
-	level := total / capacity
+	level := total / workers
 	if p.even {
 		return band{level, level, level, level * minGain}
 	}
@@ -134,14 +133,14 @@ func (p *pool) band(byIndivisible []*worker) band {
 func (p *pool) pick(from, to *worker, b band, step int) int {
 	const none = -1
 	best, least := none, math.Inf(1)
-	before := from.relativeLoad(0)
+	before := from.load
 	for at := len(from.holds) % step; at < len(from.holds); at += step {
 		i := from.holds[at]
 		part := &p.parts[i]
 		if part.fixed || part.Blacklisted {
 			continue
 		}
-		left, right := from.relativeLoad(-part.weight), to.relativeLoad(part.weight)
+		left, right := from.load-part.weight, to.load+part.weight
 		if gain := before - max(left, right); gain <= 0 || gain < b.gain {
 			continue
 		}

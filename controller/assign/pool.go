@@ -58,9 +58,6 @@ func (w *worker) occupied() bool { return len(w.holds) > 0 || w.others.n > 0 }
 // keeps reports whether the worker does not respond but is otherwise usable. Such a worker keeps its partitions.
 func (w *worker) keeps() bool { return w.Silent && w.Live && w.Enabled && !w.Draining }
 
-// relativeLoad returns the load plus extra, divided by the capacity.
-func (w *worker) relativeLoad(extra float64) float64 { return (w.load + extra) / w.Capacity }
-
 // part is a Partition together with the worker that it is newly assigned to.
 type part struct {
 	Partition
@@ -98,9 +95,6 @@ func newPool(workers []Worker, partitions []Partition, o Options) *pool {
 		p.parts = append(p.parts, part{Partition: *partition, topic: topics, weight: weight})
 	}
 	for _, w := range sorted(workers, byID) {
-		if !(w.Capacity > 0) {
-			w.Capacity = 1
-		}
 		at := &worker{Worker: w, topics: make([]int, topics+1)}
 		p.workers = append(p.workers, at)
 		p.byID[w.ID] = at
@@ -138,20 +132,17 @@ func (p *pool) addOther(part *Partition, weight float64) {
 }
 
 // choose selects the workers that may own partitions. It selects workers with pinned partitions first, then workers
-// that already own partitions, then workers that are not standbys.
+// that already own partitions.
 func (p *pool) choose() {
 	if !slices.ContainsFunc(p.workers, func(w *worker) bool { return w.usable() }) {
 		for _, w := range p.workers { // if no worker responds, the problem is probably on the controller's side
 			w.Silent = false
 		}
 	}
-	regular, silent := 0, 0
+	silent := 0
 	for _, w := range p.workers {
 		if w.usable() {
 			p.active = append(p.active, w)
-		}
-		if !w.Standby {
-			regular++
 		}
 		if w.keeps() && (w.others.n > 0 || slices.ContainsFunc(w.holds, func(i int) bool { return p.pinnedWorker(&p.parts[i]) == nil })) {
 			silent++
@@ -159,7 +150,7 @@ func (p *pool) choose() {
 	}
 	limit := p.MaxActive
 	if limit <= 0 {
-		limit = regular
+		limit = len(p.workers)
 	}
 	limit = max(min(limit, 1), limit-silent) // a spare worker does not replace an unresponsive worker until that worker's session expires
 	if limit == 0 || limit > len(p.active) {
@@ -167,7 +158,7 @@ func (p *pool) choose() {
 	}
 	slices.SortFunc(p.active, func(a, b *worker) int {
 		if a.pinned && b.pinned { // the partition counts change when the pinned partitions move
-			return cmp.Or(trueFirst(!a.Standby, !b.Standby), cmp.Compare(a.ID, b.ID))
+			return cmp.Compare(a.ID, b.ID)
 		}
 		fewestMoves := cmp.Compare(len(b.holds), len(a.holds))
 		if len(p.Others) > 0 { // all routes must choose the same spare workers
@@ -176,7 +167,6 @@ func (p *pool) choose() {
 		return cmp.Or(
 			trueFirst(a.pinned, b.pinned),
 			trueFirst(a.occupied(), b.occupied()),
-			trueFirst(!a.Standby, !b.Standby),
 			fewestMoves,
 			cmp.Compare(a.ID, b.ID),
 		)
@@ -314,7 +304,7 @@ func (*pool) lessLoaded(part *part, a, b *worker, stuck bool) bool {
 	if stuck && (a.stuck == 0) != (b.stuck == 0) {
 		return a.stuck == 0
 	}
-	if x, y := a.relativeLoad(part.weight), b.relativeLoad(part.weight); x != y {
+	if x, y := a.load+part.weight, b.load+part.weight; x != y {
 		return x < y
 	}
 	return cmp.Or(cmp.Compare(a.topics[part.topic], b.topics[part.topic]), cmp.Compare(len(a.holds)+a.others.n, len(b.holds)+b.others.n)) < 0

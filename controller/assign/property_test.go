@@ -18,9 +18,8 @@ func drawWorkers(t *rapid.T) []Worker {
 	for i := range all {
 		all[i] = Worker{
 			ID: fmt.Sprintf("w%d", i), Live: rapid.IntRange(0, 4).Draw(t, "live") > 0, Enabled: rapid.IntRange(0, 6).Draw(t, "enabled") > 0,
-			Draining: rapid.IntRange(0, 6).Draw(t, "draining") == 0, Standby: rapid.IntRange(0, 4).Draw(t, "standby") == 0,
+			Draining: rapid.IntRange(0, 6).Draw(t, "draining") == 0,
 			Silent:   rapid.IntRange(0, 6).Draw(t, "silent") == 0,
-			Capacity: rapid.SampledFrom([]float64{0, 0, 1, 2}).Draw(t, "capacity"),
 		}
 	}
 	return all
@@ -136,39 +135,6 @@ func activeIDs(workers []Worker, partitions []Partition, o Options) map[string]b
 		ids[w.ID] = true
 	}
 	return ids
-}
-
-// A standby worker gets partitions only if too few other workers are usable.
-func TestStandbysWait(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		workers := drawWorkers(t)
-		partitions := drawPartitions(t, len(workers))
-		standbys, missing := map[string]bool{}, 0
-		for _, w := range workers {
-			if w.Standby {
-				standbys[w.ID] = true
-			} else if !w.usable() {
-				missing++
-			}
-		}
-		for i := range partitions { // the standbys own no partitions yet
-			partitions[i].Pin, partitions[i].Held = "", false
-			if standbys[partitions[i].Owner] {
-				partitions[i].Owner = ""
-			}
-		}
-		if len(standbys) == len(workers) {
-			return
-		}
-		used := map[string]bool{}
-		for _, owner := range Decide(workers, partitions, Options{}).Owners {
-			if standbys[owner] {
-				used[owner] = true
-			}
-		}
-		require.LessOrEqual(t, len(used), missing)
-	})
 }
 
 // Compares the number of moves with the theoretical minimum.

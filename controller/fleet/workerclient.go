@@ -143,8 +143,8 @@ func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, e
 	if s.State == api.StateDegraded && s.Reason == api.AllAtRisk(len(parts)) {
 		s.State, s.Reason = api.StateMirroring, ""
 	}
-	excluded, _ := listAll[api.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{}) // workers of older releases do not have this endpoint
-	return s, excluded, nil
+	excluded, err := listAll[api.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{})
+	return s, excluded, err
 }
 
 // Partitions implements workerClient.
@@ -187,7 +187,7 @@ func (c httpClient) getUnless(ctx context.Context, timeout time.Duration, path, 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	header, err := getJSON(ctx, c.client, c.endpoint.Address+path, tag, into)
-	if session := header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session { // workers of older releases omit the header
+	if session := header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session { // empty if there was no response
 		return nil, errSuccessor
 	}
 	return header, err
@@ -267,7 +267,7 @@ func (c httpClient) CommitCheckpoints(ctx context.Context) {
 // lastPartitions is a worker's latest list of all its partitions. The worker sends the list again only if it has changed.
 type lastPartitions struct {
 	mu   sync.Mutex // held during a request
-	tag  string     // the entity tag of list; empty if the list is unknown, or the worker is of an older release
+	tag  string     // the entity tag of list; empty if the list is unknown
 	list []api.Partition
 }
 

@@ -76,7 +76,7 @@ func (c checkpoints) Load(context.Context, []route.Partition) (map[route.Partiti
 func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
 	t.Parallel()
 	healthy, cut := api.Route{State: api.StateMirroring}, api.Route{State: api.StateDegraded, Reason: "refused", Unreachable: "target"}
-	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"} // older releases report "no progress" during a Kafka outage too
+	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"}
 	for name, row := range map[string]struct {
 		w1, w2              api.Route
 		reason, unreachable string

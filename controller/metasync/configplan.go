@@ -94,7 +94,7 @@ func (cfg Config) keepsSizeLimit(c *Change) bool {
 func (t *topicConfigs) replacedSource() string {
 	for _, known := range []map[string]route.TopicID{t.record.Sources, t.copied} {
 		for _, name := range slices.Sorted(maps.Keys(known)) {
-			if id, mirrored := t.sourceIDs[name]; !mirrored || id.Differs(known[name]) || known[name] == deletedTopic() {
+			if id, mirrored := t.sourceIDs[name]; !mirrored || id.Differs(known[name]) || known[name] == deletedTopicID() {
 				return name
 			}
 		}
@@ -102,9 +102,10 @@ func (t *topicConfigs) replacedSource() string {
 	return ""
 }
 
-// deletedTopic is stored in place of the ID of a source topic that has no ID and was seen to be missing. Kafka reserves
-// this ID for its metadata log.
-func deletedTopic() route.TopicID { return route.TopicID{15: 1} }
+// deletedTopicID is a sentinel ID that marks a source topic as deleted. Brokers before Kafka 2.8 report no topic IDs, so
+// only this mark shows that a later topic with the same name is a new topic. No real topic has this ID, because Kafka
+// reserves it for its metadata log.
+func deletedTopicID() route.TopicID { return route.TopicID{15: 1} }
 
 // nextRecord settles who created the topic. It accepts the current source topics unless their configs are still
 // destructive for the records of an earlier source topic.
@@ -128,7 +129,7 @@ func (t *topicConfigs) nextRecord(created, destructive bool) topicconfig.Record 
 func sourceMissing(r topicconfig.Record, source string) topicconfig.Record {
 	if id, known := r.Sources[source]; known && id == (route.TopicID{}) {
 		r.Sources = maps.Clone(r.Sources)
-		r.Sources[source] = deletedTopic()
+		r.Sources[source] = deletedTopicID()
 	}
 	return r
 }

@@ -113,7 +113,7 @@ func workerOf(w controller.Load) Worker {
 		out.State = WorkerDraining
 	case w.Silent > 0:
 		out.State = WorkerSilent
-	case w.Standby:
+	case w.Spare:
 		out.State = WorkerStandby
 	}
 	if w.Silent > 0 {

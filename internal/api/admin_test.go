@@ -17,8 +17,8 @@ func TestWorkerStateAndReason(t *testing.T) {
 		state, reason string
 	}{
 		{controller.Load{Worker: coordination.Worker{Live: true}}, WorkerActive, ""},
-		{controller.Load{Worker: coordination.Worker{Live: true}, Standby: true}, WorkerStandby, ""},
-		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Standby: true}, WorkerDraining, ""},
+		{controller.Load{Worker: coordination.Worker{Live: true}, Spare: true}, WorkerStandby, ""},
+		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Spare: true}, WorkerDraining, ""},
 		{controller.Load{Worker: coordination.Worker{Live: true}, Silent: 20 * time.Second}, WorkerSilent, "no response for 20s"},
 		{controller.Load{Worker: coordination.Worker{Live: true, Draining: true}, Silent: 20 * time.Second}, WorkerDraining, "no response for 20s"},
 		{controller.Load{Worker: coordination.Worker{Draining: true}}, WorkerGone, ""},

@@ -15,7 +15,7 @@ func (f *File) ControllerConfig(h *handler.Handler) controller.Config {
 	c.Discovery = f.Discovery(h)
 	c.Rebalance.Delay, c.Rebalance.MinInterval = r.Delay.Duration(), r.MinInterval.Duration()
 	c.Rebalance.SettleTime = r.SettleTime.Duration()
-	c.Rebalance.Threshold, c.Rebalance.Standbys = r.Threshold, f.Controller.StandbyWorkers
+	c.Rebalance.Threshold, c.Rebalance.Spares = r.Threshold, f.Controller.StandbyWorkers
 	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
 	c.Stuck = lag.StuckConfig{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
 	c.Backup.Dir, c.Backup.Name = f.Controller.Backup.Dir, f.ClusterName()

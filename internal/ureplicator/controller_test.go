@@ -90,7 +90,7 @@ server: {listen: "127.0.0.1:0"}
 		require.Equal(t, "c1", f.ControllerID(""))
 		require.Equal(t, 6*time.Second, f.Coordination.SessionTimeout.Duration())
 		require.Equal(t, 3*time.Second, cfg.Rebalance.Delay)
-		require.Equal(t, 1, cfg.Rebalance.Standbys)
+		require.Equal(t, 1, cfg.Rebalance.Spares)
 		require.Equal(t, lag.StuckConfig{After: 5 * time.Minute, MaxMoves: 3}, cfg.Stuck)
 		require.Empty(t, cfg.Discovery.SkipReason("orders.eu"))
 		require.NotEmpty(t, cfg.Discovery.SkipReason("orders.tmp"))

@@ -28,7 +28,7 @@ func rateOf(t *controller.Term, w controller.Load, p route.Partition) controller
 }
 
 // serving reports whether partitions can be assigned to a worker.
-func serving(w controller.Load) bool { return w.Live && !w.Draining && !w.Standby }
+func serving(w controller.Load) bool { return w.Live && !w.Draining && !w.Spare }
 
 func (*Controller) getInstances(w http.ResponseWriter, req request) {
 	only := req.arg(0)
