@@ -15,6 +15,7 @@ import (
 // conflict, the write may or may not have been applied, and the caller must load the state again.
 type Store interface {
 	DocumentStore
+	EventReader
 
 	// Load reads the checkpoints of the given partitions. Partitions without a checkpoint are absent from the map.
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]Checkpoint, error)
@@ -57,7 +58,7 @@ type Inventory struct {
 	Documents  []string
 }
 
-// EventReader is implemented by stores that can return their events. Events returns them oldest first.
+// EventReader is the part of a Store that returns the stored events, oldest first.
 type EventReader interface {
 	Events(ctx context.Context) ([][]byte, error)
 }

@@ -69,7 +69,6 @@ type RouteBackend struct {
 type Store interface {
 	worker.Store
 	fleet.Store
-	offsets.EventReader
 	events.Feed
 }
 

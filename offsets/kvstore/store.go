@@ -23,10 +23,7 @@ type Store struct {
 	prefix string
 }
 
-var (
-	_ offsets.Store       = (*Store)(nil)
-	_ offsets.EventReader = (*Store)(nil)
-)
+var _ offsets.Store = (*Store)(nil)
 
 // New returns the store of the route with the given name. The caller remains responsible for closing state.
 func New(state kv.Store, routeName string) *Store {

@@ -135,16 +135,12 @@ func testRoute(t *testing.T, open Open) {
 func testEvents(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)
-	reader, ok := s.(offsets.EventReader)
-	if !ok {
-		t.Skip("the store does not implement EventReader")
-	}
 	require.Error(t, s.SaveEvent(t.Context(), []byte("{")))
 	const more = 5
 	for i := range offsets.MaxEvents + more {
 		require.NoError(t, s.SaveEvent(t.Context(), fmt.Appendf(nil, `{"id":%d}`, i)))
 	}
-	events, err := reader.Events(t.Context())
+	events, err := s.Events(t.Context())
 	require.NoError(t, err)
 	require.Len(t, events, offsets.MaxEvents)
 	for i, e := range events {

@@ -42,10 +42,7 @@ type Store struct {
 	denied recentError
 }
 
-var (
-	_ offsets.Store       = (*Store)(nil)
-	_ offsets.EventReader = (*Store)(nil)
-)
+var _ offsets.Store = (*Store)(nil)
 
 // Open starts connecting and returns immediately. Connection errors are reported by the first operation.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Store, error) {
