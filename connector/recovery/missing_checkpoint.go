@@ -16,7 +16,8 @@ import (
 // (docs/adr/019).
 
 // markMissing records that a partition's checkpoint was lost, and the evidence for that. The partition gets a
-// placeholder checkpoint, which is never stored.
+// placeholder checkpoint, which is never stored. The placeholder has no producer ID, so a reset uses either the ID of the
+// route's last batch on the target or a new ID. It never guesses a sequence number for an ID that the broker may remember.
 func (a *attempt) markMissing(p route.Partition, evidence error) {
 	a.missing[p] = evidence
 	a.stored[p] = offsets.Checkpoint{

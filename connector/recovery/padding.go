@@ -46,6 +46,10 @@ func (a *attempt) withPadding(ctx context.Context, c offsets.Checkpoint) (offset
 }
 
 // resumeWithPadding is resume for a partition that may need padding. It returns ErrPadding until the padding has ended.
+//
+// A producer cannot choose the offset of a record: the leader appends at its log end offset. The only way to copy source
+// offset N to target offset N is to append N filler records first, and to remove them with DeleteRecords (KIP-107). While
+// that runs, the stored checkpoint has no offsets, so the padding must end before resume can check the checkpoint.
 func (d *decision) resumeWithPadding(ctx context.Context) error {
 	padded := d.at.Padding.Active()
 	switch {

@@ -233,6 +233,10 @@ func sourcesOf(parts []*Partition) []route.Partition {
 }
 
 // load sets a.stored. An unreadable checkpoint halts only its own partition.
+//
+// The error of a Load for many partitions does not say which checkpoint is unreadable. Unless the whole store has failed,
+// the checkpoints are therefore loaded again one at a time. A partition that has run on this worker must have a
+// checkpoint. If the store returns none, the checkpoint was deleted, and the partition must not start as a new one.
 func (a *attempt) load(ctx context.Context) (err error) {
 	a.stored, err = a.deps.Store.Load(ctx, sourcesOf(a.parts))
 	if err != nil {

@@ -113,6 +113,10 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 }
 
 // skipRecord moves d.next past a record that the target rejects. The dead letter and the event are stored first.
+//
+// The order decides what a crash can cause. After a crash before the checkpoint is stored, the target rejects the record
+// again, and the next owner writes a second dead letter. In the opposite order, the record would be in neither topic, and
+// no event would report it.
 func (d *decision) skipRecord(ctx context.Context, restart mirror.EpochBump) error {
 	key, reason := fmt.Sprintf("record %d in %s", restart.At, d.epochKey()), restart.Kind+": "+restart.Reason
 	if restart.Record != nil {

@@ -286,6 +286,11 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 
 // resumePosition finds the source record that matches the target's last record, and returns the following source
 // offset.
+//
+// The records are compared by content, because nothing else relates them. The target broker assigns its own offsets, and
+// a sequence number has no meaning without the checkpoint at which its epoch started. Equal records can occur more than
+// once in a log. Choosing a match that is too late would skip records, and one that is too early would duplicate them, so
+// anything but a single confirmed match is left to an operator.
 func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, error) {
 	result, err := s.last(ctx)
 	if err != nil {

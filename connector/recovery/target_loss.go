@@ -130,6 +130,10 @@ const retentionClockSkew = time.Minute
 
 // confirmExpired handles target partitions that no longer have any acknowledged record. It verifies that retention has
 // deleted the records.
+//
+// Retention and DeleteRecords both advance the log start offset and leave the log end offset unchanged, so Compare sees
+// neither. The target's offsets do not show which of the two has happened. The source does: if it still has a copied
+// record that is younger than the retention time, the target should have that record too.
 func (c LossChecker) confirmExpired(ctx context.Context, emptied []AckedPosition, sourceLeaders map[route.Partition]int32) error {
 	if len(emptied) == 0 || c.DropLoops { // with DropLoops, a record on the source may never have been copied
 		return nil
