@@ -1,9 +1,10 @@
 package connector
 
 import (
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 func (c *Connector) registerMetrics() {
