@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Deps are the dependencies of a controller. Source, Target, Checkpoints, Workload and Liveness may be nil, which
@@ -41,6 +44,41 @@ type Deps struct {
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *Pool
+}
+
+// Checkpoints reads the stored checkpoints, and reads and writes the route's metadata in the same store. offsets.Store
+// implements it.
+type Checkpoints interface {
+	offsets.RouteStore
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+}
+
+// Rate is the throughput of a partition or a topic.
+type Rate struct {
+	Bytes    float64 // per second
+	Messages float64 // per second
+}
+
+// Workload measures the throughput of partitions.
+type Workload interface {
+	// Rates returns the recent rates, as measured by the workers or by another source. It omits partitions whose rate
+	// is unknown.
+	Rates(ctx context.Context) (map[route.Partition]Rate, error)
+}
+
+// Liveness polls the workers and reports which of them respond.
+type Liveness interface {
+	// Poll queries all workers now and returns within a few seconds. An error means that no worker could be queried.
+	Poll(ctx context.Context) error
+	// Silent returns the workers that have stopped responding, each with the time of its last response. These workers
+	// responded to an earlier poll but not to the latest poll. It does no I/O.
+	Silent() map[string]time.Time
+	// Spilled returns, by worker, the partitions that had spilled records at the latest poll. These records are on the
+	// worker's disk and not yet on the target. It does no I/O.
+	Spilled() map[string][]route.Partition
+	// Degraded reports two results of the latest poll. The first is whether any worker could not reach the source or
+	// the target cluster. The second is whether all workers with partitions had that problem. It does no I/O.
+	Degraded() (some, all bool)
 }
 
 // Job is a periodic job of the leader that another package implements.
@@ -237,3 +275,6 @@ func (t *Term) wake() {
 	default:
 	}
 }
+
+// sortedKeys returns the keys of a map in sorted order.
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

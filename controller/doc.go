@@ -17,6 +17,6 @@
 // Run owns the goroutines of a term: the worker watch, repair, discovery, lag, validation and backups. They exit before
 // the term ends, and the term ends before Run returns. All other methods run on the caller's goroutine.
 //
-// The package accesses Kafka and the workers through interfaces that it declares. It must not import wire, api or the
-// data path.
+// The package accesses the workers through interfaces that it declares, and package fleet implements them. It must not
+// import api or the data path.
 package controller

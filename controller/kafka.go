@@ -15,6 +15,24 @@ import (
 // kafkaTimeout limits one call of a Kafka method.
 const kafkaTimeout = 30 * time.Second
 
+// Kafka is the controller's read-only access to a Kafka cluster.
+type Kafka interface {
+	// String describes the cluster for messages: its role (source or target), name and addresses.
+	String() string
+	// Counts returns the partition counts of the named topics, or of all topics if none is named. It omits internal
+	// topics and topics that do not exist.
+	Counts(ctx context.Context, topics ...string) (map[string]int32, error)
+	// HiddenTopics returns an authorization error for each of the named topics that the principal may not describe.
+	HiddenTopics(ctx context.Context, topics ...string) (map[string]error, error)
+	// TopicIDs returns the IDs of the named topics. An ID is zero if the brokers do not report one.
+	TopicIDs(ctx context.Context, topics ...string) (map[string]route.TopicID, error)
+	// Ends returns the end of the readable log of each partition: the last stable offset under read_committed, and
+	// otherwise the high watermark. It omits partitions whose offsets cannot be listed.
+	Ends(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
+	// LogEnds returns the log end offsets, which include the records of open transactions. Otherwise it is like Ends.
+	LogEnds(ctx context.Context, parts []route.Partition) (map[route.Partition]route.Offset, error)
+}
+
 // kafka implements Kafka.
 type kafka struct {
 	*clients.Set

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -309,4 +311,28 @@ func failure(problem Problem, err error) Result {
 		problem = Unauthorized
 	}
 	return resultOf(problem, err.Error())
+}
+
+// findCopies sets r.copies, from the loop markers on the source. A group that reads both sites' topics has offsets in
+// such a copy, and mirroring the copy would be a replication loop. After an error, a copy counts as any other topic that
+// is not mirrored.
+func (r *round) findCopies(ctx context.Context) {
+	var names []string
+	for name := range r.source.listing.Groups {
+		if strings.HasPrefix(name, loops.GroupPrefix) && !loops.IsClaim(name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 || !r.readsUnmirrored {
+		return
+	}
+	r.copies = map[string]bool{}
+	fromTarget := func(h loops.Hop) bool { return h.Cluster == r.target.listing.ClusterID }
+	for _, fetched := range r.deps.Source.Fetch(ctx, names) {
+		for p, committed := range fetched.Offsets {
+			if m, err := loops.Parse(committed.Metadata); err == nil && slices.ContainsFunc(m.Hops, fromTarget) {
+				r.copies[p.Topic] = true
+			}
+		}
+	}
 }

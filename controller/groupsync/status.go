@@ -59,6 +59,9 @@ func failures() []Problem {
 	}
 }
 
+// Expected reports whether the problem is a normal result of mirroring in both directions, which needs no operator.
+func (p Problem) Expected() bool { return p == CameFromTarget || p == CopyOfTarget }
+
 // Result is a state with its explanation.
 type Result struct {
 	State   State   `json:"state"`
