@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -88,9 +89,12 @@ func (l *fixture) file(t *testing.T, topics, security, more string) *config.File
 
 func parse(t *testing.T, text string) *config.File {
 	t.Helper()
-	f := config.Default()
-	f.Server.Listen = "127.0.0.1:8080"
+	f := config.DefaultForRun()
 	require.NoError(t, conf.Decode([]byte(text), &f, nil))
+	if f.Coordination.ZooKeeper == "" { // the fake clusters have no state topic
+		f.Coordination.Backend = cmp.Or(f.Coordination.Backend, config.BackendLocal)
+	}
+	f.SelectBackend()
 	return &f
 }
 
