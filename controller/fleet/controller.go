@@ -81,6 +81,7 @@ type Controller struct {
 
 	file        *config.File // the configuration at the start; a reload changes none of the keys that are read from it
 	deps        Deps
+	reload      func(*config.File)
 	workers     *workerPool
 	view        *view
 	deadLetters *deadLetterStore
@@ -94,6 +95,7 @@ type Controller struct {
 // I/O.
 func New(f *config.File, deps Deps) (*Controller, error) {
 	c := &Controller{file: f, deps: deps}
+	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
 	cfg := f.ControllerConfig(deps.Handler)
 	cfg.ResetError = deps.ResetError
 	if deps.Worker != nil {
@@ -175,10 +177,17 @@ func (c *Controller) Monitor(ctx context.Context) {
 }
 
 // Reconfigure applies the topic patterns of a reloaded and validated file.
-func (c *Controller) Reconfigure(f *config.File) {
-	d := f.ControllerConfig(c.deps.Handler).Discovery
-	d.NeedTarget = d.NeedTarget && c.deps.Worker == nil // as in New
-	c.SetDiscovery(d)
+func (c *Controller) Reconfigure(f *config.File) { c.reload(f) }
+
+// reloadHooks lists the keys that a running controller applies.
+func (c *Controller) reloadHooks() []config.Hook {
+	return []config.Hook{
+		{Keys: config.TopicKeys(), Apply: func(f *config.File) {
+			d := f.ControllerConfig(c.deps.Handler).Discovery
+			d.NeedTarget = d.NeedTarget && c.deps.Worker == nil // as in New
+			c.SetDiscovery(d)
+		}},
+	}
 }
 
 // The limits of AwaitLeader. The timeout covers the route check while a cluster is unreachable.

@@ -118,13 +118,14 @@ func (h *Routes) reload(next *config.File) error {
 	}
 
 	// The configuration has passed all checks, so nothing below can fail.
-	h.file = next
-	p.log.SetLevel(hclog.LevelFromString(next.Log.Level))
 	for _, apply := range changes {
 		apply()
 	}
-	p.backend.Reconfigure(next)
-	signal(h.wake)
+	config.Hooks(config.InProcess,
+		config.Hook{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
+		config.Hook{Keys: []string{"routes", "route.topics.include"}, Apply: p.backend.Reconfigure},
+		config.Hook{Keys: []string{"routes"}, Apply: func(f *config.File) { h.file = f; signal(h.wake) }},
+	)(next)
 	return nil
 }
 
@@ -163,11 +164,15 @@ func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
 
 // reconfigure applies a configuration that checkReload has accepted.
 func (r *Route) reconfigure(next *config.File, mapping *handler.Handler) {
-	if r.handler != nil {
-		r.handler.Replace(mapping)
-	}
 	r.file.Store(next)
-	r.Log.SetLevel(hclog.LevelFromString(next.Log.Level))
+	config.Hooks(config.InRoute,
+		config.Hook{Keys: []string{"log.level"}, Apply: func(f *config.File) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
+		config.Hook{Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"}, Apply: func(*config.File) {
+			if r.handler != nil {
+				r.handler.Replace(mapping) // before the worker, which reads the limits of the topics from the handler
+			}
+		}},
+	)(next)
 	if r.Worker != nil {
 		r.Worker.Reconfigure(next)
 	}

@@ -280,7 +280,7 @@ type Backup struct {
 // Log sets the log level and format.
 type Log struct {
 	// The lowest level that is logged: trace, debug, info, warn, error or off.
-	Level string `yaml:"level" default:"info" suggest:"trace debug info warn error off" reload:"process" flag:"log-level LEVEL" help:"log LEVEL: trace, debug, info, warn, error or off"`
+	Level string `yaml:"level" default:"info" suggest:"trace debug info warn error off" reload:"process route" flag:"log-level LEVEL" help:"log LEVEL: trace, debug, info, warn, error or off"`
 	// The format of log lines.
 	Format string `yaml:"format" default:"text" oneof:"text json" flag:"log-format FORMAT" help:"log FORMAT: text or json"`
 }

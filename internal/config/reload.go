@@ -28,8 +28,8 @@ type Hook struct {
 // if its keys are unchanged, because a key can name a file whose content has changed.
 //
 // Hooks panics unless the hooks cover exactly the keys whose reload tag names the component. Without this check, a
-// reload could report success and change nothing. Call Hooks in the component's constructor, so that every test of the
-// component fails if a hook is missing.
+// reload could report success and change nothing. The check does not depend on any configuration, so every test that
+// reloads fails if a hook is missing.
 func Hooks(c Component, hooks ...Hook) func(next *File) {
 	var declared, hooked []string
 	for _, k := range declaredKeys() {
@@ -50,6 +50,11 @@ func Hooks(c Component, hooks ...Hook) func(next *File) {
 			h.Apply(next)
 		}
 	}
+}
+
+// TopicKeys returns the reloadable keys that select topics or refer to them.
+func TopicKeys() []string {
+	return []string{"route.topics.include", "route.topics.exclude", "route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"}
 }
 
 // ReloadedBy returns the components that apply a new value of the key. If there are none, a change needs a restart.

@@ -51,6 +51,7 @@ type Deps struct {
 type Worker struct {
 	deps     Deps
 	file     atomic.Pointer[config.File] // the latest accepted configuration
+	reload   func(*config.File)
 	share    *share
 	data     *connector.Connector
 	model    *statemodel.Model
@@ -69,6 +70,7 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
 	}
 	w, name := &Worker{deps: deps}, f.RouteName()
+	w.reload = config.Hooks(config.InWorker, w.reloadHooks()...)
 	w.file.Store(f)
 	w.readMappingFile(f)
 	if w.share, err = deps.Resources.join(); err != nil {
@@ -132,13 +134,19 @@ func (w *Worker) SetDraining() {
 // Close gives the worker's share of the Resources to the other routes.
 func (w *Worker) Close() { w.share.leave() }
 
-// Reconfigure applies a reloaded configuration file. A rate limit that was set with SetRecordRate stays in effect
-// unless route.limits has changed in the file.
-func (w *Worker) Reconfigure(f *config.File) {
-	w.data.Reconfigure(Selection(f))
-	w.readMappingFile(f)
-	if w.file.Swap(f).Route.Limits != f.Route.Limits {
-		w.SetRecordRate(f.Route.Limits.RecordsPerSecond)
+// Reconfigure applies a reloaded configuration file.
+func (w *Worker) Reconfigure(f *config.File) { w.reload(f) }
+
+// reloadHooks lists the keys that a running worker applies.
+func (w *Worker) reloadHooks() []config.Hook {
+	return []config.Hook{
+		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.data.Reconfigure(Selection(f)) }},
+		{Keys: []string{"route.topics.mapping_file"}, Apply: w.readMappingFile},
+		{Keys: []string{"route.limits.records_per_second", "route.limits.bytes_per_second"}, Apply: func(f *config.File) {
+			if w.file.Swap(f).Route.Limits != f.Route.Limits { // otherwise a limit from SetRecordRate stays in effect
+				w.SetRecordRate(f.Route.Limits.RecordsPerSecond)
+			}
+		}},
 	}
 }
 
