@@ -133,11 +133,19 @@ type openTransaction struct {
 
 // transactionMonitor tracks the partitions that have records held back, and reports those that have stalled.
 type transactionMonitor struct {
-	stallTimeout time.Duration
-	events       *events.Log
+	events *events.Log
 
-	mu   sync.Mutex
-	open map[route.Partition]openTransaction // replaced as a whole, never changed
+	mu           sync.Mutex
+	stallTimeout time.Duration
+	open         map[route.Partition]openTransaction // replaced as a whole, never changed
+}
+
+// SetTransactionStallTimeout changes Config.TransactionStallTimeout. The new value also applies to the transactions that
+// are already open, from the next check on.
+func (c *Connector) SetTransactionStallTimeout(d time.Duration) {
+	c.transactions.mu.Lock()
+	defer c.transactions.mu.Unlock()
+	c.transactions.stallTimeout = d
 }
 
 func (m *transactionMonitor) all() map[route.Partition]openTransaction {
@@ -151,7 +159,10 @@ func (m *transactionMonitor) all() map[route.Partition]openTransaction {
 // A producer that runs one short transaction after another always holds back some records, but the last stable offset
 // keeps moving. Only a last stable offset that stays the same counts as stalled.
 func (m *transactionMonitor) update(extents map[route.Partition]route.LogOffsets, now time.Time) {
-	before, after := m.all(), map[route.Partition]openTransaction{}
+	m.mu.Lock()
+	before, timeout := m.open, m.stallTimeout
+	m.mu.Unlock()
+	after := map[route.Partition]openTransaction{}
 	for p, x := range extents {
 		if heldBack(x) == 0 {
 			continue
@@ -160,9 +171,9 @@ func (m *transactionMonitor) update(extents map[route.Partition]route.LogOffsets
 		if last.extent.LastStable == x.LastStable {
 			t.since = cmp.Or(last.since, now)
 		}
-		if now.Sub(t.since) >= m.stallTimeout {
+		if now.Sub(t.since) >= timeout {
 			t.risk = fmt.Sprintf("an open transaction on the source holds back %d records: "+
-				"the last stable offset has stayed at %d for more than %s", heldBack(x), x.LastStable, m.stallTimeout)
+				"the last stable offset has stayed at %d for more than %s", heldBack(x), x.LastStable, timeout)
 		}
 		after[p] = t
 	}

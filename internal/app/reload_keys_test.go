@@ -127,6 +127,15 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			},
 			(*liveMirror).rateLimited,
 		},
+		"route.transaction_stall_timeout": {
+			func(m *liveMirror, f *config.File) {
+				open := m.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(5*time.Minute))
+				require.NoError(m.t, open.BeginTransaction())
+				require.NoError(m.t, open.ProduceSync(m.t.Context(), kgo.StringRecord("held back")).FirstErr())
+				f.Route.TransactionStallTimeout = conf.Duration(time.Millisecond)
+			},
+			func(m *liveMirror) bool { return strings.Contains(m.partition("orders").Risk, "for more than 1ms") },
+		},
 		"route.limits.records_per_second": {
 			func(_ *liveMirror, f *config.File) { f.Route.Limits.RecordsPerSecond = 1 },
 			(*liveMirror).rateLimited,

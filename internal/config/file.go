@@ -79,7 +79,7 @@ type RouteSettings struct {
 	// partition before its first record.
 	PreserveOffsets bool `yaml:"preserve_offsets" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source, by padding empty target partitions"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
-	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s"`
+	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s" reload:"worker"`
 	// A consumer group on the source to which the mirror [commits its progress](lag.md#show-the-lag-in-kafkas-tools), so
 	// that Kafka's tools show its lag. No consumer may use the group. Empty disables the commits.
 	ProgressGroup string `yaml:"progress_group" flag:"progress-group GROUP" help:"commit the mirror's progress to this consumer GROUP on the source, so that Kafka's tools show its lag"`

@@ -142,6 +142,9 @@ func (w *Worker) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.data.Reconfigure(Selection(f)) }},
 		{Keys: []string{"route.topics.mapping_file"}, Apply: w.readMappingFile},
+		{Keys: []string{"route.transaction_stall_timeout"}, Apply: func(f *config.File) {
+			w.data.SetTransactionStallTimeout(f.Route.TransactionStallTimeout.Duration())
+		}},
 		{Keys: []string{"route.limits.records_per_second", "route.limits.bytes_per_second"}, Apply: func(f *config.File) {
 			if w.file.Swap(f).Route.Limits != f.Route.Limits { // otherwise a limit from SetRecordRate stays in effect
 				w.SetRecordRate(f.Route.Limits.RecordsPerSecond)
