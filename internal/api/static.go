@@ -1,15 +1,13 @@
 package api
 
 import (
-"embed"
-"io"
-"io/fs"
-"net/http"
-_ "embed"
+	"embed"
+	_ "embed"
+	"io"
+	"io/fs"
+	"net/http"
 
-
-
-"github.com/causeway-mirror/causeway/docs"
+	"github.com/causeway-mirror/causeway/docs"
 )
 
 //go:embed web
@@ -40,7 +38,6 @@ func ui() http.Handler {
 		files.ServeHTTP(w, r)
 	})
 }
-
 
 // document is the OpenAPI description of the native API. A test checks it against the handlers.
 //

@@ -1,15 +1,11 @@
 package api
 
 import (
-"context"
-"crypto/sha256"
-"encoding/base64"
-"encoding/json"
-"net/http"
-
-
-
-
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
 )
 
 // WorkerHeader marks a request of the leader to a worker. A process that is both a controller and a worker responds to
@@ -61,7 +57,6 @@ func (s *Server) readiness() Readiness {
 	return r
 }
 
-
 // CommitPath is the path of the POST request that makes a worker of a cluster commit its checkpoints now.
 const CommitPath = "/api/v1/checkpoints/commit"
 
@@ -74,7 +69,6 @@ func (s *Server) commitCheckpoints(w http.ResponseWriter, r *http.Request) {
 	s.deps.CommitCheckpoints(r.Context())
 	w.WriteHeader(http.StatusNoContent)
 }
-
 
 // respondIfChanged is like respond with status 200, and adds an entity tag. If the request names that tag in
 // If-None-Match, the response is 304 without a body (RFC 9110, section 13.1.2). The leader polls the partitions of all

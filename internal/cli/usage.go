@@ -1,16 +1,16 @@
 package cli
 
 import (
-"errors"
-"fmt"
-"strconv"
-"strings"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
 
-"github.com/spf13/cobra"
-"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-"github.com/causeway-mirror/causeway/internal/config"
-"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
 // argsFromUsage checks that exactly the positional arguments in the command's Use line were passed.
@@ -43,7 +43,6 @@ func boolFlagHint(cmd *cobra.Command) (hint string) {
 	})
 	return hint
 }
-
 
 // flagError rewrites an error of pflag. It names the flag, and suggests the nearest one for a typo. pflag's own messages
 // repeat the whole argument, which can hold a secret, as in -pSECRET or ---token=SECRET.
