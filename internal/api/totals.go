@@ -222,12 +222,6 @@ func (p *Partition) id() route.Partition {
 // maxWarnings bounds the number of warnings of one kind in a response.
 const maxWarnings = 20
 
-// DegradedOnlyByRisk reports whether the partition is degraded only because data may be missing from the target (see
-// Partition.Risk). Its state would otherwise be "mirroring".
-func (p *Partition) DegradedOnlyByRisk() bool {
-	return p.State == StateDegraded && p.Risk != "" && p.Reason == p.Risk
-}
-
 // AllAtRisk returns the status message for a route in which all n partitions may be missing data on the target. The
 // message is shown only if the route has no other problem.
 func AllAtRisk(n int) string { return "the data of " + allPartitions(n) + " is at risk" }

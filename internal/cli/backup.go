@@ -38,7 +38,7 @@ func summarizeBackup(backup []byte) (string, error) {
 func newBackup(stdout io.Writer) *cobra.Command {
 	var file outputFile
 	return mutation{
-		use: "backup", short: "Save the mirrored topics, their worker assignments and their settings", args: argsFromUsage, flags: file.flag,
+		use: "backup", short: "Save the mirrored topics, their worker assignments and their settings", flags: file.flag,
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
 			var backup json.RawMessage
 			if err := c.Get(ctx, "/api/v1/backup", nil, &backup); err != nil {
@@ -55,7 +55,7 @@ func newBackup(stdout io.Writer) *cobra.Command {
 
 func newRestore(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "restore FILE", short: "Restore topics and assignments from a backup (never deletes)", args: argsFromUsage,
+		use: "restore FILE", short: "Restore topics and assignments from a backup (never deletes)",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			backup, err := os.ReadFile(args[0])
 			if err != nil {

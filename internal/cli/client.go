@@ -188,13 +188,16 @@ func watch(ctx context.Context, stdout io.Writer, out output, show func() error)
 type mutation struct {
 	use, short string
 	example    string
-	args       cobra.PositionalArgs
+	args       cobra.PositionalArgs     // if nil, argsFromUsage
 	flags      func(cmd *cobra.Command) // registers additional flags; may be nil
 	do         func(ctx context.Context, c *client.Client, args []string) (done string, err error)
 }
 
 func (v mutation) command(stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{Use: v.use, Short: v.short, Example: v.example, Args: v.args}
+	if v.args == nil {
+		cmd.Args = argsFromUsage
+	}
 	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
 		done, err := v.do(ctx, c, args)
 		if err == nil {

@@ -139,6 +139,13 @@ func (f *settingFlags) loadAny() (config.File, error) {
 	return f.load()
 }
 
+// loadFile reads and validates the configuration file of any program, for a command that has no flags for its keys.
+func loadFile(path string) (config.File, error) {
+	f := settingFlags{set: pflag.NewFlagSet("", pflag.ContinueOnError), config: path}
+	file, err := f.loadAny()
+	return file, config.StripFlagNames(err)
+}
+
 // defaults returns the defaults of the program that the configuration file is for. separate is true if the file can be
 // for a worker or controller, because it names ZooKeeper or the Kafka backend.
 func (f *settingFlags) defaults() (_ config.File, separate bool) {

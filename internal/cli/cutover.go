@@ -320,7 +320,7 @@ func newCutovers(stdout io.Writer) *cobra.Command {
 		table: func(t *table, plan failover.Plan) { (&cutoverReport{Plan: plan}).rows(t) },
 	}
 	cancel := mutation{
-		use: "cancel ID", short: "Cancel a cutover that has changed nothing yet", args: argsFromUsage,
+		use: "cancel ID", short: "Cancel a cutover that has changed nothing yet",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			plan, err := c.CancelCutover(ctx, args[0])
 			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err

@@ -47,7 +47,7 @@ func newDeadLettersList(stdout io.Writer) *cobra.Command {
 
 func newDeadLettersRetry(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "retry TOPIC", short: "Replay the dead letters of a topic to their target partitions", args: argsFromUsage,
+		use: "retry TOPIC", short: "Replay the dead letters of a topic to their target partitions",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var result api.DeadLetters
 			err := c.Waiting(logScanTimeout).Send(ctx, http.MethodPost, "/api/v1/dead-letters/"+url.PathEscape(args[0])+"/retry", nil, &result)

@@ -83,7 +83,7 @@ func newGroupsDescribe(stdout io.Writer) *cobra.Command {
 func newGroupsSync(stdout io.Writer) *cobra.Command {
 	var force bool
 	return mutation{
-		use: "sync GROUP", short: "Sync a consumer group now (exits with 1 if a partition is skipped or fails)", args: argsFromUsage,
+		use: "sync GROUP", short: "Sync a consumer group now (exits with 1 if a partition is skipped or fails)",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().BoolVar(&force, "force", false, "replace offsets that a consumer or another route has committed on the target")
 		},

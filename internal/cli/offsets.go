@@ -83,7 +83,7 @@ func newOffsetsExport(stdout io.Writer) *cobra.Command {
 		file  outputFile
 	)
 	return mutation{
-		use: "export", short: "Export the committed offsets as JSON, for use with offsets import", args: argsFromUsage,
+		use: "export", short: "Export the committed offsets as JSON, for use with offsets import",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&topic, "topic", "", "export only the partitions of this topic")
 			file.flag(cmd)
@@ -129,7 +129,7 @@ func export(ctx context.Context, c *client.Client, topic string) (saved exportFi
 
 func newOffsetsImport(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "import FILE", short: "Reset partitions to the offsets in an exported file", args: argsFromUsage,
+		use: "import FILE", short: "Reset partitions to the offsets in an exported file",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			saved, err := readExportFile(args[0])
 			if err != nil {

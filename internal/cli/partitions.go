@@ -26,8 +26,10 @@ import (
 
 func newPartitions(stdout io.Writer) *cobra.Command {
 	return group("partitions", "List and manage mirrored partitions",
-		newPartitionsList(stdout), newPartitionsReset(stdout), newPartitionsRetry(stdout), newPartitionsMove(stdout),
-		newPartitionsPause(stdout), newPartitionsResume(stdout), newPartitionsLimit(stdout),
+		newPartitionsList(stdout), newPartitionsReset(stdout), newPartitionsMove(stdout), newPartitionsLimit(stdout),
+		partitionAction("retry", "Retry a halted partition now", "retry requested").command(stdout),
+		partitionAction("pause", "Pause mirroring of a partition", "paused").command(stdout),
+		partitionAction("resume", "Resume mirroring of a paused partition", "resumed").command(stdout),
 	)
 }
 
@@ -115,26 +117,14 @@ func partitionPath(p route.Partition, subpath string) string {
 	return topicPath(p.Topic, "partitions", strconv.FormatInt(int64(p.Partition), 10), subpath)
 }
 
-// simpleMutation returns a command that posts an action without a request body.
-func simpleMutation(use, short, done string) partitionMutation {
+// partitionAction returns a command that posts an action on a partition, without a request body.
+func partitionAction(use, short, done string) partitionMutation {
 	return partitionMutation{
 		use: use, short: short,
 		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
 			return done, c.Send(ctx, http.MethodPost, partitionPath(p, use), nil, nil)
 		},
 	}
-}
-
-func newPartitionsRetry(stdout io.Writer) *cobra.Command {
-	return simpleMutation("retry", "Retry a halted partition now", "retry requested").command(stdout)
-}
-
-func newPartitionsPause(stdout io.Writer) *cobra.Command {
-	return simpleMutation("pause", "Pause mirroring of a partition", "paused").command(stdout)
-}
-
-func newPartitionsResume(stdout io.Writer) *cobra.Command {
-	return simpleMutation("resume", "Resume mirroring of a paused partition", "resumed").command(stdout)
 }
 
 func newPartitionsMove(stdout io.Writer) *cobra.Command {

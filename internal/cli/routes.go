@@ -177,7 +177,7 @@ func newRoutesAdd(stdout io.Writer) *cobra.Command {
 
 func newRoutesRemove(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "remove NAME", short: "Stop and remove a route that was added at run time (keeps its checkpoints)", args: argsFromUsage,
+		use: "remove NAME", short: "Stop and remove a route that was added at run time (keeps its checkpoints)",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": removed; its checkpoints are kept", c.Send(ctx, http.MethodDelete, routePath(args[0]), nil, nil)
 		},
@@ -186,7 +186,7 @@ func newRoutesRemove(stdout io.Writer) *cobra.Command {
 
 func newRoutesPause(stdout io.Writer, verb, short, done string) *cobra.Command {
 	return mutation{
-		use: verb + " NAME", short: short, args: argsFromUsage,
+		use: verb + " NAME", short: short,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": " + done, c.Send(ctx, http.MethodPost, routePath(args[0])+"/"+verb, nil, nil)
 		},

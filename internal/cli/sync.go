@@ -56,8 +56,7 @@ func planOffline(ctx context.Context, path, route string) (metasync.Plan, error)
 	if path == "" {
 		return metasync.Plan{}, &exitError{exitUsage, errors.New("--offline needs the mirror's configuration file; set --config")}
 	}
-	flags := settingFlags{set: (&cobra.Command{}).Flags(), config: path}
-	f, err := flags.loadAny()
+	f, err := loadFile(path)
 	if err != nil {
 		return metasync.Plan{}, err
 	}

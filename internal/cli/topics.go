@@ -21,7 +21,9 @@ import (
 func newTopics(stdout io.Writer) *cobra.Command {
 	return group("topics", "List and manage mirrored topics",
 		newTopicsList(stdout), newTopicsDescribe(stdout), newTopicsAdd(stdout), newTopicsRemove(stdout), newTopicsExpand(stdout),
-		newTopicsPause(stdout), newTopicsResume(stdout), newTopicsLimit(stdout),
+		newTopicsLimit(stdout),
+		topicAction("pause", "Pause mirroring of a topic", "paused").command(stdout),
+		topicAction("resume", "Resume mirroring of a paused topic", "resumed").command(stdout),
 	)
 }
 
@@ -109,7 +111,7 @@ type topicPartitions struct {
 func newTopicsAdd(stdout io.Writer) *cobra.Command {
 	var partitions int32
 	return mutation{
-		use: "add TOPIC", short: "Start mirroring a topic, including one that was removed", args: argsFromUsage,
+		use: "add TOPIC", short: "Start mirroring a topic, including one that was removed",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Var(number{&partitions, 1}, "partitions", "mirror `N` partitions (default: all partitions of the source topic)")
 		},
@@ -123,7 +125,7 @@ func newTopicsAdd(stdout io.Writer) *cobra.Command {
 
 func newTopicsRemove(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "remove TOPIC", short: "Stop mirroring a topic until it is added again", args: argsFromUsage,
+		use: "remove TOPIC", short: "Stop mirroring a topic until it is added again",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			err := c.Send(ctx, http.MethodDelete, topicPath(args[0]), nil, nil)
 			return args[0] + ": removed; its checkpoints and the target topic are kept", err
@@ -145,22 +147,14 @@ func newTopicsExpand(stdout io.Writer) *cobra.Command {
 	}.command(stdout)
 }
 
-func newTopicsPause(stdout io.Writer) *cobra.Command {
+// topicAction returns a command that posts an action on a topic, without a request body.
+func topicAction(action, short, done string) mutation {
 	return mutation{
-		use: "pause TOPIC", short: "Pause mirroring of a topic", args: argsFromUsage,
+		use: action + " TOPIC", short: short,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": paused", c.Send(ctx, http.MethodPost, topicPath(args[0], "pause"), nil, nil)
+			return args[0] + ": " + done, c.Send(ctx, http.MethodPost, topicPath(args[0], action), nil, nil)
 		},
-	}.command(stdout)
-}
-
-func newTopicsResume(stdout io.Writer) *cobra.Command {
-	return mutation{
-		use: "resume TOPIC", short: "Resume mirroring of a paused topic", args: argsFromUsage,
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": resumed", c.Send(ctx, http.MethodPost, topicPath(args[0], "resume"), nil, nil)
-		},
-	}.command(stdout)
+	}
 }
 
 func newTopicsLimit(stdout io.Writer) *cobra.Command {

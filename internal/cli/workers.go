@@ -43,7 +43,7 @@ func newWorkersList(stdout io.Writer) *cobra.Command {
 
 func newWorkersDrain(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "drain ID", short: "Move the partitions of all routes off a worker and assign no new ones to it", args: argsFromUsage,
+		use: "drain ID", short: "Move the partitions of all routes off a worker and assign no new ones to it",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			if err := c.Send(ctx, http.MethodPost, workerPath(args[0], "drain"), nil, nil); err != nil {
 				return "", err
@@ -71,7 +71,7 @@ func drainOutcome(ctx context.Context, c *client.Client, drained string) string 
 
 func newWorkersEnable(stdout io.Writer) *cobra.Command {
 	return mutation{
-		use: "enable ID", short: "Allow a drained worker to receive partitions again", args: argsFromUsage,
+		use: "enable ID", short: "Allow a drained worker to receive partitions again",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": enabled; it can receive partitions again", c.Send(ctx, http.MethodPost, workerPath(args[0], "enable"), nil, nil)
 		},

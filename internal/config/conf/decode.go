@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // DecodeError is one error in a configuration file.
@@ -89,4 +92,97 @@ func parse(data []byte) (*yaml.Node, error) {
 		return nil, nil //nolint:nilnil // the file contains only comments
 	}
 	return root, nil
+}
+
+// expand replaces ${NAME} in all values, but not in keys. It runs after parsing, so a value from the environment cannot
+// add keys or lines.
+func (c *checker) expand(n *yaml.Node) {
+	switch n.Kind {
+	case yaml.MappingNode:
+		for i := 1; i < len(n.Content); i += 2 {
+			c.expand(n.Content[i])
+		}
+	case yaml.SequenceNode:
+		for _, item := range n.Content {
+			c.expand(item)
+		}
+	case yaml.ScalarNode:
+		c.expandScalar(n)
+	case yaml.DocumentNode, yaml.AliasNode: // variables in a YAML alias are expanded at the anchor that the alias refers to
+	}
+}
+
+func (c *checker) expandScalar(n *yaml.Node) {
+	if !strings.Contains(n.Value, "${") {
+		return
+	}
+	before := n.Value
+	n.Value = placeholder().ReplaceAllStringFunc(before, func(found string) string {
+		if found == "$${" {
+			return "${"
+		}
+		name, closed := strings.CutSuffix(found[2:], "}")
+		value, ok := "", false
+		if closed && name != "" && c.env != nil {
+			value, ok = c.env(name)
+		}
+		if !ok {
+			reason := fmt.Sprintf("environment variable %s is not set", printableVariable(name, before))
+			if !closed || name == "" {
+				reason = "incomplete ${NAME} placeholder; write $${ for a literal ${"
+			}
+			c.addError(n, "", "%s", reason)
+			c.unset[n] = append(c.unset[n], c.lastError())
+		}
+		return value
+	})
+	c.expanded[n] = before
+	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) == 0 {
+		n.Tag = "" // infer the type of an unquoted value again, because ${STREAMS} may be a number
+	}
+}
+
+func placeholder() *regexp.Regexp { return regexp.MustCompile(`\$\$\{|\$\{[^}\s]*\}?`) }
+
+var (
+	sensitiveKey = regexp.MustCompile(`(^|\.)(sasl|tls|auth)(\.|$)`)
+	variableName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`)
+	// quotedByYAML matches the parts of the YAML library's errors that quote the document: the name of an unknown
+	// anchor, and a value that does not match its tag.
+	quotedByYAML = regexp.MustCompile("(?s)(unknown anchor )'.*'|(cannot decode \\S+ )`.*`")
+)
+
+// sensitive reports whether key is in a section that holds credentials. Errors do not quote values from such a
+// section, because a typo can move a secret to any key in it.
+func sensitive(key string) bool { return sensitiveKey.MatchString(key) }
+
+// printableName returns the name of an unknown key for an error message. A syntax mistake can make YAML parse part of a
+// password as a key without a value. For example, inside { }, "password: a,bc" gives the key "bc". In a section with
+// credentials, printableName therefore masks every key that has no value.
+func printableName(section string, name, value *yaml.Node) string {
+	if sensitive(section) && value.ShortTag() == "!!null" {
+		return redact.Mask
+	}
+	return name.Value
+}
+
+// printableVariable returns the name of an unset environment variable for an error message. If a password contains ${,
+// the text after it is parsed as a variable name, so the name is normally masked. The name is shown in two cases:
+// ${NAME} is the whole value, or the name looks like a typical environment variable.
+func printableVariable(name, value string) string {
+	if variableName.MatchString(name) || strings.TrimSpace(value) == "${"+name+"}" {
+		return name
+	}
+	return redact.Mask
+}
+
+// withoutValue masks the document text that a YAML error message quotes, because that text can be a secret. For
+// example, an unquoted password that begins with an asterisk is parsed as a YAML alias. The error message would then
+// show the password as the alias name.
+func withoutValue(err error) error {
+	if err == nil || !quotedByYAML.MatchString(err.Error()) {
+		return err
+	}
+	text := quotedByYAML.ReplaceAllString(err.Error(), "${1}${2}"+redact.Mask)
+	return errors.New(text + " (a value that begins with * or ! needs quotes)")
 }

@@ -1,28 +1,29 @@
 package cli
 
 import (
-	"archive/tar"
-	"bytes"
-	"cmp"
-	"compress/gzip"
-	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"net/http"
-	"net/url"
-	"strconv"
-	"strings"
-	"time"
+"archive/tar"
+"bytes"
+"cmp"
+"compress/gzip"
+"context"
+"encoding/json"
+"errors"
+"fmt"
+"io"
+"net/http"
+"net/url"
+"runtime"
+"strconv"
+"strings"
+"time"
 
-	"github.com/spf13/cobra"
+"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/api/client"
-	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/internal/redact"
+"github.com/causeway-mirror/causeway/internal/api"
+"github.com/causeway-mirror/causeway/internal/api/client"
+"github.com/causeway-mirror/causeway/internal/config"
+"github.com/causeway-mirror/causeway/internal/program"
+"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 func newSupportBundle(stdout io.Writer) *cobra.Command {
@@ -31,7 +32,7 @@ func newSupportBundle(stdout io.Writer) *cobra.Command {
 		cpuTime time.Duration
 	)
 	return mutation{
-		use: "support-bundle", short: "Save the status, events and masked configuration of all routes, and profiles, to one file", args: argsFromUsage,
+		use: "support-bundle", short: "Save the status, events and masked configuration of all routes, and profiles, to one file",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVarP(&path, "output", "o", "", "the tar.gz `FILE` to write (default: causeway-support-TIME.tar.gz)")
 			cmd.Flags().DurationVar(&cpuTime, "cpu-profile", 5*time.Second, "how long to record the CPU profile if server.pprof is set; 0 omits that profile")
@@ -210,4 +211,50 @@ func (b *supportBundle) archive(dir string, now time.Time) ([]byte, error) {
 		return nil, fmt.Errorf("failed to create the archive: %w", err)
 	}
 	return out.Bytes(), nil
+}
+
+
+func newLogLevel(stdout io.Writer) *cobra.Command {
+	get := query[api.LogLevel]{
+		use: "get", short: "Show the log level of the process at --api",
+		get: func(ctx context.Context, c *client.Client, _ []string) (level api.LogLevel, err error) {
+			err = c.Get(ctx, api.LogLevelPath, nil, &level)
+			return level, err
+		},
+		table: func(t *table, level api.LogLevel) {
+			t.row("PROCESS", "LEVEL")
+			t.row(level.ID, level.Level)
+		},
+	}.command(stdout)
+	set := mutation{
+		use: "set LEVEL", short: "Set the log level of the process at --api until its next restart or reload",
+		example: "  causeway log-level set debug --api http://mirror-2:8080",
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			var level api.LogLevel
+			err := c.Send(ctx, http.MethodPut, api.LogLevelPath, map[string]string{"level": args[0]}, &level)
+			return level.ID + ": log level " + level.Level, err
+		},
+	}.command(stdout)
+	set.ValidArgs = api.LogLevels()
+	return group("log-level", "Show or change the log level of a running process", get, set)
+}
+
+
+type versionView struct {
+	Version   string `json:"version"`
+	Revision  string `json:"revision"`
+	GoVersion string `json:"goversion"`
+}
+
+func newVersion(stdout io.Writer) *cobra.Command {
+	var out output
+	cmd := &cobra.Command{
+		Use: "version", Short: "Print the version", Args: argsFromUsage,
+		RunE: action(func(context.Context) error {
+			v := versionView{Version: program.Version(), Revision: program.Revision(), GoVersion: runtime.Version()}
+			return out.print(stdout, v, func(t *table) { t.row("causeway "+v.Version, v.Revision, v.GoVersion) })
+		}),
+	}
+	out.flag(cmd)
+	return cmd
 }
