@@ -1,29 +1,29 @@
 package cli
 
 import (
-"archive/tar"
-"bytes"
-"cmp"
-"compress/gzip"
-"context"
-"encoding/json"
-"errors"
-"fmt"
-"io"
-"net/http"
-"net/url"
-"runtime"
-"strconv"
-"strings"
-"time"
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
 
-"github.com/spf13/cobra"
+	"github.com/spf13/cobra"
 
-"github.com/causeway-mirror/causeway/internal/api"
-"github.com/causeway-mirror/causeway/internal/api/client"
-"github.com/causeway-mirror/causeway/internal/config"
-"github.com/causeway-mirror/causeway/internal/program"
-"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 func newSupportBundle(stdout io.Writer) *cobra.Command {
@@ -213,7 +213,6 @@ func (b *supportBundle) archive(dir string, now time.Time) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-
 func newLogLevel(stdout io.Writer) *cobra.Command {
 	get := query[api.LogLevel]{
 		use: "get", short: "Show the log level of the process at --api",
@@ -238,7 +237,6 @@ func newLogLevel(stdout io.Writer) *cobra.Command {
 	set.ValidArgs = api.LogLevels()
 	return group("log-level", "Show or change the log level of a running process", get, set)
 }
-
 
 type versionView struct {
 	Version   string `json:"version"`
