@@ -32,8 +32,6 @@ const (
 type workerClient interface {
 	// Report returns the worker's current state, and the assigned topics that the worker does not mirror.
 	Report(ctx context.Context) (api.Snapshot, []api.Excluded, error)
-	// Partitions returns the worker's partitions of a topic ("" means all topics).
-	Partitions(ctx context.Context, topic string) ([]api.Partition, error)
 	// ConfirmTarget checks that the target cluster still has the records that it acknowledged for a topic ("" means all
 	// topics).
 	ConfirmTarget(ctx context.Context, topic string) error
@@ -58,14 +56,9 @@ func (c localClient) Report(context.Context) (api.Snapshot, []api.Excluded, erro
 	return c.Snapshot(), c.Excluded(), nil
 }
 
-// Partitions implements workerClient.
-func (c localClient) Partitions(_ context.Context, topic string) ([]api.Partition, error) {
-	return slices.DeleteFunc(c.Snapshot().Partitions, func(p api.Partition) bool { return topic != "" && p.Topic != topic }), nil
-}
-
 // ConfirmTarget implements workerClient.
 func (c localClient) ConfirmTarget(ctx context.Context, topic string) error {
-	if parts, _ := c.Partitions(ctx, topic); len(parts) == 0 {
+	if !slices.ContainsFunc(c.Snapshot().Partitions, func(p api.Partition) bool { return topic == "" || p.Topic == topic }) {
 		return nil // all partitions are paused, and the controller has already checked their states
 	}
 	_, _, err := c.WaitCaughtUp(ctx, topic, math.MaxInt64)
@@ -147,11 +140,6 @@ func (c httpClient) Report(ctx context.Context) (api.Snapshot, []api.Excluded, e
 	return s, excluded, err
 }
 
-// Partitions implements workerClient.
-func (c httpClient) Partitions(ctx context.Context, topic string) ([]api.Partition, error) {
-	return listAll[api.Partition](ctx, c, "/api/v1/partitions", url.Values{"topic": {topic}})
-}
-
 // ConfirmTarget makes the worker check the target for lost records. It calls the worker's wait endpoint and allows any
 // lag, so that the endpoint runs its checks without waiting for catch-up.
 func (c httpClient) ConfirmTarget(ctx context.Context, topic string) error {
@@ -182,15 +170,38 @@ func (c httpClient) get(ctx context.Context, timeout time.Duration, path string,
 	return err
 }
 
-// getUnless is like getJSON, and checks that the expected process has responded.
+// getUnless decodes the response to a GET request, and returns its headers. It fails unless the expected process has
+// responded. If tag is not empty and is the entity tag of the response, the error has the status 304.
 func (c httpClient) getUnless(ctx context.Context, timeout time.Duration, path, tag string, into any) (http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	header, err := getJSON(ctx, c.client, c.endpoint.Address+path, tag, into)
-	if session := header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session { // empty if there was no response
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.endpoint.Address+path, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set(api.WorkerHeader, "true")
+	if tag != "" {
+		req.Header.Set("If-None-Match", tag)
+	}
+	resp, err := c.client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	// An error response from a proxy or from the HTTP server itself has no session header.
+	if session := resp.Header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session {
 		return nil, errSuccessor
 	}
-	return header, err
+	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
+	if resp.StatusCode != http.StatusOK {
+		failed := &statusError{status: resp.StatusCode, body: api.WaitResponse{LagRecords: -1}}
+		_ = decoder.Decode(&failed.body) // if the body cannot be decoded, the HTTP status is enough
+		return nil, failed
+	}
+	if err = decoder.Decode(into); err != nil {
+		return nil, fmt.Errorf("%s: %w", req.URL, err)
+	}
+	return resp.Header, nil
 }
 
 // listAll reads all pages of a list.
@@ -216,39 +227,6 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.status, e.body.Message) }
-
-func hasStatus(err error, status int) bool {
-	failed, ok := errors.AsType[*statusError](err)
-	return ok && failed.status == status
-}
-
-// getJSON decodes the response to a GET request, and returns its headers if there was a response. If tag is not
-// empty and is the entity tag of the response, the error has the status 304.
-func getJSON(ctx context.Context, client *http.Client, address, tag string, into any) (http.Header, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set(api.WorkerHeader, "true")
-	if tag != "" {
-		req.Header.Set("If-None-Match", tag)
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
-	if resp.StatusCode != http.StatusOK {
-		failed := &statusError{status: resp.StatusCode, body: api.WaitResponse{LagRecords: -1}}
-		_ = decoder.Decode(&failed.body) // if the body cannot be decoded, the HTTP status is enough
-		return resp.Header, failed
-	}
-	if err = decoder.Decode(into); err != nil {
-		return resp.Header, fmt.Errorf("%s: %w", address, err)
-	}
-	return resp.Header, nil
-}
 
 // CommitCheckpoints implements workerClient.
 func (c httpClient) CommitCheckpoints(ctx context.Context) {
@@ -291,7 +269,7 @@ func (l *partitionLists) of(workers []string) map[string]*lastPartitions {
 	return next
 }
 
-// allPartitions is like Partitions for all topics. The caller must not change the result.
+// allPartitions returns the worker's partitions. The caller must not change the result.
 func (c httpClient) allPartitions(ctx context.Context) ([]api.Partition, error) {
 	last := c.last
 	last.mu.Lock()
@@ -299,12 +277,12 @@ func (c httpClient) allPartitions(ctx context.Context) ([]api.Partition, error) 
 	var page api.List[api.Partition]
 	query := url.Values{"limit": {strconv.Itoa(pageSize)}}
 	header, err := c.getUnless(ctx, workerTimeout, "/api/v1/partitions?"+query.Encode(), last.tag, &page)
-	switch {
-	case hasStatus(err, http.StatusNotModified):
+	switch failed, rejected := errors.AsType[*statusError](err); {
+	case rejected && failed.status == http.StatusNotModified:
 	case err != nil:
 		return nil, err
 	case page.Next != "":
-		return c.Partitions(ctx, "")
+		return listAll[api.Partition](ctx, c, "/api/v1/partitions", url.Values{})
 	default:
 		last.tag, last.list = header.Get("ETag"), page.Items
 	}
