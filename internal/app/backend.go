@@ -2,18 +2,14 @@ package app
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/controller/fleet"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -22,17 +18,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/worker"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
-const (
-	// minStateTimeout is the lowest timeout of a round trip to the state topic.
-	minStateTimeout = 10 * time.Second
-	// reportInterval is how often the backend's health is checked for the log.
-	reportInterval = time.Second
-)
+// minStateTimeout is the lowest timeout of a round trip to the state topic.
+const minStateTimeout = 10 * time.Second
 
 // Backend is the connection of a process to the coordination state and the checkpoints of its deployment. There are two
 // implementations: OpenState, and ZooKeeper in package ureplicator. No method waits for Kafka or ZooKeeper.
@@ -76,10 +67,8 @@ type Store interface {
 type state struct {
 	*coordination.Node
 
-	store     kv.Store
-	catalog   coordination.Catalog
-	candidate bool
-	log       hclog.Logger
+	store   kv.Store
+	catalog coordination.Catalog
 }
 
 // OpenState opens the state that a validated configuration names. It does not wait for Kafka. node holds the identity
@@ -94,10 +83,7 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; see docs/guarantees.md")
 	}
 	node.Host, node.ForgetAfter = config.HostName("", ""), coordination.DefaultNodeConfig().ForgetAfter
-	s := &state{
-		Node: coordination.NewNode(ctx, node, store, group, log), catalog: coordination.NewCatalog(store),
-		store: store, candidate: node.Candidate, log: log,
-	}
+	s := &state{Node: coordination.NewNode(ctx, node, store, group, log), store: store, catalog: coordination.NewCatalog(store)}
 	s.Reconfigure(f)
 	return s, nil
 }
@@ -129,42 +115,8 @@ func stateOnTarget(f *config.File) bool {
 	return f.OnKafka() && slices.ContainsFunc(f.RouteSpecs(), func(r control.RouteSpec) bool { return r.Target == name })
 }
 
-// Reconfigure passes the names and topic patterns of the file's routes to the other processes, which compare them with
-// their own.
-func (s *state) Reconfigure(f *config.File) {
-	if !s.candidate { // only the patterns of the leader select topics
-		return
-	}
-	var names, all []string
-	for _, r := range f.RouteSpecs() {
-		names = append(names, r.Name)
-		for _, pattern := range r.Topics {
-			if r.Name != route.DefaultName {
-				pattern = r.Name + routeSeparator + pattern
-			}
-			all = append(all, pattern)
-		}
-	}
-	s.SetRoutes(names)
-	s.SetTopics(all)
-}
-
-// routeSeparator is between the name of a route and one of its patterns. Neither a route name nor a topic name can
-// contain it.
-const routeSeparator = ": "
-
-// foreignPatterns returns, by route, the include patterns that only other processes of the deployment have.
-func (s *state) foreignPatterns() map[string][]string {
-	byRoute := map[string][]string{}
-	for _, text := range s.IgnoredPatterns() {
-		name, pattern, named := strings.Cut(text, routeSeparator)
-		if !named {
-			name, pattern = route.DefaultName, text
-		}
-		byRoute[name] = append(byRoute[name], pattern)
-	}
-	return byRoute
-}
+// Reconfigure implements Backend.
+func (s *state) Reconfigure(f *config.File) { s.Announce(f.RouteSpecs()) }
 
 // Catalog implements Backend.
 func (s *state) Catalog() coordination.Catalog { return s.catalog }
@@ -175,28 +127,14 @@ func (s *state) OpenRoute(_ context.Context, f *config.File, _ prometheus.Regist
 	client := s.Route(name)
 	return &RouteBackend{
 		Store: kvstore.New(s.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
-		Health: s.Node, IgnoredPatterns: func() []string { return s.foreignPatterns()[name] },
+		Health: s.Node, IgnoredPatterns: func() []string { return s.IgnoredPatternsOf(name) },
 	}, nil
 }
 
-// Run logs the problems of the store and the group until ctx ends. It logs a problem when two consecutive checks
-// have seen one, because shorter problems are normal, for example while a partition leader changes. If the state file
-// can no longer be written, Run returns that error, and the process must stop.
+// Run implements Backend. It fails if the state file can no longer be written.
 func (s *state) Run(ctx context.Context) error {
-	failing, logged := false, ""
-	for backoff.Sleep(ctx, reportInterval) {
-		err := s.Problem()
-		switch {
-		case errors.Is(err, kv.ErrWriteFailed):
-			return fmt.Errorf("%w: %w", program.ErrInternal, err)
-		case err != nil && failing && err.Error() != logged:
-			logged = err.Error()
-			s.log.Error("coordination is failing; running partitions continue, but no partition starts or moves", "error", err)
-		case err == nil && logged != "":
-			logged = ""
-			s.log.Info("coordination has recovered")
-		}
-		failing = err != nil
+	if err := s.Monitor(ctx); err != nil {
+		return fmt.Errorf("%w: %w", program.ErrInternal, err)
 	}
 	return nil
 }

@@ -13,93 +13,92 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
+// readTimeout limits one read of the catalog.
 const readTimeout = 10 * time.Second
 
 // followCatalog applies each change of the catalog until ctx ends. While the catalog is unreadable, the known routes
 // continue.
-func (h *Routes) followCatalog(ctx context.Context) {
+func (rs *Routes) followCatalog(ctx context.Context) {
 	retry := backoff.New(100*time.Millisecond, 2*time.Second)
 	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, readTimeout)
-		err := h.Refresh(attempt)
+		err := rs.Refresh(attempt)
 		cancel()
-		if err != nil {
-			h.mu.Lock()
-			h.catalogErr = err
-			if !h.stopping {
-				h.publishLocked()
-			}
-			h.mu.Unlock()
+		if err != nil && ctx.Err() == nil {
+			rs.mu.Lock()
+			rs.catalogErr = err
+			rs.publishLocked()
+			rs.mu.Unlock()
 			_ = retry.Wait(ctx) // the loop checks ctx
 			continue
 		}
 		retry.Reset()
 		select {
-		case <-h.catalog.Changed():
-		case <-h.reread:
+		case <-rs.catalog.Changed():
+		case <-rs.reread:
 		case <-ctx.Done():
 		}
 	}
 }
 
 // Refresh implements api.Routes. It reads the catalog, and starts and stops routes accordingly.
-func (h *Routes) Refresh(ctx context.Context) error {
-	if h.catalog == nil {
+func (rs *Routes) Refresh(ctx context.Context) error {
+	if rs.catalog == nil {
 		return nil
 	}
 	select {
-	case h.reading <- struct{}{}:
-		defer func() { <-h.reading }()
+	case rs.reading <- struct{}{}:
+		defer func() { <-rs.reading }()
 	case <-ctx.Done():
 		return fmt.Errorf("read the stored routes: %w", ctx.Err())
 	}
-	stored, err := coordination.ReadRoutes(ctx, h.catalog)
+	stored, err := coordination.ReadRoutes(ctx, rs.catalog)
 	if err != nil {
-		signal(h.reread) // the failed read may have consumed a notification
+		signal(rs.reread) // the failed read may have consumed a notification
 		return err
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.stored, h.catalogErr = stored.Routes, nil
-	h.reconcileLocked(ctx)
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.stored, rs.catalogErr = stored.Routes, nil
+	rs.reconcileLocked(ctx)
 	return nil
 }
 
 // Add implements api.Routes. It stores a route, and returns when this process has started the route or has failed to.
 // The error wraps control.ErrExists if the name is in use, and control.ErrInvalid if the route is invalid.
-func (h *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
-	return h.change(ctx, spec.Name, func(c *coordination.StoredRoutes, f *config.File) error {
+func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
+	return rs.change(ctx, spec.Name, func(c *coordination.StoredRoutes, f *config.File) error {
 		if f.HasRoute(spec.Name) || slices.ContainsFunc(c.Routes, func(s control.RouteSpec) bool { return s.Name == spec.Name }) {
 			return fmt.Errorf("%w: there is already a route called %q", control.ErrExists, spec.Name)
 		}
-		return h.addNew(c, spec, f)
+		return rs.addNew(c, spec, f)
 	})
 }
 
 // addNew adds a route to c, unless the process cannot run one more route.
-func (h *Routes) addNew(c *coordination.StoredRoutes, spec control.RouteSpec, f *config.File) error {
-	if err := h.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
+func (rs *Routes) addNew(c *coordination.StoredRoutes, spec control.RouteSpec, f *config.File) error {
+	if err := rs.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
 		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	}
 	return f.AddRoute(c, spec)
 }
 
 // Check returns the error that Add would return for a route whose name is not in use. It changes nothing.
-func (h *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
-	if h.catalog == nil {
+func (rs *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
+	if rs.catalog == nil {
 		return control.ErrUnsupported
 	}
-	defer signal(h.reread) // this read is not applied, and may have consumed a notification
-	c, err := coordination.ReadRoutes(ctx, h.catalog)
+	defer signal(rs.reread) // this read is not applied, and may have consumed a notification
+	c, err := coordination.ReadRoutes(ctx, rs.catalog)
 	if err != nil {
 		return err
 	}
-	return h.addNew(&c, spec, h.File())
+	return rs.addNew(&c, spec, rs.listed.Load().file)
 }
 
 // Update changes a route that was added at run time. Every process then restarts the route.
-func (h *Routes) Update(ctx context.Context, name string, change func(*control.RouteSpec)) error {
-	return h.change(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
+func (rs *Routes) Update(ctx context.Context, name string, change func(*control.RouteSpec)) error {
+	return rs.change(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
 		spec, err := f.RemoveRoute(c, name)
 		if err != nil {
 			return err
@@ -112,27 +111,27 @@ func (h *Routes) Update(ctx context.Context, name string, change func(*control.R
 
 // Remove implements api.Routes. Every process then drains the route. Its checkpoints are kept, so adding the route again
 // copies nothing twice.
-func (h *Routes) Remove(ctx context.Context, name string) error {
-	return h.change(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
+func (rs *Routes) Remove(ctx context.Context, name string) error {
+	return rs.change(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
 		_, err := f.RemoveRoute(c, name)
 		return err
 	})
 }
 
 // change updates the catalog, and waits until the named route is no longer starting.
-func (h *Routes) change(ctx context.Context, name string, change func(*coordination.StoredRoutes, *config.File) error) error {
-	if h.catalog == nil {
+func (rs *Routes) change(ctx context.Context, name string, change func(*coordination.StoredRoutes, *config.File) error) error {
+	if rs.catalog == nil {
 		return fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", control.ErrUnsupported)
 	}
-	err := coordination.UpdateRoutes(ctx, h.catalog, func(c *coordination.StoredRoutes) error { return change(c, h.File()) })
+	err := coordination.UpdateRoutes(ctx, rs.catalog, func(c *coordination.StoredRoutes) error { return change(c, rs.listed.Load().file) })
 	if err != nil {
 		return err
 	}
-	if err = h.Refresh(ctx); err != nil {
+	if err = rs.Refresh(ctx); err != nil {
 		return fmt.Errorf("the change was stored, but this process has not applied it yet: %w", err)
 	}
 	starting := func(r api.HostedRoute) bool { return r.Name == name && r.Server == nil && r.Err == nil }
-	for l := h.listed.Load(); slices.ContainsFunc(l.routes, starting); l = h.listed.Load() {
+	for l := rs.listed.Load(); slices.ContainsFunc(l.routes, starting); l = rs.listed.Load() {
 		select {
 		case <-l.replaced:
 		case <-ctx.Done():

@@ -28,12 +28,12 @@ func (p *Process) listen(ctx context.Context) error {
 		return nil
 	}
 	err := p.listenAt(ctx, f.Server.Listen)
-	if err == nil || !p.program.AnyPort || f.OnDisk() { // a state directory has only one process
+	if err == nil || !p.program.AnyPort || p.deploymentID() == "" {
 		return err
 	}
 	// Only a process of the same deployment may keep the address. Otherwise commands such as `causeway wait` would query
 	// another mirror there.
-	if deploymentAt(ctx, f.Server) != deploymentID(f) {
+	if deploymentAt(ctx, f.Server) != p.deploymentID() {
 		return fmt.Errorf("%w; no process with the same --name, --source and --target responds there, so choose another "+
 			"address with --listen, and pass it to other commands with --api", err)
 	}
@@ -68,9 +68,10 @@ func scheme(s config.Server) string {
 
 // deploymentID is equal for processes with the same name and the same bootstrap addresses. It is a hash, because
 // GET /healthz needs no token.
-func deploymentID(f *config.File) string {
-	if f.OnDisk() {
-		return "" // no other process can join
+func (p *Process) deploymentID() string {
+	f := p.initial
+	if !f.OnKafka() || !p.program.Worker || !p.program.Controller {
+		return "" // another process of `causeway run` cannot stand in for this one
 	}
 	sorted := func(c cluster.Config) []string { return slices.Sorted(slices.Values(c.Bootstrap)) }
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", f.Coordination.Name, sorted(f.Route.Source), sorted(f.Route.Target), sorted(f.StateCluster())))

@@ -65,6 +65,7 @@ type Process struct {
 	// All routes share these transports. With idle connections for each route, the leader would exceed the other
 	// processes' server.max_connections_per_address, and they would reject every further connection from its host.
 	peers, workers *http.Transport
+	toWorkers      http.RoundTripper // workers, with the API token
 	resources      *worker.Resources // the memory and spill limits of the workers
 	pool           controller.Pool   // balances all routes over the same workers
 
@@ -85,6 +86,7 @@ func newProcess(f *config.File, prog Program) *Process {
 	p.reloaded = newReloadedGauge(p.registry, p.label())
 	p.workers = p.peers.Clone()
 	p.workers.MaxConnsPerHost, p.workers.MaxIdleConnsPerHost = maxWorkerConnections, maxWorkerConnections
+	p.toWorkers = api.WithToken(p.workers, apiConfig(f.Server))
 	return p
 }
 
@@ -107,7 +109,7 @@ func (p *Process) buildServer() (err error) {
 		deps = p.program.ProcessAPI(p.routes)
 	}
 	deps.Log, deps.Registry, deps.Identity, deps.Peers = p.log.Named("api"), p.registry, p.identity(p.label()), p.peers
-	deps.Routes, deps.Address, deps.Deployment = p.routes, p.Address(), deploymentID(p.initial)
+	deps.Routes, deps.Address, deps.Deployment = p.routes, p.Address(), p.deploymentID()
 	p.server, err = api.New(apiConfig(p.initial.Server), deps)
 	return err
 }

@@ -72,13 +72,13 @@ func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.G
 }
 
 // emit adds an event of the process to every route.
-func (h *Routes) emit(e events.Event) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.slots) == 0 {
-		h.process.log.Info(e.Message, "reason", e.Reason)
+func (rs *Routes) emit(e events.Event) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if len(rs.slots) == 0 {
+		rs.process.log.Info(e.Message, "reason", e.Reason)
 	}
-	for _, s := range h.slots {
+	for _, s := range rs.slots {
 		if s.route != nil {
 			s.route.events.Emit(e)
 		}
@@ -87,8 +87,8 @@ func (h *Routes) emit(e events.Event) {
 
 // reload applies all of a validated configuration, or none of it. It also starts and stops the entries that were added
 // to or removed from the YAML list `routes`.
-func (h *Routes) reload(next *config.File) error {
-	p := h.process
+func (rs *Routes) reload(next *config.File) error {
+	p := rs.process
 	keys := p.initial.RestartKeys(next)
 	if next.HasRoute(route.DefaultName) != p.initial.HasRoute(route.DefaultName) {
 		keys = append(keys, "routes[default]")
@@ -96,9 +96,9 @@ func (h *Routes) reload(next *config.File) error {
 	if len(keys) > 0 {
 		return &restartError{keys: keys}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if err := h.checkCount(countRoutes(next, h.stored)); err != nil {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if err := rs.checkCount(countRoutes(next, rs.stored)); err != nil {
 		return err
 	}
 	var changes []func()
@@ -108,7 +108,7 @@ func (h *Routes) reload(next *config.File) error {
 			return withName(spec.Name, err)
 		}
 		mapping, err := p.readMapping(f)
-		if s := h.slots[spec.Name]; err == nil && s != nil && s.route != nil && !s.retired { // any other route starts with the new file
+		if s := rs.slots[spec.Name]; err == nil && s != nil && s.route != nil && !s.retired { // any other route starts with the new file
 			err = s.route.checkReload(f, mapping)
 			changes = append(changes, func() { s.route.reconfigure(f, mapping) })
 		}
@@ -124,7 +124,7 @@ func (h *Routes) reload(next *config.File) error {
 	config.Hooks(config.InProcess,
 		config.Hook{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		config.Hook{Keys: []string{"routes", "route.topics.include"}, Apply: p.backend.Reconfigure},
-		config.Hook{Keys: []string{"routes"}, Apply: func(f *config.File) { h.file = f; signal(h.wake) }},
+		config.Hook{Keys: []string{"routes"}, Apply: func(f *config.File) { rs.file = f; signal(rs.wake) }},
 	)(next)
 	return nil
 }

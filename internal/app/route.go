@@ -137,7 +137,7 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	deps := fleet.Deps{
 		Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
 		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, IgnoredPatterns: r.backend.IgnoredPatterns,
-		Transport: api.WithToken(p.workers, apiConfig(f.Server)), Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError,
+		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError,
 	}
 	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil
 		deps.Worker = r.Worker

@@ -70,39 +70,39 @@ type listing struct {
 }
 
 func newRoutes(p *Process, catalog coordination.Catalog) *Routes {
-	h := &Routes{
+	rs := &Routes{
 		process: p, catalog: catalog, file: p.initial, slots: map[string]*slot{},
 		reading: make(chan struct{}, 1), wake: make(chan struct{}, 1), reread: make(chan struct{}, 1),
 		release: make(chan struct{}),
 	}
 	if catalog != nil {
-		h.catalogErr = errors.New("the routes that were added at run time have not been read yet")
+		rs.catalogErr = errors.New("the routes that were added at run time have not been read yet")
 	}
-	h.publishLocked()
-	return h
+	rs.publishLocked()
+	return rs
 }
 
 // open builds the routes of the configuration file, and returns all their errors.
-func (h *Routes) open(ctx context.Context) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if err := h.checkCount(countRoutes(h.file, nil)); err != nil {
+func (rs *Routes) open(ctx context.Context) error {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if err := rs.checkCount(countRoutes(rs.file, nil)); err != nil {
 		return err
 	}
-	h.reconcileLocked(ctx)
-	errs := make([]error, 0, len(h.slots))
-	for _, name := range slices.Sorted(maps.Keys(h.slots)) {
-		errs = append(errs, withName(name, h.slots[name].err))
+	rs.reconcileLocked(ctx)
+	errs := make([]error, 0, len(rs.slots))
+	for _, name := range slices.Sorted(maps.Keys(rs.slots)) {
+		errs = append(errs, withName(name, rs.slots[name].err))
 	}
 	return errors.Join(errs...)
 }
 
 // checkCount returns an error if the process cannot run that many routes. Only workers need memory for each route.
-func (h *Routes) checkCount(routes int) error {
-	if !h.process.program.Worker {
+func (rs *Routes) checkCount(routes int) error {
+	if !rs.process.program.Worker {
 		return nil
 	}
-	return h.process.initial.CheckMemory(routes)
+	return rs.process.initial.CheckMemory(routes)
 }
 
 func withName(name string, err error) error {
@@ -114,14 +114,14 @@ func withName(name string, err error) error {
 
 // supervise keeps the routes of the file and of the catalog running, until ctx ends or the process must exit. The routes
 // continue after it has returned. It always returns nil.
-func (h *Routes) supervise(ctx context.Context) error {
-	if h.catalog != nil {
-		defer background(ctx, h.followCatalog)()
+func (rs *Routes) supervise(ctx context.Context) error {
+	if rs.catalog != nil {
+		defer background(ctx, rs.followCatalog)()
 	}
-	for h.reconcile(ctx) {
+	for rs.reconcile(ctx) {
 		select {
 		case <-ctx.Done():
-		case <-h.wake:
+		case <-rs.wake:
 		case <-time.After(retryInterval):
 		}
 	}
@@ -129,29 +129,29 @@ func (h *Routes) supervise(ctx context.Context) error {
 }
 
 // reconcile returns false if supervise must end.
-func (h *Routes) reconcile(ctx context.Context) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if ctx.Err() != nil || h.fatal != nil {
+func (rs *Routes) reconcile(ctx context.Context) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if ctx.Err() != nil || rs.fatal != nil {
 		return false
 	}
-	h.started = true
-	h.reconcileLocked(ctx)
+	rs.started = true
+	rs.reconcileLocked(ctx)
 	return true
 }
 
 // drainWorkers tells all routes to stop, and waits until their workers have stopped.
-func (h *Routes) drainWorkers() {
-	h.mu.Lock()
-	h.stopping = true
+func (rs *Routes) drainWorkers() {
+	rs.mu.Lock()
+	rs.stopping = true
 	var stopped []*slot
-	for _, s := range h.slots {
+	for _, s := range rs.slots {
 		if s.stop != nil {
 			s.stop()
 			stopped = append(stopped, s)
 		}
 	}
-	h.mu.Unlock()
+	rs.mu.Unlock()
 	for _, s := range stopped {
 		select {
 		case <-s.drained:
@@ -162,13 +162,13 @@ func (h *Routes) drainWorkers() {
 
 // stopControllers lets the drained routes finish, and closes the routes that have never run. It returns the errors that
 // end the process.
-func (h *Routes) stopControllers() error {
-	close(h.release)
-	h.running.Wait()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	errs := []error{h.fatal}
-	for _, s := range h.slots {
+func (rs *Routes) stopControllers() error {
+	close(rs.release)
+	rs.running.Wait()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	errs := []error{rs.fatal}
+	for _, s := range rs.slots {
 		if s.route != nil {
 			errs = append(errs, s.route.close())
 		}
@@ -178,12 +178,12 @@ func (h *Routes) stopControllers() error {
 
 // entriesLocked returns the routes that should run. The file takes precedence, so an operator can move a run-time route
 // into the file.
-func (h *Routes) entriesLocked() map[string]control.RouteEntry {
+func (rs *Routes) entriesLocked() map[string]control.RouteEntry {
 	all := map[string]control.RouteEntry{}
-	for i := range h.stored {
-		all[h.stored[i].Name] = control.RouteEntry{RouteSpec: h.stored[i], Origin: control.OriginAPI}
+	for i := range rs.stored {
+		all[rs.stored[i].Name] = control.RouteEntry{RouteSpec: rs.stored[i], Origin: control.OriginAPI}
 	}
-	for _, spec := range h.file.RouteSpecs() {
+	for _, spec := range rs.file.RouteSpecs() {
 		all[spec.Name] = control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}
 	}
 	return all
@@ -202,36 +202,36 @@ func countRoutes(f *config.File, stored []control.RouteSpec) int {
 
 // reconcileLocked starts the missing routes, and stops the routes that were removed or changed. A changed route starts
 // again in a later call, after it has stopped.
-func (h *Routes) reconcileLocked(ctx context.Context) {
-	if h.stopping {
+func (rs *Routes) reconcileLocked(ctx context.Context) {
+	if rs.stopping {
 		return
 	}
-	wanted := h.entriesLocked()
-	for name, s := range h.slots {
+	wanted := rs.entriesLocked()
+	for name, s := range rs.slots {
 		entry, exists := wanted[name]
 		switch current := exists && s.runs(&entry); {
 		case s.route == nil && (!current || !time.Now().Before(s.retryAt)):
-			delete(h.slots, name)
+			delete(rs.slots, name)
 		case current:
 		case s.stop != nil:
 			s.retired = true
 			s.stop()
 		default:
 			_ = s.route.close() // the route has never run, so it has nothing to store
-			delete(h.slots, name)
+			delete(rs.slots, name)
 		}
 	}
 	for name := range wanted {
-		if h.slots[name] == nil {
-			h.slots[name] = h.buildLocked(ctx, wanted[name])
+		if rs.slots[name] == nil {
+			rs.slots[name] = rs.buildLocked(ctx, wanted[name])
 		}
 	}
-	h.publishLocked() // before any route starts, because a route compares its topics with those of the other routes
-	for _, s := range h.slots {
-		if s.route != nil && s.stop == nil && h.started {
+	rs.publishLocked() // before any route starts, because a route compares its topics with those of the other routes
+	for _, s := range rs.slots {
+		if s.route != nil && s.stop == nil && rs.started {
 			own, stop := context.WithCancel(context.WithoutCancel(ctx))
 			s.stop = stop
-			h.running.Go(func() { h.run(own, s) })
+			rs.running.Go(func() { rs.run(own, s) })
 		}
 	}
 }
@@ -242,61 +242,61 @@ func (s *slot) runs(entry *control.RouteEntry) bool {
 	return !s.retired && (bothInFile || reflect.DeepEqual(&s.entry, entry))
 }
 
-func (h *Routes) buildLocked(ctx context.Context, entry control.RouteEntry) *slot {
+func (rs *Routes) buildLocked(ctx context.Context, entry control.RouteEntry) *slot {
 	s := &slot{entry: entry, label: entry.Name, drained: make(chan struct{}), done: make(chan struct{})}
-	f, err := h.file.ForRoute(&entry.RouteSpec)
+	f, err := rs.file.ForRoute(&entry.RouteSpec)
 	if err == nil {
 		s.label = f.RouteName().String()
-		s.route, err = h.process.buildRoute(context.WithoutCancel(ctx), f)
+		s.route, err = rs.process.buildRoute(context.WithoutCancel(ctx), f)
 	}
 	if err != nil {
-		h.failLocked(s, err)
+		rs.failLocked(s, err)
 	}
 	return s
 }
 
-func (h *Routes) failLocked(s *slot, err error) {
+func (rs *Routes) failLocked(s *slot, err error) {
 	s.route, s.err, s.retryAt = nil, err, time.Now().Add(retryInterval)
-	if h.started && h.fatal == nil { // otherwise Run returns the error
-		h.process.log.Error("route failed; the other routes continue", "route", s.entry.Name, "error", err, "backoff", retryInterval)
+	if rs.started && rs.fatal == nil { // otherwise Run returns the error
+		rs.process.log.Error("route failed; the other routes continue", "route", s.entry.Name, "error", err, "backoff", retryInterval)
 	}
 }
 
-func (h *Routes) run(ctx context.Context, s *slot) {
+func (rs *Routes) run(ctx context.Context, s *slot) {
 	defer close(s.done)
 	drained := func() {
-		h.mu.Lock()
-		stopping := h.stopping
-		h.mu.Unlock()
+		rs.mu.Lock()
+		stopping := rs.stopping
+		rs.mu.Unlock()
 		if stopping {
 			close(s.drained)
-			<-h.release
+			<-rs.release
 		}
 	}
 	err := errors.Join(s.route.run(ctx, drained), s.route.close())
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	s.stop()
 	s.route, s.err = nil, err
 	if err != nil {
-		if h.isFatalLocked(s) {
-			h.fatal = errors.Join(h.fatal, withName(s.entry.Name, err))
+		if rs.isFatalLocked(s) {
+			rs.fatal = errors.Join(rs.fatal, withName(s.entry.Name, err))
 		}
-		h.failLocked(s, err)
+		rs.failLocked(s, err)
 	}
-	if !h.stopping { // the API shows a draining route until the process exits
-		h.publishLocked()
+	if !rs.stopping { // the API shows a draining route until the process exits
+		rs.publishLocked()
 	}
-	signal(h.wake)
+	signal(rs.wake)
 }
 
 // isFatalLocked reports whether the error of a route must end the process. That is the case if the backend rejects the
 // process, if the process has an internal error, if the default route has failed, or if all routes of the file have failed.
-func (h *Routes) isFatalLocked(failed *slot) bool {
+func (rs *Routes) isFatalLocked(failed *slot) bool {
 	if errors.Is(failed.err, coordination.ErrRefused) {
-		return !errors.Is(h.fatal, coordination.ErrRefused) // every route gets the same error
+		return !errors.Is(rs.fatal, coordination.ErrRefused) // every route gets the same error
 	}
-	if h.stopping || errors.Is(failed.err, program.ErrInternal) {
+	if rs.stopping || errors.Is(failed.err, program.ErrInternal) {
 		return true
 	}
 	if failed.entry.Origin != control.OriginFile {
@@ -304,15 +304,15 @@ func (h *Routes) isFatalLocked(failed *slot) bool {
 	}
 	usable := func(s *slot) bool { return s.entry.Origin == control.OriginFile && s.err == nil }
 	// On ZooKeeper, the default route's election is that of the whole deployment.
-	return failed.entry.Name == route.DefaultName || !slices.ContainsFunc(slices.Collect(maps.Values(h.slots)), usable)
+	return failed.entry.Name == route.DefaultName || !slices.ContainsFunc(slices.Collect(maps.Values(rs.slots)), usable)
 }
 
-func (h *Routes) publishLocked() {
-	next := &listing{built: map[string]*Route{}, file: h.file, catalogErr: h.catalogErr, replaced: make(chan struct{})}
-	wanted := h.entriesLocked()
+func (rs *Routes) publishLocked() {
+	next := &listing{built: map[string]*Route{}, file: rs.file, catalogErr: rs.catalogErr, replaced: make(chan struct{})}
+	wanted := rs.entriesLocked()
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		hosted := api.HostedRoute{RouteEntry: wanted[name], Label: name}
-		if s := h.slots[name]; s != nil && s.runs(&hosted.RouteEntry) {
+		if s := rs.slots[name]; s != nil && s.runs(&hosted.RouteEntry) {
 			hosted.Label, hosted.Err = s.label, s.err
 			if s.route != nil {
 				hosted.Server, next.built[name] = s.route.server, s.route
@@ -320,17 +320,17 @@ func (h *Routes) publishLocked() {
 		}
 		next.routes = append(next.routes, hosted)
 	}
-	if old := h.listed.Swap(next); old != nil {
+	if old := rs.listed.Swap(next); old != nil {
 		close(old.replaced)
 	}
 }
 
 // Hosted implements api.Routes. The caller must not change the result.
-func (h *Routes) Hosted() []api.HostedRoute { return h.listed.Load().routes }
+func (rs *Routes) Hosted() []api.HostedRoute { return rs.listed.Load().routes }
 
 // Entries returns the routes, sorted by name. It does no I/O.
-func (h *Routes) Entries() []control.RouteEntry {
-	all := h.Hosted()
+func (rs *Routes) Entries() []control.RouteEntry {
+	all := rs.Hosted()
 	entries := make([]control.RouteEntry, len(all))
 	for i := range all {
 		entries[i] = all[i].RouteEntry
@@ -339,35 +339,34 @@ func (h *Routes) Entries() []control.RouteEntry {
 }
 
 // Clusters implements api.Routes.
-func (h *Routes) Clusters() []string { return slices.Sorted(maps.Keys(h.File().NamedClusters())) }
-
-// File returns the current configuration of the process.
-func (h *Routes) File() *config.File { return h.listed.Load().file }
+func (rs *Routes) Clusters() []string {
+	return slices.Sorted(maps.Keys(rs.listed.Load().file.NamedClusters()))
+}
 
 // Problem implements api.Routes.
-func (h *Routes) Problem() error {
-	if err := h.listed.Load().catalogErr; err != nil {
+func (rs *Routes) Problem() error {
+	if err := rs.listed.Load().catalogErr; err != nil {
 		return err
 	}
 	isOwn := func(name string) bool {
-		return slices.ContainsFunc(h.Hosted(), func(r api.HostedRoute) bool { return r.Name == name })
+		return slices.ContainsFunc(rs.Hosted(), func(r api.HostedRoute) bool { return r.Name == name })
 	}
-	if names := slices.DeleteFunc(h.process.backend.RoutesOfOthers(), isOwn); len(names) > 0 {
+	if names := slices.DeleteFunc(rs.process.backend.RoutesOfOthers(), isOwn); len(names) > 0 {
 		return fmt.Errorf("the routes %q are in the configuration of other processes, but not in that of process %s; "+
-			"a route is mirrored only if the leader has it", names, h.process.program.ID)
+			"a route is mirrored only if the leader has it", names, rs.process.program.ID)
 	}
 	return nil
 }
 
 // Route returns a route that has been built and has not failed.
-func (h *Routes) Route(name string) (*Route, bool) {
-	r, found := h.listed.Load().built[name]
+func (rs *Routes) Route(name string) (*Route, bool) {
+	r, found := rs.listed.Load().built[name]
 	return r, found
 }
 
 // Controller implements fleet.Routes.
-func (h *Routes) Controller(name string) (*fleet.Controller, bool) {
-	if r, found := h.Route(name); found {
+func (rs *Routes) Controller(name string) (*fleet.Controller, bool) {
+	if r, found := rs.Route(name); found {
 		return r.Controller, true
 	}
 	return nil, false
@@ -375,8 +374,8 @@ func (h *Routes) Controller(name string) (*fleet.Controller, bool) {
 
 // Progress combines the status of all routes in a process that has both roles. The state is that of the first route that
 // is not mirroring.
-func (h *Routes) Progress() api.Snapshot {
-	l := h.listed.Load()
+func (rs *Routes) Progress() api.Snapshot {
+	l := rs.listed.Load()
 	all := api.Snapshot{State: api.StateMirroring}
 	for i := range l.routes {
 		r := &l.routes[i]
@@ -399,11 +398,11 @@ func (h *Routes) Progress() api.Snapshot {
 
 // overlaps implements coordination.RouteCheck.Overlaps for a route. It uses only the configuration, so every process
 // gets the same result, and two routes cannot both win a race for a new topic.
-func (h *Routes) overlaps(own *Route, targets map[string]string) map[string]string {
-	found := map[string]string{}
-	for otherName, other := range h.listed.Load().built {
+func (rs *Routes) overlaps(own *Route, targets map[string]string) map[string]string {
+	name, found := own.initial.RouteName().Key(), map[string]string{}
+	for otherName, other := range rs.listed.Load().built {
 		f := other.file.Load()
-		if other.initial.RouteName().Key() == own.initial.RouteName().Key() || other.handler == nil || len(f.Route.Topics.Include) == 0 || !f.SameClusters(own.file.Load()) {
+		if otherName == name || other.handler == nil || len(f.Route.Topics.Include) == 0 || !f.SameClusters(own.file.Load()) {
 			continue
 		}
 		filter, _ := f.Filter() // the file was validated

@@ -237,7 +237,7 @@ func TestRoutesShareALimitedNumberOfConnectionsToAWorker(t *testing.T) {
 	defer p.closeConnections()
 	var requests errgroup.Group
 	for range 2 * f.Server.MaxConnectionsPerAddress {
-		client := &http.Client{Transport: api.WithToken(p.workers, apiConfig(f.Server))}
+		client := &http.Client{Transport: p.toWorkers}
 		requests.Go(func() error {
 			response, err := client.Head(worker.URL)
 			if err == nil {

@@ -7,12 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
 // leaveTimeout limits the requests with which a stopping node announces that it leaves. Without them, its session
@@ -85,6 +89,37 @@ func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, l
 // member call it. A process that has not passed the route check therefore cannot be elected.
 func (n *Node) Join() { n.start() }
 
+// routeSeparator is between the name of a route and one of its patterns. Neither a route name nor a topic name can
+// contain it.
+const routeSeparator = ": "
+
+// Announce passes the names and topic patterns of the routes in the node's file to the other nodes, which compare them
+// with their own.
+func (n *Node) Announce(routes []control.RouteSpec) {
+	if !n.cfg.Candidate { // only the patterns of the leader select topics
+		return
+	}
+	var names, patterns []string
+	for i := range routes {
+		names = append(names, routes[i].Name)
+		for _, pattern := range routes[i].Topics {
+			patterns = append(patterns, routes[i].Name+routeSeparator+pattern)
+		}
+	}
+	n.SetRoutes(names)
+	n.SetTopics(patterns)
+}
+
+// IgnoredPatternsOf returns the IgnoredPatterns of one route, if the nodes have set their patterns with Announce.
+func (n *Node) IgnoredPatternsOf(name string) (patterns []string) {
+	for _, text := range n.IgnoredPatterns() {
+		if pattern, found := strings.CutPrefix(text, name+routeSeparator); found {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
+}
+
 // SetTopics sets the node's topic patterns. A change starts a rebalance, which passes them to the other nodes.
 func (n *Node) SetTopics(patterns []string) {
 	n.topics.Store(new(slices.Sorted(slices.Values(patterns))))
@@ -110,6 +145,31 @@ func (n *Node) IgnoredPatterns() []string {
 func (n *Node) Problem() error {
 	s, _ := n.snapshot()
 	return cmp.Or(n.state.Problem(), s.refused, s.problem)
+}
+
+// reportInterval is how often Monitor checks for a problem.
+const reportInterval = time.Second
+
+// Monitor logs the problems of the store and the group until ctx ends. It logs a problem when two consecutive checks
+// have seen one, because shorter problems are normal, for example while a partition leader changes. If the state file
+// can no longer be written, Monitor returns that error, and the process must stop.
+func (n *Node) Monitor(ctx context.Context) error {
+	failing, logged := false, ""
+	for backoff.Sleep(ctx, reportInterval) {
+		err := n.Problem()
+		switch {
+		case errors.Is(err, kv.ErrWriteFailed):
+			return err
+		case err != nil && failing && err.Error() != logged:
+			logged = err.Error()
+			n.log.Error("coordination is failing; running partitions continue, but no partition starts or moves", "error", err)
+		case err == nil && logged != "":
+			logged = ""
+			n.log.Info("coordination has recovered")
+		}
+		failing = err != nil
+	}
+	return nil
 }
 
 // String names the node's group for an operator.

@@ -81,6 +81,32 @@ func UnlessStopped(ctx context.Context, err error) error {
 	return err
 }
 
+// logFormatError wraps an error together with the log format in which it must be printed.
+type logFormatError struct {
+	format string
+	err    error
+}
+
+func (e *logFormatError) Error() string { return e.err.Error() }
+func (e *logFormatError) Unwrap() error { return e.err }
+
+// WithLogFormat attaches the value of log.format to a fatal error, so that PrintError uses the same format as the log.
+// It returns nil if err is nil.
+func WithLogFormat(format string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &logFormatError{format, err}
+}
+
+// LogFormat returns the format that WithLogFormat attached to err, or "" if there is none.
+func LogFormat(err error) string {
+	if e, ok := errors.AsType[*logFormatError](err); ok {
+		return e.format
+	}
+	return ""
+}
+
 // PrintError prints each line of err after the program's name, with secrets masked. If the error's log format is json,
 // it prints each line as a JSON log entry. If stderr blocks, PrintError waits at most LogFlushTimeout, so that a failed
 // process always exits.

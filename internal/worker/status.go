@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -81,7 +82,7 @@ func paddingOf(p *padding.Progress) *api.Padding {
 }
 
 // recoveryPointSeconds returns the recovery point as far as the worker knows it, or -1. The leading controller corrects
-// and completes this value (see package recoverypoint).
+// and completes this value (see package lag).
 func recoveryPointSeconds(p *connector.PartitionStatus) float64 {
 	switch {
 	case !p.OldestQueued.IsZero():
@@ -112,30 +113,22 @@ func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pre
 			names[p.Source.Topic] = struct{}{}
 		}
 	}
-	type result struct {
-		present int64
-		ok      bool
-	}
-	results := make([]result, len(names))
-	i := 0
+	var total atomic.Int64
+	var behind atomic.Bool
 	group, waiting := errgroup.WithContext(ctx)
 	for name := range names {
-		at := &results[i]
-		i++
-		group.Go(func() (err error) {
-			at.present, at.ok, err = w.data.WaitCaughtUp(waiting, name, lag)
+		group.Go(func() error {
+			remaining, caughtUp, err := w.data.WaitCaughtUp(waiting, name, lag)
+			if total.Add(remaining); !caughtUp {
+				behind.Store(true)
+			}
 			return err
 		})
 	}
 	if err = group.Wait(); err != nil {
 		return 0, false, fmt.Errorf("check the offsets: %w", err)
 	}
-	ok = true
-	for _, a := range results {
-		present += a.present
-		ok = ok && a.ok
-	}
-	return present, ok, nil
+	return total.Load(), !behind.Load(), nil
 }
 
 // Translate implements api.Translator.
