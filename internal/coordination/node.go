@@ -110,9 +110,11 @@ func (n *Node) Announce(routes []control.RouteSpec) {
 	n.SetTopics(patterns)
 }
 
-// IgnoredPatternsOf returns the IgnoredPatterns of one route, if the nodes have set their patterns with Announce.
+// IgnoredPatternsOf returns the topic patterns of a route that other nodes have and this node lacks. They select no
+// topics while this node is the leader.
 func (n *Node) IgnoredPatternsOf(name string) (patterns []string) {
-	for _, text := range n.IgnoredPatterns() {
+	s, _ := n.snapshot()
+	for _, text := range s.roster.patternsExcept(n.session, *n.topics.Load()) {
 		if pattern, found := strings.CutPrefix(text, name+routeSeparator); found {
 			patterns = append(patterns, pattern)
 		}
@@ -132,13 +134,6 @@ func (n *Node) SetRoutes(names []string) { n.routes.Store(new(slices.Sorted(slic
 func (n *Node) RoutesOfOthers() []string {
 	s, _ := n.snapshot()
 	return s.roster.routesExcept(n.session)
-}
-
-// IgnoredPatterns returns the topic patterns that other nodes have and this node lacks. They select no topics while this
-// node is the leader.
-func (n *Node) IgnoredPatterns() []string {
-	s, _ := n.snapshot()
-	return s.roster.patternsExcept(n.session, *n.topics.Load())
 }
 
 // Problem returns the reason why the node cannot use the store or the group at the moment, or nil. It does no I/O.

@@ -8,6 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/control"
 )
 
 func TestIgnoredPatternsFollowAReloadOfAnotherNode(t *testing.T) {
@@ -18,17 +20,21 @@ func TestIgnoredPatternsFollowAReloadOfAnotherNode(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
+	routes := func(patterns ...string) []control.RouteSpec {
+		return []control.RouteSpec{{Name: "a", Topics: patterns}, {Name: "ab", Topics: []string{"clicks"}}}
+	}
 	join := func(id string, patterns ...string) *Node {
 		cfg, group := DefaultNodeConfig(), DefaultKafkaGroup()
 		group.Cluster.Bootstrap, group.Name, cfg.ID, cfg.Candidate = c.ListenAddrs(), "group", id, true
 		n := NewNode(t.Context(), cfg, nil, group, hclog.NewNullLogger())
 		t.Cleanup(n.Close)
-		n.SetTopics(patterns)
+		n.Announce(routes(patterns...))
 		n.Join()
 		return n
 	}
 	first, second := join("a", "orders"), join("b", "orders", "users")
-	require.Eventually(t, func() bool { return slices.Equal(first.IgnoredPatterns(), []string{"users"}) }, time.Minute, 10*time.Millisecond)
-	second.SetTopics([]string{"orders", "bills"})
-	require.Eventually(t, func() bool { return slices.Equal(first.IgnoredPatterns(), []string{"bills"}) }, time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Equal(first.IgnoredPatternsOf("a"), []string{"users"}) }, time.Minute, 10*time.Millisecond)
+	second.Announce(routes("orders", "bills"))
+	require.Eventually(t, func() bool { return slices.Equal(first.IgnoredPatternsOf("a"), []string{"bills"}) }, time.Minute, 10*time.Millisecond)
+	require.Empty(t, first.IgnoredPatternsOf("ab"))
 }
