@@ -174,7 +174,7 @@ func (f *File) CheckMemory(routes int) error {
 // ValidateCoordination validates the coordination section.
 func (f *File) ValidateCoordination() error {
 	c := &f.Coordination
-	errs := []error{validateKeys("coordination", c), c.validate("coordination")}
+	errs := []error{validateKeys("coordination", c), c.Validate("coordination")}
 	switch c.Backend {
 	case BackendKafka:
 		errs = append(errs, f.ValidateBackend())
@@ -213,7 +213,7 @@ func validateZooKeeper(key, text string) error {
 
 // ValidateOffsets validates the offsets section. Each backend supports only its own store.
 func (f *File) ValidateOffsets() error {
-	errs := []error{OneOf("offsets.store", f.Offsets.Store, f.store()), validateKeys("offsets", &f.Offsets), f.Offsets.validate("offsets")}
+	errs := []error{OneOf("offsets.store", f.Offsets.Store, f.store()), validateKeys("offsets", &f.Offsets), f.Offsets.Validate("offsets")}
 	if f.Offsets.Dir != "" && !f.OnDisk() {
 		errs = append(errs, InvalidValue("offsets.dir", f.Offsets.Dir, "needs `causeway run` with coordination.backend: local, "+
 			"but the backend is "+cmp.Or(f.Coordination.Backend, BackendZooKeeper)+", which stores the checkpoints itself"))

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"os"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/config/conf"
@@ -27,8 +26,8 @@ type ZooKeeperAuth struct {
 	WorldReadable bool           `yaml:"world_readable,omitempty"` // lets any client read new nodes, for uReplicator's tools
 }
 
-// validate checks the settings and reads their files. section is the key that contains them.
-func (z ZooKeeperSecurity) validate(section string) error {
+// Validate checks the settings and reads their files. section is the key that contains them.
+func (z ZooKeeperSecurity) Validate(section string) error {
 	_, err := z.Auth.digest(section + ".auth")
 	return errors.Join(err, PrefixEach(z.TLS.Validate(), section+"."))
 }
@@ -105,31 +104,4 @@ func (f *File) ZooKeeperTrees() (ZooKeeperTrees, error) {
 	trees.Offsets = zkconn.OffsetsTree(f.OffsetsZooKeeper(), offsets, f.Group())
 	zkconn.Link(&trees.Coordination, &trees.Offsets)
 	return trees, err
-}
-
-// ZooKeeperSecurityFile holds the ZooKeeper security settings of a program that is started with uReplicator's options.
-// Workers and controllers can share one file.
-type ZooKeeperSecurityFile struct {
-	Coordination ZooKeeperSecurity `yaml:"coordination"`
-	Offsets      ZooKeeperSecurity `yaml:"offsets"`
-	// Source and Target are for the ensembles in which the controller looks up Kafka brokers.
-	Source ZooKeeperSecurity `yaml:"source"`
-	Target ZooKeeperSecurity `yaml:"target"`
-}
-
-// LoadZooKeeperSecurity reads and validates the file. It returns empty settings for an empty path.
-func LoadZooKeeperSecurity(path string) (ZooKeeperSecurityFile, error) {
-	var f ZooKeeperSecurityFile
-	if path == "" {
-		return f, nil
-	}
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = conf.Decode(text, &f, os.LookupEnv)
-	}
-	if err != nil {
-		return f, err
-	}
-	return f, errors.Join(f.Coordination.validate("coordination"), f.Offsets.validate("offsets"),
-		f.Source.validate("source"), f.Target.validate("target"))
 }

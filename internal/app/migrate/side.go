@@ -17,8 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -63,7 +61,8 @@ type deployment struct {
 	id      string // of this process
 	log     hclog.Logger
 	file    *config.File
-	state   app.Backend // nil on ZooKeeper
+	state   app.Backend           // nil on ZooKeeper
+	zk      *zookeeper.Deployment // nil on the other backends
 	catalog coordination.Catalog
 	close   func() error
 }
@@ -72,15 +71,11 @@ type deployment struct {
 func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment, error) {
 	d := &deployment{id: "state-migrate-" + time.Now().Format("150405.000000"), log: log, file: f}
 	if f.OnZooKeeper() {
-		trees, err := f.ZooKeeperTrees()
+		zk, err := zookeeper.NewDeployment(f, zookeeper.Process{ID: d.id, Controller: true}, log)
 		if err != nil {
 			return nil, err
 		}
-		catalog := zookeeper.NewCatalog(helix.Config{
-			ZooKeeper: f.Coordination.ZooKeeper, Cluster: helix.Cluster(f.Coordination.Cluster),
-			Security: trees.Coordination.Security, SessionTimeout: f.Coordination.SessionTimeout.Duration(),
-		}, log)
-		d.catalog, d.close = catalog, func() error { catalog.Close(); return nil }
+		d.zk, d.catalog, d.close = zk, zk.Catalog, zk.Close
 		return d, nil
 	}
 	state, err := app.OpenState(ctx, f, coordination.NodeConfig{ID: d.id, Candidate: true}, log)
@@ -105,21 +100,11 @@ func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
 		s.store, s.coordinator, s.problem, s.close = stored.Store, stored.Coordinator, stored.Health.Problem, stored.Close
 		return s, nil
 	}
-	trees, err := f.ZooKeeperTrees()
+	stored, err := d.zk.Route(ctx, f, prometheus.NewRegistry(), d.log)
 	if err != nil {
 		return nil, err
 	}
-	checkpoints := zkoffsets.DefaultConfig()
-	checkpoints.Address, checkpoints.Group, checkpoints.Security = f.OffsetsZooKeeper(), f.Group(), trees.Offsets.Security
-	if s.store, err = zkoffsets.Open(ctx, checkpoints, d.log); err != nil {
-		return nil, err
-	}
-	cfg := helix.DefaultControllerConfig()
-	cfg.Name, cfg.ZooKeeper, cfg.Cluster = d.id, f.Coordination.ZooKeeper, helix.Cluster(f.Coordination.Cluster)
-	cfg.SessionTimeout, cfg.Security = f.Coordination.SessionTimeout.Duration(), trees.Coordination.Security
-	coordinator := zookeeper.NewCoordinator(cfg, "", d.log, prometheus.NewRegistry())
-	s.coordinator, s.problem = coordinator, func() error { return nil }
-	s.close = func() error { coordinator.Close(); return s.store.Close() }
+	s.store, s.coordinator, s.problem, s.close = stored.Store, stored.Alone, func() error { return nil }, stored.Close
 	return s, nil
 }
 

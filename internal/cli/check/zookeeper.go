@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -21,7 +20,7 @@ func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security
 	var probes sync.WaitGroup // query all servers concurrently, so that their timeouts do not add up
 	for i, host := range hosts {
 		probes.Go(func() {
-			err := probeZooKeeper(ctx, host, security)
+			err := zkconn.Probe(ctx, host, security, requestTimeout)
 			if dial, ok := errors.AsType[*net.OpError](err); ok && dial.Op == "dial" {
 				err = dial.Err // omit the address from the error message
 			}
@@ -41,32 +40,6 @@ func (p *checker) checkZooKeeper(ctx context.Context, key, text string, security
 	}
 	p.add(at)
 	return at.Severity != Error
-}
-
-// probeZooKeeper sends srvr, the only four-letter command that ZooKeeper allows by default. It does not open a session,
-// because that would write to the ensemble's transaction log.
-func probeZooKeeper(ctx context.Context, address string, security zkconn.Security) error {
-	const maxResponse = 4096
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	conn, err := security.DialTransport(ctx, address, requestTimeout)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if _, err = io.WriteString(conn, "srvr"); err != nil {
-		return fmt.Errorf("failed to send the srvr command: %w; %s", err, security.TransportAdvice())
-	}
-	responses, _ := io.ReadAll(io.LimitReader(conn, maxResponse)) // a partial response is enough
-	switch text := string(responses); {
-	case strings.Contains(text, "not currently serving"), strings.Contains(text, "Mode: read-only"):
-		return errors.New("the ZooKeeper server has no quorum")
-	case strings.Contains(text, "Mode: "), strings.Contains(text, "srvr is not executed"):
-		return nil
-	default:
-		return errors.New("the server accepts connections, but does not respond like ZooKeeper; " + security.TransportAdvice())
-	}
 }
 
 // inspectTimeout limits the traversal of one ZooKeeper tree, so that a huge tree leaves time for the other checks.

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
 )
@@ -113,10 +115,29 @@ func readServer(v *values, portOption string, f *config.File) error {
 	return hostsErr
 }
 
-// readZooKeeperSecurity reads the YAML file with the credentials and TLS settings for ZooKeeper. name is the option
-// that holds the path.
-func readZooKeeperSecurity(v *values, name string, f *config.File) (config.ZooKeeperSecurityFile, error) {
-	security, err := config.LoadZooKeeperSecurity(v.text(name))
-	f.Coordination.ZooKeeperSecurity, f.Offsets.ZooKeeperSecurity = security.Coordination, security.Offsets
-	return security, config.PrefixEach(err, fmt.Sprintf("-%s %q: ", name, v.text(name)))
+// zooKeeperSecurity is the YAML file with the credentials and TLS settings for ZooKeeper. Workers and controllers can
+// share one file.
+type zooKeeperSecurity struct {
+	Coordination config.ZooKeeperSecurity `yaml:"coordination"`
+	Offsets      config.ZooKeeperSecurity `yaml:"offsets"`
+	// Source and Target are for the ensembles in which the controller looks up Kafka brokers.
+	Source config.ZooKeeperSecurity `yaml:"source"`
+	Target config.ZooKeeperSecurity `yaml:"target"`
+}
+
+// readZooKeeperSecurity reads and validates the file that an option names, if the option is set.
+func readZooKeeperSecurity(v *values, name string, f *config.File) (s zooKeeperSecurity, _ error) {
+	path := v.text(name)
+	if path == "" {
+		return s, nil
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = conf.Decode(text, &s, os.LookupEnv)
+	}
+	if err == nil {
+		err = errors.Join(s.Coordination.Validate("coordination"), s.Offsets.Validate("offsets"), s.Source.Validate("source"), s.Target.Validate("target"))
+	}
+	f.Coordination.ZooKeeperSecurity, f.Offsets.ZooKeeperSecurity = s.Coordination, s.Offsets
+	return s, config.PrefixEach(err, fmt.Sprintf("-%s %q: ", name, path))
 }

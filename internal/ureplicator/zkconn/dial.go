@@ -31,9 +31,9 @@ const (
 	handshakeShare = 3
 )
 
-// DialTransport opens a TCP connection to one server and completes the TLS handshake if TLS is configured. It does not
+// dialTransport opens a TCP connection to one server and completes the TLS handshake if TLS is configured. It does not
 // authenticate, so it is only suitable for four-letter commands.
-func (s Security) DialTransport(ctx context.Context, server string, timeout time.Duration) (net.Conn, error) {
+func (s Security) dialTransport(ctx context.Context, server string, timeout time.Duration) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", server)
 	if err != nil || s.TLS == nil {
 		return conn, err
@@ -43,7 +43,7 @@ func (s Security) DialTransport(ctx context.Context, server string, timeout time
 	encrypted, err := s.startTLS(ctx, conn, server)
 	if err != nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("TLS handshake with %s failed: %w; %s", server, err, s.TransportAdvice())
+		return nil, fmt.Errorf("TLS handshake with %s failed: %w; %s", server, err, s.transportAdvice())
 	}
 	return encrypted, nil
 }
@@ -69,9 +69,9 @@ type tlsConn struct{ *tls.Conn }
 // Close closes the TCP connection.
 func (c tlsConn) Close() error { return c.NetConn().Close() }
 
-// TransportAdvice returns troubleshooting advice for an error message. The advice applies when a ZooKeeper server
+// transportAdvice returns troubleshooting advice for an error message. The advice applies when a ZooKeeper server
 // accepts a connection and then closes it.
-func (s Security) TransportAdvice() string {
+func (s Security) transportAdvice() string {
 	if s.TLS == nil {
 		return "if this port requires TLS, set " + s.tlsKey()
 	}
@@ -106,7 +106,7 @@ func newDialer(ctx context.Context, security Security, timeout time.Duration, wa
 
 // dial implements zk.Dialer.
 func (d *dialer) dial(_, server string, _ time.Duration) (net.Conn, error) {
-	conn, err := d.security.DialTransport(d.ctx, server, min(d.lastGrant().timeout/3, maxDialTimeout))
+	conn, err := d.security.dialTransport(d.ctx, server, min(d.lastGrant().timeout/3, maxDialTimeout))
 	if err != nil {
 		d.setError(err)
 		return nil, err
@@ -215,7 +215,7 @@ func (c *serverConn) handshake() ([]byte, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("server %s did not grant a session: %w; the server may have no quorum; %s",
-			c.server, err, security.TransportAdvice())
+			c.server, err, security.transportAdvice())
 	}
 	session := int64(binary.BigEndian.Uint64(response[sessionIDOffset:]))
 	if session == 0 { // The session has expired.
@@ -361,4 +361,30 @@ func SameEnsemble(address, trusted string) bool {
 	servers, _ := SplitAddress(strings.ToLower(address))
 	known, _ := SplitAddress(strings.ToLower(trusted))
 	return !slices.ContainsFunc(servers, func(server string) bool { return !slices.Contains(known, server) })
+}
+
+// Probe sends srvr, the only four-letter command that ZooKeeper allows by default. It does not open a session,
+// because that would write to the ensemble's transaction log.
+func Probe(ctx context.Context, address string, security Security, timeout time.Duration) error {
+	const maxResponse = 4096
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	conn, err := security.dialTransport(ctx, address, timeout)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if _, err = io.WriteString(conn, "srvr"); err != nil {
+		return fmt.Errorf("failed to send the srvr command: %w; %s", err, security.transportAdvice())
+	}
+	responses, _ := io.ReadAll(io.LimitReader(conn, maxResponse)) // a partial response is enough
+	switch text := string(responses); {
+	case strings.Contains(text, "not currently serving"), strings.Contains(text, "Mode: read-only"):
+		return errors.New("the ZooKeeper server has no quorum")
+	case strings.Contains(text, "Mode: "), strings.Contains(text, "srvr is not executed"):
+		return nil
+	default:
+		return errors.New("the server accepts connections, but does not respond like ZooKeeper; " + security.transportAdvice())
+	}
 }

@@ -112,8 +112,9 @@ type Route struct {
 	Store       *zkoffsets.Store         // nil with config.Compat.NoCheckpoints
 	Coordinator coordination.Coordinator // nil in a worker
 	Member      coordination.Member      // nil in a controller
+	// Alone is like Coordinator, but leads the route even if this process does not lead the deployment.
+	Alone *Coordinator
 
-	own   *Coordinator // the coordinator that Coordinator wraps
 	trees config.ZooKeeperTrees
 	log   hclog.Logger
 }
@@ -127,11 +128,11 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 	r, name := &Route{trees: trees, log: log}, f.RouteName()
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.String()}, reg)
 	if d.process.Controller {
-		if r.own, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
+		if r.Alone, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
 			return nil, err
 		}
-		if r.Coordinator = d.Follow(r.own); name.Key() == route.DefaultName {
-			r.Coordinator = d.Main(r.own)
+		if r.Coordinator = d.Follow(r.Alone); name.Key() == route.DefaultName {
+			r.Coordinator = d.Main(r.Alone)
 		}
 	} else {
 		cfg := helix.DefaultParticipantConfig()
@@ -160,8 +161,8 @@ func (r *Route) Run(ctx context.Context) {
 
 // Close closes the ZooKeeper sessions of the route.
 func (r *Route) Close() error {
-	if r.own != nil {
-		r.own.Close()
+	if r.Alone != nil {
+		r.Alone.Close()
 	}
 	if r.Store != nil {
 		return r.Store.Close()
