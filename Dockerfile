@@ -38,7 +38,7 @@ COPY --from=programs /causeway* /usr/local/bin/
 COPY --from=programs /LICENSE /THIRD_PARTY_NOTICES /usr/share/doc/causeway/
 COPY --from=directories --chown=65532:65532 /empty /tmp
 ENV PATH=/usr/local/bin
-# Standalone mode stores its checkpoints here, in ./causeway-state. Mount a volume, or they are lost with the container.
+# The directory for `causeway run --state`. Mount a volume here, or the checkpoints are lost with the container.
 COPY --from=directories --chown=65532:65532 /empty /var/lib/causeway
 WORKDIR /var/lib/causeway
 USER 65532:65532

@@ -20,7 +20,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # test/upgrade builds an older commit
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

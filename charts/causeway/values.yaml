@@ -2,7 +2,7 @@
 
 # run: one Deployment of `causeway run`, which keeps its state in Kafka.
 # cluster: controllers and workers, coordinated through ZooKeeper.
-# standalone: one process, with its checkpoints on a volume.
+# standalone: one pod of `causeway run --state`, which keeps its state on a volume.
 # gateway: only the gateway, without a mirror.
 mode: run
 
@@ -51,7 +51,7 @@ controller: # only in cluster mode
   replicas: 2 # one is the leader; the others are standbys
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
 
-worker: # the pods that mirror; standalone mode uses only worker.resources
+worker: # the pods that mirror; `mode: standalone` uses only worker.resources
   replicas: 3
   resources: {requests: {cpu: "1", memory: 384Mi}, limits: {memory: 384Mi}}
   # A spill volume for each worker. It must be larger than config.worker.spill.max_bytes. An empty size means no volume.

@@ -270,7 +270,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is not responding. In standalone mode, mirroring has stopped. In a cluster, the other processes take over. Clients of a gateway must use another gateway."
+          summary: "{{ $labels.instance }} is not responding. If it is the only process, mirroring has stopped. Otherwise the other processes take over. Clients of a gateway must use another gateway."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaydown
       - alert: CausewayAbsent
         expr: absent(causeway_build_info)

@@ -155,7 +155,7 @@ func TestTokenRotationTakesEffectImmediately(t *testing.T) {
 // Without a token, any website could make a browser submit a form to the API (cross-site request forgery).
 func TestCrossOriginWritesAreRejected(t *testing.T) {
 	t.Parallel()
-	s := serverOf(t, "standalone", nil, unchanged)
+	s := serverOf(t, "controller", nil, unchanged)
 	for _, row := range []struct {
 		name, method, site, origin string
 		code                       int

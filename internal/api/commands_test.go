@@ -76,7 +76,7 @@ func operatorServer(t *testing.T, o *fakeOperator) *Server {
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	deps := Deps{
 		Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), DeadLetters: o, Leadership: leader{operatorAdmin{fakeOperator: o}},
-		Identity: Identity{Role: "standalone", Worker: "w1", Route: r},
+		Identity: Identity{Role: "controller", Worker: "w1", Route: r},
 		Mirror: &fakeMirror{snapshot: Snapshot{State: StateMirroring, Partitions: []Partition{
 			{Topic: "orders", Partition: 2, State: StateMirroring, LogOffsets: LogOffsets{SourceStart: 100, SourceEnd: 200}}, {Topic: "orders", Partition: 3, LogOffsets: LogOffsets{SourceStart: -1, SourceEnd: -1}},
 		}}},

@@ -40,7 +40,7 @@ func TestHostIsCheckedWithoutAToken(t *testing.T) {
 func TestHostIsCheckedWithATokenOnlyIfHostsAreListed(t *testing.T) {
 	t.Parallel()
 	for want, hosts := range map[int][]string{http.StatusOK: nil, http.StatusForbidden: {"mirror"}} {
-		s := serverOf(t, "standalone", nil, func(c *Config, _ *fakeMirror) { c.TokenFile, c.AllowedHosts = tokenFile(t, "s3cret"), hosts })
+		s := serverOf(t, "controller", nil, func(c *Config, _ *fakeMirror) { c.TokenFile, c.AllowedHosts = tokenFile(t, "s3cret"), hosts })
 		require.Equal(t, want, send(t, s.protect(&net.TCPAddr{}), http.MethodGet, "http://other/api/v1/status").Code)
 	}
 }

@@ -3,7 +3,7 @@ info:
   title: Causeway
   version: v1
   description: |
-    The native REST API of Causeway. For each operation, `x-roles` lists the roles that serve it: `standalone`, `worker`, `controller`.
+    The native REST API of Causeway. For each operation, `x-roles` lists the roles that serve it: `worker`, `controller`. A process of `causeway run` has the role `controller`.
 
     Responses are JSON with snake_case names. The body of an error response is a `Failure`. In addition to the listed statuses, the server returns
     404 for an unknown path, 405 for an unsupported method, and 503 with `Retry-After` if there are too many concurrent requests.
@@ -31,7 +31,7 @@ paths:
       operationId: getRoot
       summary: Redirect to the web UI. A controller or worker redirects only requests that accept text/html, and passes others to uReplicator's REST API.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '302': {description: Redirect to the web UI., headers: {Location: {schema: {type: string}}}}
   /ui/:
@@ -39,7 +39,7 @@ paths:
       operationId: getPage
       summary: Get the web UI.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: The web UI., content: {text/html: {schema: {type: string}}}}
   /healthz:
@@ -47,7 +47,7 @@ paths:
       operationId: getHealth
       summary: Check that the process is alive.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200':
           description: The process is alive.
@@ -62,7 +62,7 @@ paths:
       operationId: getReadiness
       summary: Check whether the process is ready, and get the reason if it is not.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: The process is ready. Any halted partitions are listed., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
         '503': {description: The process is not ready., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
@@ -71,7 +71,7 @@ paths:
       operationId: getMetrics
       summary: Get Prometheus metrics.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: Metrics in the Prometheus text format., content: {text/plain: {schema: {type: string}}}}
   /api/v1/log-level:
@@ -79,14 +79,14 @@ paths:
       operationId: getLogLevel
       summary: Get the log level of the responding process.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: The log level., content: {application/json: {schema: {$ref: '#/components/schemas/LogLevel'}}}}
     put:
       operationId: setLogLevel
       summary: Set the log level of the responding process, until its next restart or reload. The request is not forwarded.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       security: [{token: []}]
       requestBody:
         required: true
@@ -102,7 +102,7 @@ paths:
       operationId: getProfile
       summary: Get a Go profile of the responding process. The request needs server.pprof and the token.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {name: profile, in: path, required: true, description: The kind of profile. The name profile means CPU., schema: {type: string, enum: [profile, heap, allocs, goroutine]}}
         - {name: seconds, in: query, description: How long to record a CPU profile., allowEmptyValue: true, schema: {type: integer, minimum: 1, maximum: 120, default: 30}}
@@ -118,7 +118,7 @@ paths:
       operationId: getOpenAPI
       summary: Get this OpenAPI document.
       tags: [process]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: This document., content: {application/yaml: {schema: {type: object}}}}
 
@@ -127,14 +127,14 @@ paths:
       operationId: listRoutes
       summary: List the clusters and the routes with their health.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: The clusters and routes., content: {application/json: {schema: {$ref: '#/components/schemas/RouteList'}}}}
     post:
       operationId: addRoute
       summary: Add a route between two clusters of the configuration.
       tags: [write]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/RouteSpec'}}}}
       responses:
@@ -149,7 +149,7 @@ paths:
       operationId: getRoute
       summary: Get a route with its health.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: The route., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -158,7 +158,7 @@ paths:
       operationId: removeRoute
       summary: Stop and remove a route that was added at run time. Its checkpoints are kept.
       tags: [write]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       security: [{token: []}]
       responses:
         '204': {description: The route was removed.}
@@ -172,7 +172,7 @@ paths:
       operationId: pauseRoute
       summary: Pause all partitions of a route.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '200': {description: The route is paused., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
@@ -185,7 +185,7 @@ paths:
       operationId: resumeRoute
       summary: Resume a paused route.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '200': {description: The route is no longer paused., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
@@ -197,7 +197,7 @@ paths:
       operationId: getStatus
       summary: Get the status of the process and the totals of its route. Every controller returns the leader's view of the route.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: The status., content: {application/json: {schema: {$ref: '#/components/schemas/Status'}}}}
         '503': {$ref: '#/components/responses/NoLeader'}
@@ -206,7 +206,7 @@ paths:
       operationId: getConfig
       summary: Get the effective configuration of the responding process, with secrets masked. It is not forwarded, and it requires the token if one is configured.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200':
           description: The configuration.
@@ -223,7 +223,7 @@ paths:
       operationId: listTopics
       summary: List topics with their totals. A worker lists only the topics of its own partitions.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {name: topic, in: query, description: Return only this topic., schema: {type: string}}
         - name: trend
@@ -251,7 +251,7 @@ paths:
       operationId: addTopic
       summary: Start mirroring a topic. The partition count defaults to that of the source topic.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/NewTopic'}}}}
       responses:
@@ -267,7 +267,7 @@ paths:
       operationId: getTopic
       summary: Get one topic with its partitions.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       responses:
         '200': {description: The topic., content: {application/json: {schema: {$ref: '#/components/schemas/Topic'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -276,7 +276,7 @@ paths:
       operationId: removeTopic
       summary: Stop mirroring a topic. Its checkpoints are retained.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '204': {description: The topic was removed.}
@@ -289,7 +289,7 @@ paths:
       operationId: expandTopic
       summary: Increase the number of mirrored partitions of a topic, up to the partition count of the source topic if that is known.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody:
         required: true
@@ -306,7 +306,7 @@ paths:
       operationId: pauseTopic
       summary: Pause all partitions of a topic.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The pause was accepted.}
@@ -320,7 +320,7 @@ paths:
       operationId: resumeTopic
       summary: Resume all partitions of a topic.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The resume was accepted.}
@@ -334,7 +334,7 @@ paths:
       operationId: pausePartition
       summary: Pause a partition.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The pause was accepted.}
@@ -348,7 +348,7 @@ paths:
       operationId: resumePartition
       summary: Resume a partition.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The resume was accepted.}
@@ -362,7 +362,7 @@ paths:
       operationId: limitTopic
       summary: Limit the rate at which a topic is fetched from the source. This replaces the current limits.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
       responses:
@@ -377,7 +377,7 @@ paths:
       operationId: limitPartition
       summary: Limit the rate at which a partition is fetched from the source. This replaces the current limits.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Limits'}}}}
       responses:
@@ -392,7 +392,7 @@ paths:
       operationId: retryPartition
       summary: Retry a halted partition immediately.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The retry was accepted.}
@@ -405,7 +405,7 @@ paths:
       operationId: translateOffsets
       summary: Translate a source offset, or the committed offsets of a consumer group, to target offsets. A controller covers all partitions, and a worker only its own.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {name: topic, in: query, description: The source topic., allowEmptyValue: true, schema: {type: string}}
         - {name: partition, in: query, allowEmptyValue: true, schema: {type: integer, format: int32, minimum: 0}}
@@ -432,7 +432,7 @@ paths:
       operationId: getSyncPlan
       summary: List the differences in topic configs and ACLs between the source and the target, even if sync is disabled. Both clusters are read again for each page.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -456,7 +456,7 @@ paths:
       operationId: listDeadLetters
       summary: List the dead letters of a source topic that have not been replayed. The dead-letter topic is read again for each page.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -480,7 +480,7 @@ paths:
       operationId: retryDeadLetters
       summary: Replay the dead letters of a source topic to the target partitions that rejected them. The request blocks until the replay is complete.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '200': {description: The result of the replay., content: {application/json: {schema: {$ref: '#/components/schemas/DeadLetters'}}}}
@@ -494,7 +494,7 @@ paths:
       operationId: resetPartition
       summary: Reset the source offset from which a partition is mirrored. Moving backward copies records again, and moving forward skips records.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Reset'}}}}
       responses:
@@ -510,7 +510,7 @@ paths:
       operationId: movePartition
       summary: Move a partition to a worker and pin it there. An empty worker name unpins the partition.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody:
         required: true
@@ -526,7 +526,7 @@ paths:
       operationId: listPartitions
       summary: List the partitions of all topics or of one topic. A worker lists only its own partitions.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {name: topic, in: query, description: Return only the partitions of this topic., schema: {type: string}}
         - {$ref: '#/components/parameters/limit'}
@@ -560,7 +560,7 @@ paths:
       operationId: listExcludedTopics
       summary: List the source topics that are not mirrored, with the reasons. A worker returns an empty list, because the controller selects the topics.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -582,7 +582,7 @@ paths:
       operationId: listEvents
       summary: List events, oldest first (newest first with sort=-id). A client that accepts text/event-stream receives a stream.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {name: since, in: query, description: Return only events with a greater ID., allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807, default: 0}}
         - {name: type, in: query, description: Return only events of this type. Empty means all types., allowEmptyValue: true, schema: {$ref: '#/components/schemas/EventType'}}
@@ -604,7 +604,7 @@ paths:
       operationId: getHistory
       summary: Get the last hour of a metric for one topic or the whole route. Samples are taken every 10 s and stored in memory.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {name: metric, in: query, required: true, schema: {type: string, enum: [records_per_second, bytes_per_second, lag_records, lag_seconds]}}
         - {name: topic, in: query, description: The source topic. Defaults to the whole route., schema: {type: string}}
@@ -623,7 +623,7 @@ paths:
         A paused partition without lag is caught up. Without topic, the wait also does not succeed while no topic is selected
         or a literally named topic is not mirrored. Records of open transactions count as lag.
       tags: [read]
-      x-roles: [standalone, worker, controller]
+      x-roles: [worker, controller]
       parameters:
         - {name: topic, in: query, description: The source topic. Defaults to all topics., schema: {type: string}}
         - {name: lag, in: query, description: 'The maximum acceptable lag, in records.', allowEmptyValue: true, schema: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807, default: 0}}
@@ -640,7 +640,7 @@ paths:
       operationId: listGroups
       summary: List the consumer groups that are selected for sync, without their partitions. The list is empty if group sync is off.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -663,7 +663,7 @@ paths:
       operationId: getGroup
       summary: Get the source and target offsets of a consumer group, as of the latest round of group sync.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       responses:
         '200': {description: The consumer group., content: {application/json: {schema: {$ref: '#/components/schemas/Group'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -674,7 +674,7 @@ paths:
       operationId: syncGroup
       summary: Run a round of group sync now, and return the result for one consumer group.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       parameters:
         - name: force
@@ -692,7 +692,7 @@ paths:
       operationId: listCutovers
       summary: List the last 20 promotes, failovers and failbacks, oldest first, without their partitions and groups.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -706,7 +706,7 @@ paths:
       operationId: startCutover
       summary: Start a promote, a failover or a failback, or return its plan with dry_run. If the cutover is running or done already, return that plan.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CutoverRequest'}}}}
       responses:
@@ -721,7 +721,7 @@ paths:
       operationId: getCutover
       summary: Show the progress of a cutover, or its report when it is done.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       responses:
         '200': {description: The plan., content: {application/json: {schema: {$ref: '#/components/schemas/Cutover'}}}}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -733,7 +733,7 @@ paths:
       operationId: cancelCutover
       summary: Cancel a cutover that has changed nothing yet.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '200': {description: The plan., content: {application/json: {schema: {$ref: '#/components/schemas/Cutover'}}}}
@@ -746,7 +746,7 @@ paths:
       operationId: getFailoverReadiness
       summary: Show what a failover would leave behind if the source were lost now. Both clusters are read.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       parameters:
         - name: topics
           in: query
@@ -762,7 +762,7 @@ paths:
       operationId: listPromotions
       summary: List the promoted topics with their cutover offsets.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -778,7 +778,7 @@ paths:
       operationId: readStranded
       summary: Read the committed records that the old source has after the cutover. The request changes nothing, but needs the token because it returns the contents of records.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       parameters:
         - name: offset
@@ -797,7 +797,7 @@ paths:
       operationId: listWorkers
       summary: List the workers of the cluster, including those that have left.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       parameters:
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
@@ -821,7 +821,7 @@ paths:
       operationId: drainWorker
       summary: Move the partitions of all routes off a worker. The parameter `route` is not needed.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The drain was accepted.}
@@ -834,7 +834,7 @@ paths:
       operationId: enableWorker
       summary: Allow partitions of all routes to be assigned to a drained worker again. The parameter `route` is not needed.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The worker was enabled.}
@@ -846,7 +846,7 @@ paths:
       operationId: rebalance
       summary: Recompute the assignment of partitions to workers.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       responses:
         '202': {description: The new assignment was accepted.}
@@ -857,7 +857,7 @@ paths:
       operationId: getBackup
       summary: Export the partition assignment and its settings.
       tags: [read]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       responses:
         '200': {description: 'A backup, which POST /api/v1/restore accepts.', content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
         '503': {$ref: '#/components/responses/NoLeader'}
@@ -866,7 +866,7 @@ paths:
       operationId: restoreBackup
       summary: Restore missing topics and assignments from a backup. Nothing is deleted.
       tags: [write]
-      x-roles: [standalone, controller]
+      x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
       responses:
@@ -1055,9 +1055,9 @@ components:
       required: [id, role, version, leader, route, workers, uptime_seconds]
       properties:
         id: {type: string, description: 'The ID of the responding process. The role, version and uptime also describe this process.'}
-        role: {type: string, enum: [standalone, worker, controller]}
+        role: {type: string, enum: [worker, controller]}
         version: {type: string}
-        leader: {type: string, description: The ID of the leading controller. A worker or standalone process returns its own ID.}
+        leader: {type: string, description: The ID of the leading controller. A worker returns its own ID.}
         route: {$ref: '#/components/schemas/Route'}
         workers: {type: integer, description: The number of live workers.}
         uptime_seconds: {type: number}

@@ -37,7 +37,7 @@ type operation struct {
 }
 
 // roles returns the process roles that serve the API.
-func roles() []string { return []string{"standalone", "worker", "controller"} }
+func roles() []string { return []string{"worker", "controller"} }
 
 func readDescription(t *testing.T) (description, []operation) {
 	t.Helper()

@@ -77,7 +77,7 @@ func newHarness(t *testing.T) harness {
 	}
 	server, err := New(DefaultConfig(), Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg,
-		Identity: Identity{Role: "standalone", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
+		Identity: Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	})
 	require.NoError(t, err)
 	h.server = server
@@ -103,7 +103,7 @@ func TestResponses(t *testing.T) {
 		code               int
 		has, lacks         []string
 	}{
-		{"status", "GET", "/api/v1/status", 200, []string{`"role":"standalone"`, `"leader":"w1"`, `"name":"@a@b@1"`, `"state":"mirroring"`, `"partitions":{"halted":1,"mirroring":2,"starting":1}`, `"lag_records":12`, `"records_per_second":3`, `"bytes_per_second":12`, `"workers":1`, `"uptime_seconds":`}, nil},
+		{"status", "GET", "/api/v1/status", 200, []string{`"role":"controller"`, `"leader":"w1"`, `"name":"@a@b@1"`, `"state":"mirroring"`, `"partitions":{"halted":1,"mirroring":2,"starting":1}`, `"lag_records":12`, `"records_per_second":3`, `"bytes_per_second":12`, `"workers":1`, `"uptime_seconds":`}, nil},
 		{"topics sorted by name", "GET", "/api/v1/topics?limit=2", 200, []string{`{"items":[{"topic":"bills","target_topic":"a.bills","partition_count":1,`, `{"topic":"orders"`, `"next":"orders"`}, []string{`zebra`, `"partitions":`}},
 		{"next page", "GET", "/api/v1/topics?limit=2&after=orders", 200, []string{`"topic":"zebra"`, `"next":""`}, []string{`"orders"`}},
 		{"page after a removed topic", "GET", "/api/v1/topics?after=c", 200, []string{`{"items":[{"topic":"orders"`}, []string{"bills"}},

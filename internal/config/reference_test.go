@@ -24,7 +24,7 @@ var update = flag.Bool("update", false, "regenerate docs/configuration.md")
 
 const referenceHead = "# Configuration\n\n" +
 	"<!-- Generated from the comments of the configuration structs by `go test ./internal/config -run Reference -update`. Do not edit. -->\n\n" +
-	"This page lists every key of the YAML file that `causeway standalone`, workers and controllers read with `--config`.\n" +
+	"This page lists every key of the YAML file that `causeway run`, workers and controllers read with `--config`.\n" +
 	"See the [complete example](cli.md#config). The gateway has [its own file](gateway.md#configuration-file).\n\n" +
 	"- An unknown key is an error.\n" +
 	"- `${NAME}` in a value is replaced with the environment variable `NAME`.\n" +

@@ -118,11 +118,11 @@ const otherMethods = "allow_header_conformance"
 // second route makes the server reject every request that does not name a route.
 const routeChanges = "^(addRoute|pauseRoute)$"
 
-func TestStandaloneMatchesOpenAPI(t *testing.T) {
+func TestRunMatchesOpenAPI(t *testing.T) {
 	l := newLab(t)
-	address := l.start(t, "causeway", fmt.Sprintf("offsets: {store: file, dir: %q}\n", filepath.Join(l.dir, "state")), "standalone")
+	address := l.start(t, "causeway", fmt.Sprintf("offsets: {dir: %q}\n", filepath.Join(l.dir, "state")), "run")
 	awaitReady(t, address)
-	l.fuzz(t, address, "--include-by", "/x-roles/0 == standalone", "--exclude-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
+	l.fuzz(t, address, "--exclude-operation-id-regex", routeChanges+"|^commitCheckpoints$", "--exclude-checks", otherMethods)
 	l.fuzz(t, address, "--include-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
 }
 
@@ -133,7 +133,7 @@ func TestClusterMatchesOpenAPI(t *testing.T) {
 	controller := l.start(t, "controller", coordination)
 	awaitReady(t, worker)
 	awaitReady(t, controller)
-	l.fuzz(t, worker, "--include-by", "/x-roles/1 == worker", "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
+	l.fuzz(t, worker, "--include-by", "/x-roles/0 == worker", "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
 	// The root path belongs to uReplicator's REST API, and only workers translate offsets and commit checkpoints.
 	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges+"|^(translateOffsets|commitCheckpoints)$")
 	l.fuzz(t, controller, "--include-operation-id-regex", routeChanges)

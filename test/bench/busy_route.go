@@ -35,7 +35,7 @@ func (l *testEnv) busyRoute(ctx context.Context) (rep *report, err error) {
 	return rep, err
 }
 
-// amongRoutes returns a benchmark candidate that runs `causeway standalone` with a number of routes. The first route
+// amongRoutes returns a benchmark candidate that runs `causeway run --state` with a number of routes. The first route
 // runs the job, the second has a dead target, and the others copy the empty topic quiet.
 func (l *testEnv) amongRoutes(name string, routes int, quiet string) candidate {
 	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
@@ -56,7 +56,7 @@ func (l *testEnv) amongRoutes(name string, routes int, quiet string) candidate {
 		if err := os.WriteFile(config, []byte(b.String()), 0o600); err != nil {
 			return nil, fmt.Errorf("write configuration: %w", err)
 		}
-		return launch("causeway", r.dir, l.program("causeway"), "standalone", "--config", config,
+		return launch("causeway", r.dir, l.program("causeway"), "run", "--config", config,
 			"--state", filepath.Join(r.dir, "state"), "--listen", "127.0.0.1:0", "--log-level", "warn")
 	}}
 }

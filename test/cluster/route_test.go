@@ -54,7 +54,7 @@ func TestAProcessOfAnotherRouteRefusesToJoin(t *testing.T) {
 	// This worker is configured with a different target cluster. It cannot detect the mismatch yet, because that
 	// cluster is not running. The checkpoints do not reveal the mismatch either, because the worker has its own
 	// checkpoint store.
-	late := start("late", target, otherTarget, "offsets: {group: "+l.cluster, "offsets: {store: file, dir: "+t.TempDir())
+	late := start("late", target, otherTarget, "offsets: {", fmt.Sprintf("offsets: {zookeeper: %q, ", kafkatest.StartZooKeeper(t).Addr()))
 	b.post(t, "/api/v1/topics/"+topic+"/partitions/0/move", `{"worker":"late"}`, http.StatusAccepted)
 	require.Eventually(t, func() bool { return len(late.states(t)) > 0 }, startTimeout, poll)
 	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(ports[0]), kfake.ClusterID("other-cluster"))

@@ -122,7 +122,7 @@ func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
 	t.Parallel()
 	// The test sends its requests to the last process, which is not the first leader.
 	for backend, commands := range map[string][][]string{
-		"local":     {{"causeway", "standalone"}},
+		"local":     {{"causeway", "run"}},
 		"kafka":     {{"causeway", "run"}, {"causeway", "run"}},
 		"zookeeper": {{"controller"}, {"worker"}, {"controller"}},
 	} {

@@ -61,10 +61,10 @@ func (w *world) createTopics() {
 
 func sameName(topic string) string { return topic }
 
-func TestRoundTripsInStandaloneMode(t *testing.T) {
+func TestRoundTripsWithAStateDirectory(t *testing.T) {
 	w := newWorld(t)
 	w.createTopics()
-	roundTrips(w, w.standalone(), sameName, 3)
+	roundTrips(w, w.run(), sameName, 3)
 }
 
 func TestRoundTripsWithRenamedTopicsOnTheKafkaBackend(t *testing.T) {
@@ -93,7 +93,7 @@ func TestLaterFailbackExtendsTheReverseRoute(t *testing.T) {
 		w.a.create(topic, 1)
 		written[topic] = w.a.produce(topic, 3)
 	}
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	m.do(failover.Promote)
 	for _, topic := range []string{"first", "second"} {
@@ -102,7 +102,7 @@ func TestLaterFailbackExtendsTheReverseRoute(t *testing.T) {
 		w.a.await(topic, written[topic])
 	}
 	require.NoError(t, m.run.Kill())
-	w.standalone()
+	w.run()
 	for topic := range written {
 		w.a.await(topic, append(written[topic], w.b.produce("a."+topic, 2)...))
 	}
@@ -114,7 +114,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 	w.a.create("orders", 1)
 	mirrored := w.a.produce("orders", 5)
 	read := w.a.consume("orders", 3)
-	m := w.standalone()
+	m := w.run()
 	awaitSync(w.b, "orders", 3)
 	mirrored = append(mirrored, w.a.transact("orders")...)
 	w.b.await("orders", mirrored)
@@ -123,7 +123,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 	w.a.down.Store(true)
 	fresh := w.b.produce("orders", 2) // the producers move before the failover
 
-	m = w.standalone()
+	m = w.run()
 	plan := m.do(failover.Failover)
 	require.EqualValues(t, len(mirrored), plan.Partitions[0].TargetOffset)
 	require.EqualValues(t, -1, plan.Partitions[0].Missing)

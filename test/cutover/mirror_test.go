@@ -120,7 +120,8 @@ func (w *world) start(program string, args ...string) *process {
 	return p.on(route.DefaultName)
 }
 
-func (w *world) standalone() *process { return w.start("causeway", "standalone") }
+// run starts `causeway run`, by default with a state directory.
+func (w *world) run() *process { return w.start("causeway", "run") }
 
 // on returns a client for another route of the process.
 func (p *process) on(name string) *process {

@@ -20,7 +20,7 @@ func TestCutoverOnTheWrongRouteIsNotReportedAsDone(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
 	written := w.a.produce("orders", 2)
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	m.do(failover.Promote)
 	written = append(written, w.b.produce("orders", 2)...)
@@ -58,7 +58,7 @@ func (w *world) cli(m *process, command string) (string, error) {
 func TestPromoteIncludesATopicThatIsCreatedWhileItWaits(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	stop := w.a.keepProducing("orders")
 	plan, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"orders.*"}})
@@ -74,7 +74,7 @@ func TestPromoteIncludesATopicThatIsCreatedWhileItWaits(t *testing.T) {
 func TestCutoversReportRecordsThatWereWrittenToTheTargetTooEarly(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
-	m := w.standalone()
+	m := w.run()
 	written := w.a.produce("orders", 2)
 	w.b.await("orders", written)
 	w.b.await("orders", slices.Concat(written, w.b.produce("orders", 3), w.a.produce("orders", 1)))
@@ -88,7 +88,7 @@ func TestFailoverReportsSpillFilesThatWereNotSent(t *testing.T) {
 	w.worker = fmt.Sprintf("spill: {dir: %q, max_bytes: 1GiB, overflow_timeout: 200ms}", filepath.Join(w.dir, "spill"))
 	w.a.create("orders", 1)
 	w.a.produce("orders", 2)
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	w.b.down.Store(true)
 	await(t, func() error {
@@ -103,7 +103,7 @@ func TestFailoverReportsSpillFilesThatWereNotSent(t *testing.T) {
 	require.NoError(t, m.run.Kill())
 	w.a.down.Store(true)
 	w.b.down.Store(false)
-	require.Contains(t, codes(w.standalone().do(failover.Failover).Warnings), failover.RecordsMissing)
+	require.Contains(t, codes(w.run().do(failover.Failover).Warnings), failover.RecordsMissing)
 }
 
 // A process with a copy of the old state simulates a worker that was frozen during the failover.
@@ -111,18 +111,18 @@ func TestFailbackIsRefusedAfterAWorkerHasMirroredPastTheCutover(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
 	written := w.a.produce("orders", 2)
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	require.NoError(t, m.run.Stop())
 	old := filepath.Join(w.dir, "old")
 	require.NoError(t, os.CopyFS(old, os.DirFS(filepath.Join(w.dir, "state"))))
 	written = append(written, w.a.produce("orders", 2)...)
 	w.a.down.Store(true)
-	m = w.standalone()
+	m = w.run()
 	m.do(failover.Failover)
 	w.a.down.Store(false)
 	w.extra = fmt.Sprintf("offsets: {dir: %q}", old)
-	w.standalone()
+	w.run()
 	w.b.await("orders", written)
 	m.refused(failover.MirroredAfterCutover, failover.Failback)
 }
@@ -134,7 +134,7 @@ func TestRoundTripsWithOtherSettings(t *testing.T) {
 			w := newWorld(t)
 			w.route = setting
 			w.createTopics()
-			roundTrips(w, w.standalone(), sameName, 2)
+			roundTrips(w, w.run(), sameName, 2)
 		})
 	}
 }

@@ -3,7 +3,6 @@ package cutover
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
 func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
@@ -25,7 +25,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	w.a.create("other", 1)
 	written := w.a.transact("orders")
 	read := w.a.consume("orders", 4)
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	var backup controller.Saved
 	require.NoError(t, m.Get(t.Context(), "/api/v1/backup", nil, &backup))
@@ -60,7 +60,9 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 
 	// The exclusion is lost, and the state moves to another backend.
 	require.NoError(t, m.run.Stop())
-	require.NoError(t, os.Remove(filepath.Join(w.dir, "state", "coordination.json")))
+	state := coordinationtest.OpenStore(t, filepath.Join(w.dir, "state"))
+	require.NoError(t, state.Update(t.Context(), []string{"routes/default/excluded/orders"}, func(string, []byte) ([]byte, error) { return nil, nil }))
+	require.NoError(t, state.Close())
 	from := w.configFile()
 	w.extra = "coordination: {backend: kafka}"
 	out, err := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), "state", "migrate", "--from", from, "--to", w.configFile()).CombinedOutput()
@@ -78,7 +80,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 2)
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	stop := w.a.keepProducing("orders")
 	plan, err := m.request(failover.Request{Kind: failover.Promote, TimeoutSeconds: 3})
@@ -108,7 +110,7 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 		w.a.create(topic, 1)
 		w.a.produce(topic, 1)
 	}
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	_, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
 	require.Equal(t, "invalid", codeOf(err))
@@ -164,7 +166,7 @@ func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
 	for len(records) < 5 {
 		records = append(records, consumer.PollFetches(t.Context()).Records()...)
 	}
-	m := w.standalone()
+	m := w.run()
 	m.caughtUp()
 	plan, err := m.request(failover.Request{Kind: failover.Promote})
 	require.NoError(t, err)
@@ -188,7 +190,7 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 	w.a.create("orders", 1)
 	w.a.produce("orders", 5)
 	w.a.consume("orders", 2)
-	m := w.standalone()
+	m := w.run()
 	awaitReadiness := func(ok func(r *failover.Readiness) bool) (r failover.Readiness) {
 		await(t, func() (err error) {
 			if r, err = m.Readiness(t.Context(), nil); err == nil && !ok(&r) {

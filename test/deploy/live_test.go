@@ -208,7 +208,7 @@ offsets: {dir: "`+filepath.Join(dir, "state")+`"}
 server: {listen: "`+kafkad.Loopback(ports[0])+`"}
 `)
 	feed(t, source.ListenAddrs())
-	start(t, "standalone", binary(t, "causeway"), "standalone", "--config", config)
+	start(t, "mirror", binary(t, "causeway"), "run", "--config", config)
 	return "http://" + kafkad.Loopback(ports[0])
 }
 

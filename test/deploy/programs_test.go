@@ -247,14 +247,14 @@ func TestComposeClusterMirrorsRecords(t *testing.T) {
 	})
 }
 
-// The test runs the commands of the systemd units: standalone mode, and a controller with a worker.
+// The test runs the commands of the systemd units: a single process, and a controller with a worker.
 func TestUnitsMirrorRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	documented := regexp.MustCompile("(?s)```yaml causeway.yaml\n(.*?)```").FindAllStringSubmatch(read(t, "docs/deploy.md"), -1)
-	require.Len(t, documented, 2, "one example for standalone mode and one for cluster mode")
+	require.Len(t, documented, 2, "one example for a single process and one for ZooKeeper")
 	alone := newLab(t, "alone")
-	start(t, "standalone", alone.localHost(t, documented[0][1], "orders", "alone").command(t, unit(t, "causeway.service"))...)
+	start(t, "mirror", alone.localHost(t, documented[0][1], "orders", "alone").command(t, unit(t, "causeway.service"))...)
 	together := newLab(t, "together")
 	for _, name := range []string{"causeway-controller.service", "causeway-worker.service"} {
 		start(t, name, together.localHost(t, documented[1][1], "orders", "together").command(t, unit(t, name))...)

@@ -46,18 +46,18 @@ func awaitFor(t *testing.T, limit time.Duration, check func() error) {
 	}
 }
 
-// mirror is a standalone process, or a controller and a worker. It renames each topic to NAME.TOPIC.
+// mirror is one process with a state directory, or a controller and a worker. It renames each topic to NAME.TOPIC.
 type mirror struct {
 	name    string
 	route   string // the route section of the configuration
-	cluster string // the sections for cluster mode; empty in standalone mode
+	cluster string // the sections for ZooKeeper; empty for one process
 	dir     string
 	address string // of the API
 	// commitInterval applies from the next start.
 	commitInterval string
 	// spill has the keys of worker.spill.
 	spill string
-	// worker is the process that copies records. controller is nil in standalone mode.
+	// worker is the process that copies records. controller is nil if there is only one process.
 	worker, controller *kafkatest.Program
 }
 
@@ -78,7 +78,7 @@ func newMirror(t *testing.T, name string, clustered bool, r routeSpec) *mirror {
   topics: {include: [%[4]s], rename: "%[1]s.{topic}"}
   %[5]s
 `, name, strings.Join(r.source, ","), strings.Join(r.target, ","), strings.Join(r.topics, ","), r.more)
-	m.worker = m.program(t, "causeway", "standalone", "--state", filepath.Join(m.dir, "state"))
+	m.worker = m.program(t, "causeway", "run", "--state", filepath.Join(m.dir, "state"))
 	if clustered {
 		m.cluster = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %[2]s, session_timeout: 4s}\noffsets: {group: %[2]s}\n",
 			kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, name))

@@ -55,7 +55,7 @@ func (w *watched) awaitAge(t *testing.T, least time.Duration, start time.Time) {
 	require.Less(t, p.RecoveryPointSeconds, (time.Since(start) + 10*time.Minute).Seconds())
 }
 
-func TestRecoveryPointInStandaloneMode(t *testing.T) {
+func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, false, "")
 	w.spill = "max_bytes: 64MiB, memory_capacity: 0, overflow_timeout: 100ms"

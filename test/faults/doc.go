@@ -1,4 +1,4 @@
-// Package faults tests the mirror's guarantees under failure. The tests run `causeway standalone` processes against
+// Package faults tests the mirror's guarantees under failure. The tests run `causeway run --state` processes against
 // real brokers, and kill, pause or disconnect the processes and the brokers while records are being mirrored. The
 // package contains only tests.
 //

@@ -26,7 +26,7 @@ const (
 	logLines       = 150               // log lines per process that a failed test prints
 )
 
-// mirrorProcess is a `causeway standalone` process that can be restarted with the same state directory.
+// mirrorProcess is a `causeway run` process that can be restarted with the same state directory.
 type mirrorProcess struct {
 	name    string
 	program string
@@ -60,7 +60,7 @@ func (m *mirrorProcess) state() string { return filepath.Join(m.dir, "state") }
 // start starts the process with optional extra flags. It does not wait until the process is ready.
 func (m *mirrorProcess) start(t *testing.T, more ...string) {
 	t.Helper()
-	args := append([]string{m.program, "standalone", "--state", m.state(), "--listen", "127.0.0.1:0", "--memory", "128MiB"}, m.args...)
+	args := append([]string{m.program, "run", "--state", m.state(), "--listen", "127.0.0.1:0", "--memory", "128MiB"}, m.args...)
 	next := kafkatest.NewProgram(m.name, m.dir, append(args, more...)...)
 	m.seen = len(next.Log())
 	m.run = next

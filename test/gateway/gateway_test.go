@@ -274,8 +274,8 @@ func mirrors(t *testing.T, src, dst *kafkatest.Cluster, from, to *gatewayProcess
 		return g.metric(t, fmt.Sprintf(`causeway_gateway_bytes_total{direction=%q,route="gateway"}`, direction))
 	}
 	read, written := bytes(from, "out"), bytes(to, "in")
-	mirror := kafkatest.NewProgram("mirror", t.TempDir(), program, "standalone", "--source", from.at, "--target", to.at, "--topics", "mirrored",
-		"--listen", "127.0.0.1:0", "--memory", "128MiB")
+	mirror := kafkatest.NewProgram("mirror", t.TempDir(), program, "run", "--source", from.at, "--target", to.at, "--topics", "mirrored",
+		"--state", t.TempDir(), "--listen", "127.0.0.1:0", "--memory", "128MiB")
 	require.NoError(t, mirror.Start())
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -59,7 +59,7 @@ func (m *mirror) start(t *testing.T) {
 	require.NoError(t, os.MkdirAll(m.dir, 0o750))
 	var err error
 	if m.kind == causeway {
-		m.run = kafkatest.NewProgram(causeway, m.dir, program, "standalone", "--config", m.file(t), "--state", filepath.Join(m.dir, "state"), "--listen", "127.0.0.1:0")
+		m.run = kafkatest.NewProgram(causeway, m.dir, program, "run", "--config", m.file(t), "--state", filepath.Join(m.dir, "state"), "--listen", "127.0.0.1:0")
 	} else {
 		var ports []int
 		ports, err = kafkad.FreePorts(1)

@@ -33,8 +33,8 @@ func TestWebUIInBrowser(t *testing.T) {
 		"STANDBY":    serve(t, newFakeCluster(0, 0, false), "controller", standby{serve(t, remote, "controller", leader{remote}, access{})}, access{}),
 		"LEADERLESS": serve(t, newFakeCluster(0, 0, false), "controller", standby{"http://127.0.0.1:1"}, access{}),
 		"WORKER":     serve(t, newFakeCluster(2, 3, false), "worker", nil, access{}),
-		"PRIVATE":    serve(t, newFakeCluster(2, 3, false), "standalone", nil, access{token: "s3cret", protectReads: true}),
-		"MANY":       serve(t, newFakeCluster(2000, 10, false), "standalone", nil, access{}),
+		"PRIVATE":    serve(t, newFakeCluster(2, 3, false), "controller", nil, access{token: "s3cret", protectReads: true}),
+		"MANY":       serve(t, newFakeCluster(2000, 10, false), "controller", nil, access{}),
 	}
 	cmd := exec.CommandContext(t.Context(), "node", "browser.mjs")
 	cmd.Env = append(os.Environ(), "CHROMIUM="+path)
@@ -63,7 +63,7 @@ func TestWebUIInBrowser(t *testing.T) {
 // See paint.mjs for the three times that it reports.
 func BenchmarkTopicsOfALargeCluster(b *testing.B) {
 	path := testkit.Browser(b)
-	site := serve(b, newFakeCluster(2000, 10, false), "standalone", nil, access{})
+	site := serve(b, newFakeCluster(2000, 10, false), "controller", nil, access{})
 	cmd := exec.CommandContext(b.Context(), "node", "paint.mjs")
 	cmd.Env = append(os.Environ(), "CHROMIUM="+path, "SITE="+site, "ROUNDS="+strconv.Itoa(b.N))
 	cmd.Stderr = os.Stderr

@@ -255,7 +255,7 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 		SyncPlanner: fakeSyncPlanner{},
 		Identity:    api.Identity{Role: role, Version: "v1", Worker: "mirror-1", Route: r, Started: time.Now()},
 	}
-	if role == "standalone" {
+	if role == "controller" && lead == nil {
 		deps.Leadership = leader{c}
 	} else {
 		peers := api.NewPeerTransport("")

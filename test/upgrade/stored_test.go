@@ -27,12 +27,8 @@ import (
 
 var record = flag.Bool("record", false, "store the state that the current version writes in testdata/VERSION.zip")
 
-const (
-	promoted = "promoted"
-	other    = "other" // the topic of the second route, which is added through the API
-	// storedRecords is the number of records of each topic in a snapshot, in the source and in the target.
-	storedRecords = 100
-)
+// storedRecords is the number of records of each topic in a snapshot, in the source and in the target.
+const storedRecords = 100
 
 // TestStoredStateIsResumed starts the current programs on the state that each release wrote with each backend. The state
 // refers to cluster IDs, topic IDs and offsets, so an archive also holds the data of the broker and of ZooKeeper.
@@ -115,7 +111,7 @@ server: {listen: %[3]q}
 	}
 	switch backend {
 	case "file":
-		add("", "causeway", "standalone", "--state", filepath.Join(dir, "causeway-state"))
+		add("", "causeway", "run", "--state", filepath.Join(dir, "causeway-state"))
 	case "kafka":
 		add("", "causeway", "run")
 	default:
@@ -136,7 +132,7 @@ func writeState(t *testing.T, d *deployment) {
 		d.kafka.CreateTopic(t, d.name(topic), partitions, map[string]string{"retention.ms": "-1"})
 	}
 	d.produce(t, storedRecords, topics...)
-	d.start(t, currentPrograms)
+	d.start(t)
 	d.awaitCopied(t, live, paused, promoted)
 	d.cli(t, "topics", "pause", d.name(paused))
 	d.post(t, "/api/v1/cutovers", fmt.Sprintf(`{"kind":"promote","topics":[%q]}`, d.name(promoted)))
@@ -155,7 +151,7 @@ func resume(t *testing.T, d *deployment) {
 	t.Helper()
 	d.records = storedRecords
 	d.produce(t, 100, live, paused, promoted, other)
-	d.start(t, currentPrograms)
+	d.start(t)
 	d.awaitCopied(t, live, other)
 	d.awaitState(t, paused, "paused")
 	d.awaitState(t, promoted, "promoted")

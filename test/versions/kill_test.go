@@ -42,14 +42,14 @@ func TestOldReleasesAreMirroredThroughAKill(t *testing.T) {
 			runCauseway(t, "check", flags...)
 
 			// Nothing is committed before the kill, so the second process must find all copied records on the target.
-			standalone := slices.Concat(flags, []string{"--state", t.TempDir(), "--commit-interval", "1h"})
-			killed, api := startStandalone(t, standalone)
+			withState := slices.Concat(flags, []string{"--state", t.TempDir(), "--commit-interval", "1h"})
+			killed, api := startMirror(t, withState)
 			runCauseway(t, "wait", "--api", api, "--topic", topic, "--lag", "0", "--timeout", "2m")
 			load(1000)
 			require.NoError(t, killed.Kill())
 			load(300)
 			group := kafkatest.Name(t, "g")
-			_, api = startStandalone(t, slices.Concat(standalone, []string{"--commit-interval", "100ms", "--groups", group, "--sync-interval", "1s"}))
+			_, api = startMirror(t, slices.Concat(withState, []string{"--commit-interval", "100ms", "--groups", group, "--sync-interval", "1s"}))
 			runCauseway(t, "wait", "--api", api, "--topic", topic, "--lag", "0", "--timeout", "2m")
 
 			d := kafkatest.Compare(t, src.Bootstrap(), dst.Bootstrap(), topic, topic)
@@ -103,10 +103,10 @@ func runCauseway(t *testing.T, command string, flags ...string) string {
 	return string(out)
 }
 
-// startStandalone starts a mirror, and returns it with the address of its API.
-func startStandalone(t *testing.T, flags []string) (p *kafkatest.Program, api string) {
+// startMirror starts a mirror, and returns it with the address of its API.
+func startMirror(t *testing.T, flags []string) (p *kafkatest.Program, api string) {
 	t.Helper()
-	p = kafkatest.NewProgram("mirror", t.TempDir(), append([]string{program, "standalone", "--listen", "127.0.0.1:0"}, flags...)...)
+	p = kafkatest.NewProgram("mirror", t.TempDir(), append([]string{program, "run", "--listen", "127.0.0.1:0"}, flags...)...)
 	require.NoError(t, p.Start())
 	t.Cleanup(func() {
 		require.NoError(t, p.Kill())

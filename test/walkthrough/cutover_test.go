@@ -206,7 +206,7 @@ func TestPromotionInBrowser(t *testing.T) {
   sync: {groups: {include: [billing], interval: 1s}}
 server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 `, source, target, s.api)
-	s.start(t, "mirror", command{words: []string{"causeway", "standalone", "--config", "causeway.yaml"}})
+	s.start(t, "mirror", command{words: []string{"causeway", "run", "--state", "state", "--config", "causeway.yaml"}})
 	s.awaitAPI(t, "/api/v1/groups/billing", `"exact_count":4`)
 
 	browse := func(script string) []byte {

@@ -1,4 +1,4 @@
-# Standalone mode, with the checkpoints on a volume.
+# One pod, with its state on a volume.
 mode: standalone
 config:
   route:

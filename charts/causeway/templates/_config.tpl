@@ -18,7 +18,7 @@
 {{- $_ := set $worker "id" "${POD_NAME}" -}}
 {{- end -}}
 {{- if eq .Values.mode "standalone" -}}
-{{- $_ := set $own "offsets" (dict "store" "file" "dir" "/var/lib/causeway/state") -}}
+{{- $_ := set $own "offsets" (dict "dir" "/var/lib/causeway/state") -}}
 {{- else if .Values.worker.storage.size -}}
 {{- $_ := set $worker "spill" (dict "dir" "/var/lib/causeway/spill") -}}
 {{- end -}}

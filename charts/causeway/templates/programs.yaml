@@ -10,5 +10,5 @@
 {{ include "causeway.workload" (merge (dict "command" (prepend $config "/usr/local/bin/causeway-worker")) $workers $scalable) }}
 {{- else if eq .Values.mode "standalone" }}
 {{ include "causeway.workload" (merge (dict "replicas" 1 "storage" .Values.standalone.storage
-  "command" (concat (list "/usr/local/bin/causeway" "standalone") $config)) $workers) }}
+  "command" (concat (list "/usr/local/bin/causeway" "run" "--state" "/var/lib/causeway/state") $config)) $workers) }}
 {{- end }}

@@ -72,7 +72,7 @@ func overview() row {
 			"Routes that cannot reach a cluster or are making no progress. Alert: CausewayRouteDegraded.", good, bad),
 		graph("Rejected configuration reloads", "short", "1 while a process runs with its old configuration because the last reload failed.",
 			query{"1 - min by (instance) (causeway_config_last_reload_successful" + ofInstance + ")", "{{instance}}"}),
-		graph("Partitions by state", "short", "Number of partitions in each state, as reported by workers and standalone processes.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
+		graph("Partitions by state", "short", "Number of partitions in each state, as reported by the workers.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
 		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
 			query{"sum by (route) (causeway_lag_records" + ofRoute + ")", "{{route}}"},
 			query{"sum by (route) (causeway_controller_lag_records" + ofRoute + ")", "{{route}} (controller)"}),

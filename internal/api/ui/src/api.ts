@@ -4,7 +4,7 @@ export type State = "starting" | "padding" | "mirroring" | "paused" | "suspended
 
 export interface Status {
   id: string;
-  role: "standalone" | "worker" | "controller";
+  role: "worker" | "controller";
   version: string;
   leader: string;
   route: Route;

@@ -58,13 +58,7 @@ export function Workers({ status, workers, events }: { status: Status; workers: 
         ) : (
           <Placeholder error={workers.error} empty={workers.data && "No worker has joined this cluster yet."} />
         )}
-        {status.role !== "controller" && (
-          <p class="quiet">
-            {status.role === "standalone"
-              ? "In standalone mode, this process mirrors all partitions."
-              : "This is one worker of a cluster. Open a controller's web UI to see all workers and to make changes."}
-          </p>
-        )}
+        {status.role === "worker" && <p class="quiet">This is one worker of a cluster. Open a controller's web UI to see all workers and to make changes.</p>}
       </Panel>
       {status.role === "controller" && (
         <Panel title="Rebalances" id="rebalances">
