@@ -55,8 +55,10 @@ const neverCompleted = "pending"
 func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
 	t.Helper()
 	store := coordinationtest.OpenStore(t, t.TempDir())
+	backend := coordinationtest.NewLocal(t, store)
+	backend.Config.ForgetAfter = 1000 * time.Hour // the backend does not see the simulated workers as live
 	c := &fakeCluster{
-		store: store, Coordinator: coordinationtest.NewLocal(t, store).Coordinator("c1", "http://c1"),
+		store: store, Coordinator: backend.Coordinator("c1", "http://c1"),
 		overlay: coordination.State{Workers: map[string]coordination.Worker{}},
 		failing: map[route.Partition]bool{}, orders: map[route.Partition]control.Command{},
 	}

@@ -37,15 +37,16 @@ func TestNamedRoutesHaveDefaultsAndTheirOwnState(t *testing.T) {
   - {name: a-c, source: a, target: c, topics: {include: [orders]}, isolation: read_uncommitted}
 `)
 	require.NoError(t, err)
+	f.Coordination.Backend, f.Offsets.Dir = BackendLocal, "state"
 	specs := f.RouteSpecs()
 	first, err := f.ForRoute(&specs[0])
 	require.NoError(t, err)
-	require.Equal(t, []string{"@a@b@1", "causeway", "causeway-a-b", f.Offsets.Dir},
-		[]string{first.RouteName().String(), first.Coordination.Cluster, first.Group(), first.Offsets.Dir})
+	require.Equal(t, []string{"@a@b@1", "causeway", "causeway-a-b", "state/spill"},
+		[]string{first.RouteName().String(), first.Coordination.Cluster, first.Group(), first.Spill().Dir})
 	second, err := f.ForRoute(&specs[1])
 	require.NoError(t, err)
-	require.Equal(t, []string{"a-c", "causeway-a-c", "causeway-a-c-a-c", "causeway-state/routes/a-c"},
-		[]string{second.RouteName().String(), second.Coordination.Cluster, second.Group(), second.Offsets.Dir})
+	require.Equal(t, []string{"a-c", "causeway-a-c", "causeway-a-c-a-c", "state/routes/a-c/spill"},
+		[]string{second.RouteName().String(), second.Coordination.Cluster, second.Group(), second.Spill().Dir})
 	require.True(t, second.Route.Topics.Create)
 	require.Equal(t, []string{"c:1"}, second.Route.Target.Bootstrap)
 

@@ -54,7 +54,7 @@ func TestEveryErrorNamesItsKey(t *testing.T) {
 		"offsets.store":                   func(f *File) { f.Offsets.Store = "memory" },
 		"offsets.zookeeper":               func(f *File) { f.Offsets.ZooKeeper = ":2181" },
 		"offsets.group":                   func(f *File) { f.Offsets.Group = "a/b" },
-		"offsets.dir":                     func(f *File) { f.Offsets.Store, f.Offsets.Dir = StoreFile, "" },
+		"offsets.dir":                     func(f *File) { f.Offsets.Dir = "state" },
 		"controller.rebalance.threshold":  func(f *File) { f.Controller.Rebalance.Threshold = 0.5 },
 		"controller.standby_workers":      func(f *File) { f.Controller.StandbyWorkers = -1 },
 		"server.listen":                   func(f *File) { f.Server.Listen = "8080" },
@@ -108,7 +108,7 @@ func TestNamesHaveDefaults(t *testing.T) {
 func TestSpillDirDefaultsToStateDir(t *testing.T) {
 	t.Parallel()
 	f := Default()
-	f.Offsets.Store, f.Offsets.Dir, f.Worker.Spill.MaxBytes = StoreFile, "/var/lib/causeway", 1<<30
+	f.Coordination.Backend, f.Offsets.Dir, f.Worker.Spill.MaxBytes = BackendLocal, "/var/lib/causeway", 1<<30
 	require.NoError(t, f.ValidateWorker())
 	require.Equal(t, "/var/lib/causeway/spill", f.Spill().Dir)
 	require.NoError(t, f.Spill().Validate())

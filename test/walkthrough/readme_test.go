@@ -11,7 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // onlyBlock returns the only block of commands with a tag in a document.
@@ -32,6 +34,7 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	require.Equal(t, []string{"make", "demo"}, quick[0][0].words)
 	require.Equal(t, []string{"make", "build"}, quick[1][0].words)
 	require.Equal(t, []string{"make", "test"}, s.tagged(t, "tests", 1)[0][0].words)
+	s.tagged(t, "quick-start-state", 1) // TestQuickStartWithAndWithoutAStateDirectory runs it
 	require.Empty(t, s.blocks, "commands that no test runs")
 
 	mirror := quick[1][1]
@@ -58,6 +61,39 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	failover := quick[6][0]
 	failover.words, failover.body = append(slices.Clone(failover.words), "--force"), "" // the source is still up
 	s.runToCompletion(t, failover)
+}
+
+// The mirror of the quick start copies a topic between real brokers, and resumes after a restart.
+func TestQuickStartWithAndWithoutAStateDirectory(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
+	for _, variant := range []string{"kafka", "directory"} {
+		t.Run(variant, func(t *testing.T) {
+			t.Parallel()
+			topic, name, listen := kafkatest.Name(t, "invoices"), kafkatest.Name(t, "mirror"), freeAddress(t)
+			source.CreateTopic(t, topic, 2, nil)
+			s := newSite(t, "../README.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0],
+				"orders", topic, "payments", topic, "billing", name)
+			s.environ = append(s.environ, "CAUSEWAY_API=http://"+listen)
+			quick := s.tagged(t, "quick-start", 7)
+			mirror := quick[1][1]
+			if variant == "directory" {
+				mirror = s.tagged(t, "quick-start-state", 1)[0][0]
+			}
+			mirror.words = append(slices.Clone(mirror.words), "--listen", listen, "--name", name) // other tests share the brokers
+			for round := range 2 {
+				kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 100 * round, Records: 100})
+				run := s.start(t, "mirror", mirror)
+				s.do(t, quick[2][1:]) // waits for the mirror to catch up, then verifies the target
+				require.NoError(t, run.Stop())
+			}
+			diff := kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), topic, topic)
+			require.True(t, diff.Equal(), "%s", diff)
+			require.EqualValues(t, 200, diff.Records)
+			require.Equal(t, variant == "directory", bolt.Exists(filepath.Join(s.dir, "mirror", "causeway-state")))
+		})
+	}
 }
 
 // requireOutput starts a long-running command, waits until the command prints the given text, and then stops the

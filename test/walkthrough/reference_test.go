@@ -54,7 +54,7 @@ func TestReferenceExamples(t *testing.T) { // not parallel: it changes the envir
 	s.do(t, s.tagged(t, "config", 1)[0])
 	s.do(t, s.tagged(t, "check", 1)[0])
 
-	wait, mirrors := s.tagged(t, "wait", 1)[0], s.tagged(t, "run-local", 1)[0]
+	wait, mirrors := s.tagged(t, "wait", 1)[0], s.tagged(t, "run", 1)[0]
 	// Each example uses its own target cluster, because the last example needs an empty target.
 	for i, c := range mirrors[:2] {
 		c.words = append(c.words, "--listen", listen)
