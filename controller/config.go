@@ -17,10 +17,10 @@ type Config struct {
 	Lag       lag.Config
 	Stuck     lag.StuckConfig
 	Backup    Backup
-	// SingleProcess is true if the route's only worker runs in this process and shares the controller's event log. The
-	// controller then emits no events about workers joining or leaving. It also omits the events that the worker emits
-	// itself.
-	SingleProcess bool
+	// PauseAsSetting makes PausePartition store a setting instead of changing the assignment. The worker then keeps the
+	// partition, so resets, monitoring and offset translation still work. It must be false on ZooKeeper, because
+	// uReplicator's workers and tools read the pause from the assignment.
+	PauseAsSetting bool
 	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
 	// WeighInterval is how often loads are measured.

@@ -148,11 +148,9 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 	defer c.deps.Pool.leave(t)
 	c.term.Store(t)
 	c.first.Do(func() { close(c.elected) })
-	if !c.cfg.SingleProcess {
-		c.deps.Log.Info("elected as leader", "id", c.deps.ID)
-		defer c.deps.Log.Info("no longer the leader", "id", c.deps.ID)
-		c.deps.Events.Emit(events.Event{Type: events.LeaderChanged, Severity: events.Info, Message: c.deps.ID + " is now the leading controller of the route"})
-	}
+	c.deps.Log.Info("elected as leader", "id", c.deps.ID)
+	defer c.deps.Log.Info("no longer the leader", "id", c.deps.ID)
+	c.deps.Events.Emit(events.Event{Type: events.LeaderChanged, Severity: events.Info, Message: c.deps.ID + " is now the leading controller of the route"})
 	t.run(ctx)
 	c.term.Store(nil)
 	c.metrics.forget()

@@ -224,7 +224,7 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 		if _, listed := source[name]; listed {
 			continue
 		}
-		if report.missing[name] = true; before.missing[name] || t.cfg.SingleProcess {
+		if report.missing[name] = true; before.missing[name] {
 			continue
 		}
 		// The topic is missing from the list because of an ACL, so do not treat it as deleted. checkSelection reports

@@ -61,9 +61,6 @@ func (t *Term) watch(ctx context.Context) {
 
 // reportMembership emits events for the workers that joined or left, and updates the worker count.
 func (t *Term) reportMembership(joined, lost []string) {
-	if t.cfg.SingleProcess {
-		joined, lost = nil, nil
-	}
 	for _, id := range joined {
 		t.deps.Events.Emit(events.Event{Type: events.WorkerJoined, Severity: events.Info, Message: "worker " + id + " joined"})
 	}

@@ -240,10 +240,7 @@ func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error
 
 // PausePartition is like Blacklist, except that repeating it is not an error.
 func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) error {
-	// In standalone mode the pause is stored as a setting, and the worker keeps the partition. Resets, monitoring and
-	// offset translation therefore still work. In cluster mode the pause is stored in the assignment, because
-	// uReplicator's workers and tools read it there.
-	if on && t.cfg.SingleProcess {
+	if on && t.cfg.PauseAsSetting {
 		if err := t.cluster.State().CheckPartition(p); err != nil {
 			return err
 		}

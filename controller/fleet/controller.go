@@ -50,7 +50,7 @@ type Deps struct {
 
 	// Transport sends the requests to the workers' APIs.
 	Transport http.RoundTripper
-	// Worker is the route's only worker, which runs in this process. If it is nil, workers are queried over HTTP.
+	// Worker is the route's worker in this process, or nil. It has the same ID as the controller.
 	Worker LocalWorker
 	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
@@ -98,15 +98,9 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
 	cfg := f.ControllerConfig(deps.Handler)
 	cfg.ResetError = deps.ResetError
-	if deps.Worker != nil {
-		c.workers = newLocalWorkerPool(deps.ID, deps.Worker, deps.Log.Named("workers"))
-		// Discovery must not wait for the target cluster, or no records would be spilled to disk while the target is
-		// down. If a topic does not exist on the target, the worker halts its partitions.
-		cfg.SingleProcess, cfg.Discovery.NeedTarget = true, false
-	} else {
-		client := &http.Client{Transport: forRoute{f.RouteName().Key(), deps.Transport}}
-		c.workers = newWorkerPool(newHTTPWorkers(deps.Coordinator, client), deps.Log.Named("workers"))
-	}
+	client := &http.Client{Transport: forRoute{f.RouteName().Key(), deps.Transport}}
+	c.workers = newWorkerPool(newHTTPWorkers(deps.Coordinator, client), deps.Log.Named("workers"))
+	c.workers.localID, c.workers.local = deps.ID, deps.Worker
 	inputs := controller.Deps{
 		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
 		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,
@@ -182,11 +176,7 @@ func (c *Controller) Reconfigure(f *config.File) { c.reload(f) }
 // reloadHooks lists the keys that a running controller applies.
 func (c *Controller) reloadHooks() []config.Hook {
 	return []config.Hook{
-		{Keys: config.TopicKeys(), Apply: func(f *config.File) {
-			d := f.ControllerConfig(c.deps.Handler).Discovery
-			d.NeedTarget = d.NeedTarget && c.deps.Worker == nil // as in New
-			c.SetDiscovery(d)
-		}},
+		{Keys: config.TopicKeys(), Apply: func(f *config.File) { c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery) }},
 	}
 }
 

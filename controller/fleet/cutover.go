@@ -68,7 +68,7 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 	for name, topic := range term.State().Topics {
 		counts[name] = topic.Partitions
 	}
-	if !discovered { // a standalone mirror that starts while the source is down knows only its checkpoints
+	if !discovered { // without the source, the assignment may lack topics that have checkpoints
 		stored, err := m.controller.deps.Store.Inventory(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("list the checkpoints: %w", err)
@@ -89,11 +89,9 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 
 // poll queries the workers. A worker that does not respond is not an error, because the reports show that.
 func (m *cutoverMirror) poll(ctx context.Context) (*controller.Term, error) {
-	if m.controller.workers.local == nil {
-		_ = m.controller.workers.poll(ctx)
-		if ctx.Err() != nil {
-			return nil, fmt.Errorf("query the workers: %w", ctx.Err())
-		}
+	_ = m.controller.workers.poll(ctx)
+	if ctx.Err() != nil {
+		return nil, fmt.Errorf("query the workers: %w", ctx.Err())
 	}
 	return m.controller.Term()
 }

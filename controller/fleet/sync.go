@@ -51,7 +51,7 @@ func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
 	state, reports := term.State(), m.controller.workers.current()
 	topics := make(map[string]groupsync.Topic, len(names))
 	for _, name := range names {
-		// A standalone mirror that starts while the source is down knows no topics. Its checkpoints are still valid.
+		// Until the source has responded, the assignment may lack topics whose checkpoints are still valid.
 		assigned, mirrored := state.Topics[name]
 		if !mirrored && (discovered || state.Excluded[name]) {
 			continue

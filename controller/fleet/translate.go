@@ -35,7 +35,7 @@ func (t translator) Translate(ctx context.Context, p route.Partition, offset rou
 	if missing != nil && undiscovered == nil {
 		return api.Translation{}, missing
 	}
-	// After a restart without the source, standalone mode knows no topics, but it still has their checkpoints.
+	// Until the source has responded, the assignment may lack topics that have checkpoints.
 	one, err := translateAt(ctx, clients, chooseWorker(state, clients, p), p, offset)
 	if missing != nil && errors.Is(err, control.ErrNotFound) {
 		return one, undiscovered

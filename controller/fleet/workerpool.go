@@ -27,29 +27,30 @@ const (
 	maxReportAge = 2 * pollInterval
 )
 
-// workerPool tracks the state of the workers. In cluster mode it polls the workers over HTTP. In standalone mode it
-// reads the state of the local worker on demand.
+// workerPool tracks the state of the workers. It polls the workers of other processes over HTTP. It reads the worker of
+// its own process on demand, so the status of that worker is never stale and does not depend on the network.
 type workerPool struct {
-	clients func(context.Context) (map[string]workerClient, error)
-	local   map[string]LocalWorker
+	remote  httpWorkers
+	localID string
+	local   LocalWorker // nil if the process has no worker
 	log     hclog.Logger
 	polling chan struct{}           // a lock that allows one poll at a time
 	last    atomic.Pointer[reports] // never nil
 }
 
 func newWorkerPool(workers httpWorkers, log hclog.Logger) *workerPool {
-	p := &workerPool{clients: workers.clients, log: log, polling: make(chan struct{}, 1)}
+	p := &workerPool{remote: workers, log: log, polling: make(chan struct{}, 1)}
 	p.last.Store(&reports{})
 	return p
 }
 
-func newLocalWorkerPool(id string, worker LocalWorker, log hclog.Logger) *workerPool {
-	p := newWorkerPool(httpWorkers{}, log)
-	p.local = map[string]LocalWorker{id: worker}
-	p.clients = func(context.Context) (map[string]workerClient, error) {
-		return map[string]workerClient{id: localClient{worker}}, nil
+// clients returns a client for each live worker that can be queried.
+func (p *workerPool) clients(ctx context.Context) (map[string]workerClient, error) {
+	clients, err := p.remote.clients(ctx)
+	if err == nil && p.local != nil {
+		clients[p.localID] = localClient{p.local}
 	}
-	return p
+	return clients, err
 }
 
 // reports is the result of polling all workers once. It is immutable.
@@ -154,10 +155,14 @@ func (r *reports) health() (reason, unreachable string) {
 
 // current returns the newest state of the workers that is available without I/O.
 func (p *workerPool) current() *reports {
-	for id, w := range p.local {
-		return &reports{at: time.Now(), byWorker: map[string]*report{id: newReport(w.Snapshot(), w.Excluded())}}
+	last := p.last.Load()
+	if p.local == nil {
+		return last
 	}
-	return p.last.Load()
+	now := &reports{at: last.at, byWorker: map[string]*report{}, unreached: last.unreached}
+	maps.Copy(now.byWorker, last.byWorker)
+	now.byWorker[p.localID] = newReport(p.local.Snapshot(), p.local.Excluded())
+	return now
 }
 
 // poll queries all workers and stores the result. It fails if the workers cannot be listed, or if none responds.
@@ -316,28 +321,27 @@ func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool
 	})
 }
 
-// withAcked wraps the checkpoint store in standalone mode. The wrapper returns the local worker's acknowledged offsets
-// instead of the committed offsets. A wait for catch-up then does not have to wait for the next commit. In cluster
-// mode, withAcked returns the store unchanged.
+// withAcked wraps the checkpoint store. For the partitions of this process's worker, the wrapper returns the acknowledged
+// offsets instead of the committed offsets. A wait for catch-up then does not have to wait for the next commit.
 func (p *workerPool) withAcked(store controller.Checkpoints) controller.Checkpoints {
 	if p.local == nil {
 		return store
 	}
-	return ackedCheckpoints{store, p}
+	return ackedCheckpoints{store, p.local}
 }
 
 type ackedCheckpoints struct {
 	controller.Checkpoints
 
-	pool *workerPool
+	worker LocalWorker
 }
 
 // Load implements controller.Checkpoints.
 func (a ackedCheckpoints) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	stored, err := a.Checkpoints.Load(ctx, parts)
-	live := a.pool.current()
+	live := newReport(a.worker.Snapshot(), nil).index
 	for p, c := range stored {
-		if one := live.partition(p, ""); one.Acked > max(c.SourceOffset, 0) && one.SourceTopicID == c.SourceTopicID.String() {
+		if one := live[p]; one != nil && one.Acked > max(c.SourceOffset, 0) && one.SourceTopicID == c.SourceTopicID.String() {
 			c.SourceOffset = one.Acked
 			stored[p] = c
 		}

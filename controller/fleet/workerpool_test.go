@@ -121,7 +121,8 @@ func TestLocalWorkerIsReadWithoutAPoll(t *testing.T) {
 	t.Parallel()
 	p, id := route.Partition{Topic: "orders"}, route.TopicID{1}
 	w := &fakeWorker{}
-	pool := newLocalWorkerPool("w1", w, hclog.NewNullLogger())
+	pool := poolOf(t, addresses{})
+	pool.localID, pool.local = "w1", w
 	store := pool.withAcked(checkpoints{stored: map[route.Partition]offsets.Checkpoint{p: {SourceOffset: 5, SourceTopicID: id}}})
 	for topicID, want := range map[route.TopicID]route.Offset{id: 9, {2}: 5} { // offsets that belong to another topic ID are ignored
 		w.snapshot.Partitions = []api.Partition{{Topic: p.Topic, Worker: "w1", Acked: 9, SourceTopicID: topicID.String()}}

@@ -12,7 +12,7 @@ import (
 // does not know the topic mapping.
 func (f *File) ControllerConfig(h *handler.Handler) controller.Config {
 	c, r := controller.DefaultConfig(), f.Controller.Rebalance
-	c.Discovery = f.Discovery(h)
+	c.Discovery, c.PauseAsSetting = f.Discovery(h), !f.OnZooKeeper()
 	c.Rebalance.Delay, c.Rebalance.MinInterval = r.Delay.Duration(), r.MinInterval.Duration()
 	c.Rebalance.SettleTime = r.SettleTime.Duration()
 	c.Rebalance.Threshold, c.Rebalance.Spares = r.Threshold, f.Controller.StandbyWorkers
