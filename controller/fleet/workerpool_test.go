@@ -165,14 +165,14 @@ func TestRatesComeFromWorkerReports(t *testing.T) {
 		{Topic: "orders", Partition: 0}: {Bytes: 10, Messages: 1}, {Topic: "orders", Partition: 1}: {Bytes: 20, Messages: 2},
 	}, rates)
 	require.Equal(t, left.Items, c.current().byWorker["w1"].excluded)
-	c.clients = poolOf(t, addresses{"w2": bad.URL}).clients
+	c.remote = poolOf(t, addresses{"w2": bad.URL}).remote
 	again, err := c.Rates(t.Context())
 	require.NoError(t, err, "a recent poll is reused")
 	require.Equal(t, rates, again)
 	c.last.Store(&reports{})
 	_, err = c.Rates(t.Context())
 	require.ErrorContains(t, err, "worker w2")
-	c.clients = poolOf(t, addresses{}).clients
+	c.remote = poolOf(t, addresses{}).remote
 	rates, err = c.Rates(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, rates)
@@ -217,7 +217,7 @@ func TestUnresponsiveWorkerIsSilentAndItsReportIsDropped(t *testing.T) {
 	require.Error(t, c.Poll(ended))
 	require.Len(t, c.Silent(), 1, "a canceled poll changes nothing")
 
-	c.clients = poolOf(t, addresses{"w2": w2.URL}).clients
+	c.remote = poolOf(t, addresses{"w2": w2.URL}).remote
 	require.NoError(t, c.Poll(t.Context()))
 	require.Empty(t, partitionsSeen(c), "stale reports are also dropped if no worker responds")
 	down.Store(false)
@@ -373,4 +373,17 @@ func TestPollDecodesPartitionsOnlyAfterAChange(t *testing.T) {
 	require.Same(t, first, poll())
 	worker.acked.Store(7)
 	require.EqualValues(t, 7, poll().Acked)
+}
+
+func TestOnlyTheWorkersOfOtherProcessesArePolledOverHTTP(t *testing.T) {
+	t.Parallel()
+	other := serving(t, func(*http.Request) (int, any) { return http.StatusOK, api.List[api.Partition]{} })
+	pool, own := poolOf(t, addresses{"own": "http://127.0.0.1:1", "other": other.URL}), &fakeWorker{}
+	pool.localID, pool.local = "own", own
+	require.NoError(t, pool.Poll(t.Context()))
+	own.snapshot.Reason = "changed after the poll"
+	now := pool.current()
+	require.Empty(t, now.unreached)
+	require.Contains(t, now.byWorker, "other")
+	require.Equal(t, own.snapshot.Reason, now.byWorker["own"].Reason)
 }

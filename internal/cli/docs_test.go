@@ -102,7 +102,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 	}
 }
 
-// Each documented standalone command that uses no configuration file must pass validation.
+// Each documented run command that uses no configuration file must pass validation.
 func TestDocumentedConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
 	checked := 0

@@ -19,13 +19,13 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// runningMirror is a standalone mirror that runs inside the test process.
+// runningMirror is a mirror that runs inside the test process.
 type runningMirror struct {
 	address string // HOST:PORT on loopback
 	stop    func() (output string)
 }
 
-// startMirror runs standalone with the flags on a free port of host, and waits for its API.
+// startMirror runs a mirror with the flags on a free port of host, and waits for its API.
 func startMirror(t *testing.T, host string, flags ...string) runningMirror {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)

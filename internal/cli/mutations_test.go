@@ -29,12 +29,12 @@ func TestTopicAddExpandAndRemove(t *testing.T) {
 	require.Equal(t, []string{"audit", "orders"}, fleet.Topics())
 }
 
-// These commands work the same in standalone mode and in cluster mode.
+// These commands work the same with one process and with many.
 func TestPauseLimitAndRetryCommands(t *testing.T) {
 	t.Parallel()
-	standalone, fleet := newFakeOperator(), newFakeCluster()
+	single, fleet := newFakeOperator(), newFakeCluster()
 	for base, o := range map[string]*fakeOperator{
-		serve(t, apiOf(t, "controller", &standalone)):              &standalone,
+		serve(t, apiOf(t, "controller", &single)):              &single,
 		serve(t, apiOf(t, "controller", leadership{fleet: fleet})): &fleet.fakeOperator,
 	} {
 		const of = " --topic orders --partition 3"
@@ -84,12 +84,12 @@ func partitionSettings(s control.Settings) control.Topic {
 
 func TestResetPrintsItsResult(t *testing.T) {
 	t.Parallel()
-	standalone, fleet := newFakeOperator(), newFakeCluster()
+	single, fleet := newFakeOperator(), newFakeCluster()
 	p := route.Partition{Topic: "orders", Partition: 3}
-	base := serve(t, apiOf(t, "controller", &standalone))
+	base := serve(t, apiOf(t, "controller", &single))
 	for _, to := range []string{"earliest", "latest", "120", "2026-01-02T15:04:05Z"} {
 		require.Equal(t, "orders-3: offset set to 120 (reset to "+to+"; it was 5000)", runOK(t, base, "partitions reset --topic orders --partition 3 --to "+to))
-		require.Equal(t, to, standalone.resets[p].String())
+		require.Equal(t, to, single.resets[p].String())
 	}
 	require.Equal(t, "orders-3: reset to 120 requested; the worker applies it when both clusters are reachable "+
 		"and emits a checkpoint_overridden event (in a cluster, see the events of the worker, not of the controller)",
@@ -366,13 +366,13 @@ func TestClientSettingsFromConfigFile(t *testing.T) {
 
 func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	t.Parallel()
-	standalone := newFakeOperator()
+	single := newFakeOperator()
 	mirror := &fakeMirror{}
 	for p, committed := range []route.Offset{120, 0, -1} {
 		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{Topic: "orders", Partition: int32(p), Committed: committed, LogOffsets: api.LogOffsets{SourceEnd: 5000}})
 	}
-	standalone.mirror = mirror
-	base := serve(t, apiOf(t, "controller", &standalone))
+	single.mirror = mirror
+	base := serve(t, apiOf(t, "controller", &single))
 	code, stdout, stderr := command(t.Context(), "offsets", "show", "--topic", "orders", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Regexp(t, `(?m)^PARTITION +COMMITTED +LOG-END\norders-0 +120 +5,000\norders-1 +0 +5,000\norders-2 +- +5,000$`, stdout)
@@ -389,8 +389,8 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, `"route": "@a@b@1"`)
 	require.Equal(t, file+": 2 partitions reset", runOK(t, base, "offsets import "+file))
-	require.Len(t, standalone.resets, 2)
-	first := standalone.resets[route.Partition{Topic: "orders"}]
+	require.Len(t, single.resets, 2)
+	first := single.resets[route.Partition{Topic: "orders"}]
 	require.Equal(t, "120", first.String())
 
 	for content, message := range map[string]string{

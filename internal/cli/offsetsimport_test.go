@@ -13,10 +13,10 @@ import (
 func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 	t.Parallel()
 	mirrorAt := func(id string, offset route.Offset) (string, func() int) {
-		standalone, mirror := newFakeOperator(), &fakeMirror{}
+		single, mirror := newFakeOperator(), &fakeMirror{}
 		mirror.state.Partitions = []api.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
-		standalone.mirror = mirror
-		return serve(t, apiOf(t, "controller", &standalone)), func() int { return len(standalone.resets) }
+		single.mirror = mirror
+		return serve(t, apiOf(t, "controller", &single)), func() int { return len(single.resets) }
 	}
 	file := filepath.Join(t.TempDir(), "offsets.json")
 	base, _ := mirrorAt("old", 120)

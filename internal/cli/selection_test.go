@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// runningRoute is a standalone mirror between two embedded clusters.
+// runningRoute is a mirror between two embedded clusters.
 type runningRoute struct {
 	api   string
 	flags []string // the cluster and topic flags, for the check and verify commands

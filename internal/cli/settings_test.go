@@ -128,7 +128,7 @@ func TestClusterConfigIsShownWithClusterDefaults(t *testing.T) {
 		require.Equal(t, "valid\n", stdout)
 		code, _, stderr = command(t.Context(), "verify", "--config", file, "--from", "checkpoint")
 		require.Equal(t, exitIncomparable, code)
-		require.Contains(t, stderr, `--from "checkpoint": works only in standalone mode`)
+		require.Contains(t, stderr, `--from "checkpoint": needs the state directory of the mirror`)
 		require.Contains(t, stderr, `route.topics.include (--topics) "": must list at least one topic or pattern`)
 	}
 	code, _, stderr := command(t.Context(), "config", "validate", "--config", writeFile(t, route+"offsets: {store: tape}\n"))
