@@ -17,6 +17,9 @@ type Config struct {
 	Lag       lag.Config
 	Stuck     lag.StuckConfig
 	Backup    Backup
+	// LocalWorker is the ID of the worker in this process, or empty. That worker leaves only when the process shuts
+	// down, which is no reason for a warning.
+	LocalWorker string
 	// PauseAsSetting makes PausePartition store a setting instead of changing the assignment. The worker then keeps the
 	// partition, so resets, monitoring and offset translation still work. It must be false on ZooKeeper, because
 	// uReplicator's workers and tools read the pause from the assignment.

@@ -65,7 +65,9 @@ func (t *Term) reportMembership(joined, lost []string) {
 		t.deps.Events.Emit(events.Event{Type: events.WorkerJoined, Severity: events.Info, Message: "worker " + id + " joined"})
 	}
 	for _, id := range lost {
-		t.deps.Events.Emit(events.Event{Type: events.WorkerLost, Severity: events.Warning, Message: "worker " + id + " left or was lost"})
+		if id != t.cfg.LocalWorker {
+			t.deps.Events.Emit(events.Event{Type: events.WorkerLost, Severity: events.Warning, Message: "worker " + id + " left or was lost"})
+		}
 	}
 	live := 0
 	for _, w := range t.cluster.State().Workers {

@@ -100,7 +100,9 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	cfg.ResetError = deps.ResetError
 	client := &http.Client{Transport: forRoute{f.RouteName().Key(), deps.Transport}}
 	c.workers = newWorkerPool(newHTTPWorkers(deps.Coordinator, client), deps.Log.Named("workers"))
-	c.workers.localID, c.workers.local = deps.ID, deps.Worker
+	if deps.Worker != nil {
+		c.workers.localID, c.workers.local, cfg.LocalWorker = deps.ID, deps.Worker, deps.ID
+	}
 	inputs := controller.Deps{
 		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
 		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,

@@ -92,7 +92,7 @@ func openStore(ctx context.Context, f *config.File, log hclog.Logger) (kv.Store,
 	if f.OnDisk() {
 		store, err := bolt.Open(f.Offsets.Dir)
 		if err != nil {
-			return nil, nil, fmt.Errorf("offsets.dir (--state): %q: %w", f.Offsets.Dir, err)
+			return nil, nil, fmt.Errorf("offsets.dir (--state) %q: %w", f.Offsets.Dir, err)
 		}
 		return store, &coordination.LocalGroup{}, nil
 	}

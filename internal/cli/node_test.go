@@ -74,7 +74,8 @@ func TestRunRejectsUnsupportedSettings(t *testing.T) {
 		"coordination.name":          "coordination: {name: a/b}",
 		"coordination.kafka.cluster": "coordination: {kafka: {cluster: third}}",
 		"worker.id":                  "worker: {id: 'a#b'}",
-		"offsets.store":              "offsets: {store: file}",
+		"offsets.store":              "offsets: {store: zookeeper}",
+		"offsets.dir":                "{coordination: {backend: kafka}, offsets: {dir: state}}",
 	} {
 		code, _, stderr := command(t.Context(), "run", "--source", "a:1", "--target", "b:1", "--topics", "orders", "--config", writeFile(t, file))
 		require.Equal(t, exitFailure, code, key)

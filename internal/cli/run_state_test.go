@@ -269,7 +269,7 @@ func TestRunWithStateRefusesTheStateDirectoryOfAnotherRoute(t *testing.T) {
 		cancel()
 		require.Equal(t, 1, exit, stderr)
 		require.Contains(t, stderr, key)
-		require.Contains(t, stderr, filepath.Join(state, "route.json"))
+		require.Contains(t, stderr, "in directory "+state)
 	}
 	mirror("--target-name", "renamed")
 }

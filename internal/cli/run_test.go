@@ -44,6 +44,8 @@ func TestExitCodes(t *testing.T) {
 		{"misspelled subcommand", []string{"topics", "lst"}, 2, []string{`unknown command "lst", did you mean "list"?`}},
 		{"misspelled command with flags", []string{"stats", "--api", "http://127.0.0.1:1", "-o", "json"}, 2, []string{"causeway: unknown command \"stats\", did you mean \"status\"?\ncauseway: try --help\n"}},
 		{"misspelled subcommand with flags", []string{"topics", "lst", "--api", "x"}, 2, []string{"causeway: unknown command \"lst\", did you mean \"list\"?\ncauseway: try --help\n"}},
+		{"standalone", []string{"standalone", "--topics", "x"}, 2, []string{"causeway run --state DIR"}},
+		{"empty state directory", with("run", "--state", ""), 1, []string{`--state "": must be set to a directory`}},
 		{"misspelled flag", []string{"run", "--topic=orders"}, 2, []string{`--topic: unknown flag, did you mean "--topics"?`}},
 		{"a star alone", with("run", "--topics", "*"), 1, []string{"missing argument to repetition operator: `*` (use \".*\" to match all topics)"}},
 		{"completion", []string{"completion", "bash"}, 0, nil},

@@ -92,7 +92,7 @@ func TestDefaultsAreTheDocumentedOnes(t *testing.T) {
 	s, err := load(t, "--source", "a:1", "--target", "b:1", "--topics", "t")
 	require.NoError(t, err)
 	require.Equal(t, "127.0.0.1:8080", s.Server.Listen)
-	require.Equal(t, "./causeway-state", s.Offsets.Dir)
+	require.True(t, s.OnKafka())
 	require.Equal(t, "exactly-once", s.Route.Delivery)
 	require.Equal(t, "read_committed", s.Route.Isolation)
 	require.Equal(t, "earliest", s.Route.Start)

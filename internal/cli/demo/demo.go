@@ -80,6 +80,9 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 		return err
 	}
 	f.Offsets.Dir = filepath.Join(dir, "state")
+	if err = os.MkdirAll(f.Offsets.Dir, 0o700); err != nil { // the mirror's own error would name --state, which the demo lacks
+		return config.InvalidValue("--dir", f.Offsets.Dir, err.Error())
+	}
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = started.addresses()
 
 	// The mirror keeps running after ctx is canceled, so that it can copy the remaining records.
