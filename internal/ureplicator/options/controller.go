@@ -97,7 +97,7 @@ func convertController(v *values, f *config.File) (federation.Process, error) {
 		warnNotFederated(v)
 		return convertManager(v, f, "port", "deploymentName", true)
 	}
-	return nil, convertRouteController(v, f) //nolint:nilnil // the process is not federated
+	return nil, convertRouteController(v, f)
 }
 
 // withExamples returns the properties from the file. The options -example1 and -example2 each select a built-in example

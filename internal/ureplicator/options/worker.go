@@ -69,7 +69,7 @@ func convertWorker(v *values, f *config.File) (federation.Process, error) {
 	if err := r.read(); err != nil {
 		return nil, err
 	}
-	return nil, r.validate() //nolint:nilnil // the process is not federated
+	return nil, r.validate()
 }
 
 // read reads the options that apply with and without federated mode.
