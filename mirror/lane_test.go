@@ -355,6 +355,10 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	require.Equal(t, 1, r.countEvents(events.TargetChanged), "an event at each retry would push other errors out of the event store")
 
 	r.lane.Retry()
+	r.respond(lastSequence(9))
+	require.Equal(t, takeover.Confirming, r.lane.out.takeover.State(), "the target has the records again")
+
+	r = newRig(t, at, Plan{})
 	r.respond(lastSequence(4))
 	r.after(time.Hour) // simulate a process that was suspended for an hour
 	r.respond(lastSequence(4))

@@ -69,6 +69,9 @@ func TestLostTargetByPolicy(t *testing.T) {
 		r.requireBump(cause)
 		if policy == Halt {
 			require.Contains(t, r.lane.Status().Reason, route.CopyAgainHint(r.lane.plan.Source.Topic))
+			r.lane.Retry()
+			r.respond(lastSequence(4))
+			require.Equal(t, Halted, r.lane.Status().State, "a retry must not start another grace period")
 		}
 
 		other := newRig(t, at, Plan{On: Policies{TargetLost: policy}})

@@ -258,7 +258,8 @@ func (m *Machine) suspectLoss(now time.Time, code, reason string) Decision {
 		m.backOff(now, 0, 50*time.Millisecond)
 		return Decision{Reason: t.err.Error()}
 	}
-	t.lossSince = time.Time{}
+	// lossSince stays set, so a retry that still finds the loss halts again at once. With another grace period after each
+	// retry, the partition would be degraded most of the time, and its status would not name the command that fixes it.
 	m.Halt(now)
 	return Decision{Action: TargetLost, Err: t.err, Reason: reason}
 }
