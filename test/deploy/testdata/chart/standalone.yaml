@@ -63,7 +63,6 @@ spec:
             format: json
           offsets:
             dir: /var/lib/causeway/state
-            store: file
           route:
             source:
               bootstrap:
@@ -117,7 +116,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-          command: ["/usr/local/bin/causeway","standalone","--config","/etc/causeway/causeway.yaml"]
+          command: ["/usr/local/bin/causeway","run","--state","/var/lib/causeway/state","--config","/etc/causeway/causeway.yaml"]
           ports:
             - {name: http, containerPort: 8080}
           livenessProbe:
@@ -228,7 +227,6 @@ metadata:
         format: json
       offsets:
         dir: /var/lib/causeway/state
-        store: file
       route:
         source:
           bootstrap:
