@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -89,12 +88,12 @@ func TestCommandsCoverAllRoutes(t *testing.T) {
 	exits(t, exitFailure, "routes remove a-b", at)
 	exits(t, exitIncomparable, "verify --route extra", file, at)
 
-	// A file in place of its state directory makes a route fail.
-	require.NoError(t, os.WriteFile(filepath.Join(d.state, "routes", "broken"), nil, 0o600))
-	exits(t, exitFailure, "routes add broken --source b --target c --topics orders", at)
-	require.Regexp(t, `broken +b +c +failed`, exits(t, exitOK, "routes list", at))
+	// The route's record has the earlier rename pattern, so the route fails its check soon after it has started.
+	command(t.Context(), append(words("routes add extra --source a --target b --topics audit --rename 'other.{topic}'"), at)...)
+	awaitOutput(t, "failed", "routes", "list", at)
+	require.Regexp(t, `extra +a +b +failed`, exits(t, exitOK, "routes list", at))
 	exits(t, exitFailure, "status", at)
-	require.Contains(t, exits(t, exitFailure, "wait --timeout 0s", at), "route broken: ")
+	require.Contains(t, exits(t, exitFailure, "wait --timeout 0s", at), "route extra: ")
 
 	require.Equal(t, exitOK, p.end(t))
 	fill(t, d.a, "payments", sampleRecords()...)
