@@ -35,7 +35,8 @@ func (s *Server) cutover(call func(context.Context, http.ResponseWriter, *http.R
 				"checkpoint store", control.ErrUnsupported))
 			return
 		}
-		ctx, cancel := s.longRequest(w, r, cutoverTimeout)
+		s.extendDeadline(w, cutoverTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), cutoverTimeout)
 		defer cancel()
 		body, err := call(ctx, w, r)
 		if refused, ok := errors.AsType[*failover.RefusedError](err); ok {

@@ -63,7 +63,8 @@ func deadLetterLister() lister[DeadLetter] {
 // listDeadLetters responds with one page of a topic's dead letters. It reads all of the topic's dead letters for every
 // page, which is acceptable because there are normally only a few.
 func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	ctx, cancel := s.longRequest(w, r, s.cfg.MaxWait)
+	s.extendDeadline(w, s.cfg.MaxWait)
+	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
 	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // validate the query before the slow read from Kafka
 		return
@@ -83,7 +84,8 @@ func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin
 // retryDeadLetters blocks until the replay ends. If the client disconnects, the records already written remain on the
 // target.
 func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	ctx, cancel := s.longRequest(w, r, s.cfg.MaxWait)
+	s.extendDeadline(w, s.cfg.MaxWait)
+	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
 	letters, err := s.deps.DeadLetters.RetryDeadLetters(ctx, r.PathValue("topic"))
 	writeResult(w, http.StatusOK, letters, err)

@@ -161,7 +161,8 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	ctx, cancel := s.longRequest(w, r, timeout)
+	s.extendDeadline(w, timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	result, err := s.awaitCaughtUp(ctx, topic, lag)
 	remaining := result.lag
@@ -225,12 +226,6 @@ func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
 		code = http.StatusServiceUnavailable
 	}
 	respond(w, code, r)
-}
-
-// longRequest returns the context of a request that may take up to limit, and gives the response time to be written.
-func (s *Server) longRequest(w http.ResponseWriter, r *http.Request, limit time.Duration) (context.Context, context.CancelFunc) {
-	s.extendDeadline(w, limit)
-	return context.WithTimeout(r.Context(), limit)
 }
 
 // extendDeadline sets the write deadline of a long-running request to wait plus the normal write timeout.

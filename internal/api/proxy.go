@@ -62,7 +62,8 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 		return
 	}
 	timeout := s.waitTime(r) + forwardTimeout
-	ctx, cancel := s.longRequest(w, r, timeout)
+	s.extendDeadline(w, timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	proxy := &httputil.ReverseProxy{
 		Transport: cmp.Or(s.deps.Peers, http.DefaultTransport),

@@ -48,7 +48,8 @@ func (s *Server) syncPlan(w http.ResponseWriter, r *http.Request, _ Admin) {
 		writeAdminError(w, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file", control.ErrUnsupported))
 		return
 	}
-	ctx, cancel := s.longRequest(w, r, SyncPlanTimeout)
+	s.extendDeadline(w, SyncPlanTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), SyncPlanTimeout)
 	defer cancel()
 	var plan metasync.Plan
 	if err := s.admission.scan(ctx, func() error { plan = s.deps.SyncPlanner.Plan(ctx); return nil }); err != nil {

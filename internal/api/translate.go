@@ -71,7 +71,8 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 	if _, ok := pageOf(w, r, translationLister(), nil); !ok {
 		return
 	}
-	ctx, cancel := s.longRequest(w, r, s.cfg.MaxWait)
+	s.extendDeadline(w, s.cfg.MaxWait)
+	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
 	var all []Translation
 	err = s.admission.scan(ctx, func() (err error) {
