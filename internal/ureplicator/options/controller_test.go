@@ -95,7 +95,7 @@ func TestOptionsOverrideThePropertiesFile(t *testing.T) {
 	s, err := Controller().Parse([]string{"-config", path, "-port", "9002"})
 	require.NoError(t, err)
 	require.Equal(t, ":9002", s.File.Server.Listen)
-	require.EqualValues(t, "fromFile", s.File.Coordination.Cluster)
+	require.Equal(t, "fromFile", s.File.Coordination.Cluster)
 	require.Equal(t, 7*time.Second, s.File.ControllerConfig(nil).Rebalance.Delay)
 }
 
@@ -103,7 +103,7 @@ func TestTheExamplesNeedNoOtherOption(t *testing.T) {
 	s, err := Controller().Parse([]string{"-example1"})
 	require.NoError(t, err)
 	require.Equal(t, ":9000", s.File.Server.Listen)
-	require.EqualValues(t, exampleCluster, s.File.Coordination.Cluster)
+	require.Equal(t, exampleCluster, s.File.Coordination.Cluster)
 	require.Nil(t, s.File.ControllerConfig(nil).Discovery.SkipReason)
 	s, err = Controller().Parse([]string{"-example2", "-port", "9009"})
 	require.NoError(t, err)

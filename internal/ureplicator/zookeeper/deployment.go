@@ -302,8 +302,8 @@ func (e *Election) awaitTerm(ctx context.Context) <-chan struct{} {
 }
 
 // Follow returns a coordinator for another route, which leads only while this process leads the main Helix cluster.
-func (e *Election) Follow(route coordination.Coordinator) coordination.Coordinator {
-	return follower{route, e}
+func (e *Election) Follow(c coordination.Coordinator) coordination.Coordinator {
+	return follower{c, e}
 }
 
 type follower struct {
