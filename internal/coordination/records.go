@@ -93,25 +93,6 @@ func (s singles) addStates(to Assignment, worker string, states map[string][]int
 	}
 }
 
-// groupByValue lists the partitions that have each value, in ascending order.
-func groupByValue(byPartition map[int32]string) map[string][]int32 {
-	grouped := map[string][]int32{}
-	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
-		grouped[byPartition[p]] = append(grouped[byPartition[p]], p)
-	}
-	return grouped
-}
-
-func ungroup(grouped map[string][]int32) map[int32]string {
-	byPartition := map[int32]string{}
-	for value, partitions := range grouped {
-		for _, p := range partitions {
-			byPartition[p] = value
-		}
-	}
-	return byPartition
-}
-
 // storedWorker records that a worker takes part in a route. The worker is live while its session is in the roster.
 type storedWorker struct {
 	Session string `json:"session"` // empty after the worker has left the route

@@ -162,7 +162,7 @@ func startLeader(ctx context.Context, f *fleet, source simulatedSource) (*largeL
 		large.Close()
 		l.lobby.Close()
 		node.Close()
-		state.Close()
+		_ = state.Close()
 		return runErr
 	}
 	if err != nil {

@@ -13,9 +13,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/test/kvtest"
-	"github.com/stretchr/testify/require"
 )
 
 // keysPerSave is the number of keys that the child process writes in each save. After the child is killed,

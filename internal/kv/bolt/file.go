@@ -64,7 +64,7 @@ type file struct {
 // Exists reports whether a directory may hold a store. Commands that only read call it first, because Open would create
 // the store.
 func Exists(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, FileName))
+	_, err := os.Stat(filepath.Join(dir, FileName)) //nolint:gosec // the operator configures the directory
 	return !errors.Is(err, os.ErrNotExist)
 }
 
@@ -104,7 +104,9 @@ func lockDirectory(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(LockTimeout); ; time.Sleep(lockRetryInterval) {
+	retry := time.NewTicker(lockRetryInterval)
+	defer retry.Stop()
+	for deadline := time.Now().Add(LockTimeout); ; <-retry.C {
 		switch err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
 		case err == nil:
 			return lock, nil

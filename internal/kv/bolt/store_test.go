@@ -10,11 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kv"
-	"github.com/causeway-mirror/causeway/test/kvtest"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/test/kvtest"
 )
 
 func TestConformance(t *testing.T) {

@@ -8,8 +8,9 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
 // barrier is one round trip through the topic, which concurrent callers of sync share.
