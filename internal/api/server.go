@@ -70,7 +70,7 @@ type Deps struct {
 	DeadLetters DeadLetterStore
 	// Groups is nil if consumer group sync is off.
 	Groups GroupSyncer
-	// CommitCheckpoints makes the worker commit its checkpoints now. It is set only on a worker of a cluster.
+	// CommitCheckpoints makes the worker commit its checkpoints now. It is set only in a process without a controller.
 	CommitCheckpoints func(context.Context)
 	// Cutovers is nil if the controller lacks the address of a cluster or of the checkpoint store.
 	Cutovers Cutovers
@@ -81,10 +81,10 @@ type Deps struct {
 	Config func() any
 	// Translator translates source offsets to target offsets. If it is nil, the endpoint is not registered.
 	Translator Translator
-	// Session returns the worker's current session, or "" while the worker is not a cluster member. Every
-	// response carries it in SessionHeader. Session is nil outside a cluster.
+	// Session returns the worker's current session, or "" while the worker has not joined. Every response carries it in
+	// SessionHeader. Session is set only in a process without a controller.
 	Session func() string
-	// Worker is set if a worker of a cluster runs in the process of this controller.
+	// Worker is set if a worker runs in the process of this controller.
 	Worker *LocalWorker
 	// Address is the base URL that this process publishes to the other processes.
 	Address string

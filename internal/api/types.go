@@ -60,7 +60,7 @@ const (
 
 	StateFailed = "failed" // only in a RouteInfo: the route cannot start in this process
 
-	StateUnassigned = "unassigned" // cluster mode only: not assigned to any worker
+	StateUnassigned = "unassigned" // not assigned to any worker
 )
 
 // Partition describes one source partition. Unknown offsets are -1.

@@ -12,7 +12,7 @@ import (
 // such a request with the state of its own worker. Without the header, it responds for the whole route.
 const WorkerHeader = "Causeway-Worker"
 
-// LocalWorker is a worker of a cluster that shares its process and its address with a controller. The fields have the
+// LocalWorker is a worker that shares its process and its address with a controller. The fields have the
 // same meaning as in Deps.
 type LocalWorker struct {
 	Mirror            Mirror
@@ -57,7 +57,7 @@ func (s *Server) readiness() Readiness {
 	return r
 }
 
-// CommitPath is the path of the POST request that makes a worker of a cluster commit its checkpoints now.
+// CommitPath is the path of the POST request that makes a worker commit its checkpoints now.
 const CommitPath = "/api/v1/checkpoints/commit"
 
 // isCommit reports whether the request is for CommitPath. Such a request needs the token, like every write. It only

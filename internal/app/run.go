@@ -46,7 +46,8 @@ func (p *Process) open(ctx context.Context) error {
 	return errors.Join(listenErr, p.routes.open(ctx))
 }
 
-// run starts the process, waits for a reason to stop, and stops the process.
+// run starts the process, waits for a reason to stop, and stops the process. The end of ctx cancels nothing that start or
+// background has started (see task.go). Each of them runs until its own step below stops it.
 func (p *Process) run(ctx context.Context) error {
 	var output sync.WaitGroup
 	defer output.Wait()

@@ -17,7 +17,7 @@ import (
 // storeRetryInterval is the delay before an unreachable event store is tried again.
 const storeRetryInterval = time.Second
 
-// Feed reads the events that the workers of a route store. The stores on ZooKeeper and Kafka implement it.
+// Feed reads the events that the workers of a route store. The stores of all backends implement it.
 type Feed interface {
 	// EventsAfter returns the events that were stored after the given cursor, oldest first. It also returns the cursor
 	// for the next call. An empty cursor returns all events.

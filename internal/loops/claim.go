@@ -10,7 +10,7 @@ import (
 )
 
 // claim is a stored entry that says that a route copies a source topic with a certain producer ID. Loop markers are
-// stored as committed offsets, which have no compare-and-set, so the workers of a cluster can overwrite each other's
+// stored as committed offsets, which have no compare-and-set, so the workers of a route can overwrite each other's
 // loop markers. Each producer ID is therefore also stored as a separate loop marker in its own consumer group.
 //
 // A stored producer ID record (claim) is never deleted, and every worker writes the same content for it. A delayed

@@ -59,7 +59,7 @@ type topicPair struct {
 // checkTopics checks each selected source topic against its existing or future target topic.
 func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) {
 	const key = "route.topics.include (--topics)"
-	if len(p.file.Route.Topics.Include) == 0 { // an empty include list is allowed only in cluster mode
+	if len(p.file.Route.Topics.Include) == 0 { // an empty include list is allowed only for separate controllers and workers
 		p.add(result{Warning, key, "", "no topics are configured, so none were checked", "use --topics to check the topics that you plan to add"})
 		return
 	}
