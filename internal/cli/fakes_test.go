@@ -119,6 +119,9 @@ func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.Of
 	if f.log != nil {
 		f.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "offset reset by an operator").Range(120, 120).
 			Because("reset to " + to.String() + "; it was 5000"))
+		if to.IsTarget() {
+			f.log.Emit(events.Of(p, events.DuplicatesPossible, events.Warning, "some records are stored twice"))
+		}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -34,7 +35,7 @@ func TestPauseLimitAndRetryCommands(t *testing.T) {
 	t.Parallel()
 	single, fleet := newFakeOperator(), newFakeCluster()
 	for base, o := range map[string]*fakeOperator{
-		serve(t, apiOf(t, "controller", &single)):              &single,
+		serve(t, apiOf(t, "controller", &single)):                  &single,
 		serve(t, apiOf(t, "controller", leadership{fleet: fleet})): &fleet.fakeOperator,
 	} {
 		const of = " --topic orders --partition 3"
@@ -91,9 +92,11 @@ func TestResetPrintsItsResult(t *testing.T) {
 		require.Equal(t, "orders-3: offset set to 120 (reset to "+to+"; it was 5000)", runOK(t, base, "partitions reset --topic orders --partition 3 --to "+to))
 		require.Equal(t, to, single.resets[p].String())
 	}
-	require.Equal(t, "orders-3: reset to 120 requested; the worker applies it when both clusters are reachable "+
-		"and emits a checkpoint_overridden event (in a cluster, see the events of the worker, not of the controller)",
-		runOK(t, serve(t, apiOf(t, "controller", leadership{fleet: fleet})), "partitions reset --topic orders --partition 3 --to 120"))
+	require.Contains(t, runOK(t, base, "partitions reset --topic orders --partition 3 --to target"), "warning: some records are stored twice")
+	require.NotContains(t, runOK(t, base, "partitions reset --topic orders --partition 3 --to 120"), "warning", "the warning of an earlier reset")
+	pending := runOK(t, serve(t, apiOf(t, "controller", leadership{fleet: fleet})), "partitions reset --topic orders --partition 3 --to 120")
+	require.Contains(t, pending, "orders-3: reset to 120 requested")
+	require.Contains(t, pending, string(events.DuplicatesPossible), "the result is unknown, so the command says where to look")
 	require.Equal(t, "120", fleet.resets[p].String())
 	code, stdout, stderr := command(t.Context(), "partitions", "reset", "--topic", "orders", "--partition", "9", "--to", "latest", "--api", base)
 	require.Equal(t, exitFailure, code)

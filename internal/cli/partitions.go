@@ -214,8 +214,8 @@ func resetTopic(ctx context.Context, c *client.Client, topic string, to resetTar
 }
 
 // reset requests an offset reset and returns a description of the result. If the worker has already applied the reset,
-// the description includes the new offset from the worker's event. Otherwise the description says that the reset is
-// pending.
+// the description includes the new offset from the worker's event, and a warning if records are skipped or stored twice.
+// Otherwise the description says that the reset is pending.
 func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTarget) (done string, err error) {
 	var before api.List[events.Event]
 	newest := url.Values{"sort": {"-id"}, "limit": {"1"}}
@@ -225,9 +225,9 @@ func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTar
 	if err = c.Send(ctx, http.MethodPost, partitionPath(p, "reset"), map[string]any{"to": to.json()}, nil); err != nil {
 		return "", err
 	}
-	done = fmt.Sprintf("reset to %s requested; the worker applies it when both clusters are reachable "+
-		"and emits a checkpoint_overridden event (in a cluster, see the events of the worker, not of the controller)", string(to))
-	since := url.Values{"type": {string(events.CheckpointOverridden)}}
+	done = fmt.Sprintf("reset to %s requested; the worker applies it when both clusters are reachable; "+
+		"`causeway events` then shows range_skipped or duplicates_possible if records are skipped or stored twice", string(to))
+	since := url.Values{}
 	for i := range before.Items {
 		since.Set("since", strconv.FormatInt(before.Items[i].ID, 10))
 	}
@@ -235,13 +235,17 @@ func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTar
 	if err != nil {
 		return done, nil //nolint:nilerr // the reset was accepted; only its result is unknown
 	}
+	var warnings []string
 	for i := range emitted {
-		e := &emitted[i]
-		if e.Topic == p.Topic && e.Partition != nil && *e.Partition == p.Partition && e.FirstOffset != nil {
+		switch e := &emitted[i]; {
+		case e.Topic != p.Topic || e.Partition == nil || *e.Partition != p.Partition:
+		case e.Type == events.CheckpointOverridden && e.FirstOffset != nil:
 			done = fmt.Sprintf("offset set to %d (%s)", *e.FirstOffset, e.Reason)
+		case e.Type == events.DuplicatesPossible || e.Type == events.RangeSkipped:
+			warnings = append(warnings, "; warning: "+e.Message)
 		}
 	}
-	return done, nil
+	return done + strings.Join(warnings, ""), nil
 }
 
 // resetTarget is the value of --to: earliest, latest, target, an offset or a time. It implements pflag.Value, so an
