@@ -135,7 +135,7 @@ func (c *Client) locate(ctx context.Context, names []string, failed func(group s
 	lookups.SetLimit(maxInFlight)
 	for _, name := range unknown {
 		lookups.Go(func() error {
-			broker, err := c.coordinatorOf(ctx, name)
+			broker, err := c.coordinatorOf(ctx, "Describe", name)
 			if err != nil {
 				if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
 					cancel(err)
@@ -154,8 +154,9 @@ func (c *Client) locate(ctx context.Context, names []string, failed func(group s
 	return byBroker
 }
 
-// coordinatorOf sends a FindCoordinator request.
-func (c *Client) coordinatorOf(ctx context.Context, group string) (int32, error) {
+// coordinatorOf sends a FindCoordinator request, which needs Describe on the group. If that is denied, the error names
+// operation, the ACL of the request that follows. Read and Delete imply Describe, so one grant allows both requests.
+func (c *Client) coordinatorOf(ctx context.Context, operation, group string) (int32, error) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKey, req.CoordinatorKeys = group, []string{group} // version 4 replaced the first field (KIP-699)
 	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, anyBroker{c.wire}, req)
@@ -165,7 +166,7 @@ func (c *Client) coordinatorOf(ctx context.Context, group string) (int32, error)
 	if len(resp.Coordinators) > 0 {
 		resp.NodeID, resp.ErrorCode = resp.Coordinators[0].NodeID, resp.Coordinators[0].ErrorCode
 	}
-	return resp.NodeID, c.groupError("Describe", group, kerr.ErrorForCode(resp.ErrorCode))
+	return resp.NodeID, c.groupError(operation, group, kerr.ErrorForCode(resp.ErrorCode))
 }
 
 // groupError adds the cluster, and the missing ACL if there is one, to the error of a request for a group. It also

@@ -22,10 +22,10 @@ import (
 const coordinatorWait = 10 * time.Second
 
 // onCoordinator calls send with a connection to the group's coordinator. It retries while the coordinator is moving or
-// loading. action describes the call in the error message.
-func (c *Client) onCoordinator(ctx context.Context, action, group string, send func(*wire.Conn) error) error {
+// loading. action describes the call in the error message, and operation is the ACL that the call needs on the group.
+func (c *Client) onCoordinator(ctx context.Context, action, operation, group string, send func(*wire.Conn) error) error {
 	try := func() error {
-		broker, err := c.coordinatorOf(ctx, group)
+		broker, err := c.coordinatorOf(ctx, operation, group)
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (c *Client) onCoordinator(ctx context.Context, action, group string, send f
 // GroupOffsets returns the committed offsets of one group. The result is empty if the group does not exist. Brokers
 // omit the topics that the principal may not describe.
 func (c *Client) GroupOffsets(ctx context.Context, group string) (offsets Offsets, err error) {
-	err = c.onCoordinator(ctx, "read offsets", group, func(conn *wire.Conn) error {
+	err = c.onCoordinator(ctx, "read offsets", "Describe", group, func(conn *wire.Conn) error {
 		result := c.fetch(ctx, conn, []string{group})[group]
 		offsets = result.Offsets
 		return result.Err
@@ -65,7 +65,7 @@ func (c *Client) GroupOffsets(ctx context.Context, group string) (offsets Offset
 // describes the first failure of each kind. With skipUnknown, a partition that does not exist is not a failure. The
 // principal needs Read on the group and on the topics.
 func (c *Client) CommitGroup(ctx context.Context, group string, offsets Offsets, skipUnknown bool) error {
-	return c.onCoordinator(ctx, "commit offsets", group, func(conn *wire.Conn) error {
+	return c.onCoordinator(ctx, "commit offsets", "Read", group, func(conn *wire.Conn) error {
 		failures, err := c.commit(ctx, conn, group, offsets)
 		errs, seen := []error{err}, map[*kerr.Error]bool{kerr.UnknownTopicOrPartition: skipUnknown}
 		for _, p := range slices.SortedFunc(maps.Keys(failures), route.Partition.Compare) {
@@ -89,7 +89,7 @@ func (c *Client) DeleteGroupOffsets(ctx context.Context, group string, parts []r
 		topic := &req.Topics[len(req.Topics)-1]
 		topic.Partitions = append(topic.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p.Partition})
 	}
-	return c.onCoordinator(ctx, "delete offsets", group, func(conn *wire.Conn) error {
+	return c.onCoordinator(ctx, "delete offsets", "Delete", group, func(conn *wire.Conn) error {
 		resp, err := call[*kmsg.OffsetDeleteResponse](ctx, conn, req)
 		if err != nil {
 			return err
@@ -117,7 +117,7 @@ func (c *Client) InspectGroup(ctx context.Context, group string) (contents Conte
 	if contents.Offsets, err = c.GroupOffsets(ctx, group); err != nil {
 		return contents, err
 	}
-	err = c.onCoordinator(ctx, "read the members", group, func(conn *wire.Conn) (err error) {
+	err = c.onCoordinator(ctx, "read the members", "Describe", group, func(conn *wire.Conn) (err error) {
 		contents.Joined, err = c.joined(ctx, conn, group)
 		return err
 	})

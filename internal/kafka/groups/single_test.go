@@ -114,6 +114,18 @@ func TestCallWaitsForAMovingCoordinator(t *testing.T) {
 	require.NoError(t, c.SaveGroupMetadata(t.Context(), "g", map[string]string{"orders": "text"}))
 }
 
+// An operator who granted only Describe, which FindCoordinator needs, would get a second error for the commit.
+func TestDeniedCoordinatorLookupNamesTheACLOfTheCommit(t *testing.T) {
+	t.Parallel()
+	fake, c := newFake(t)
+	fake.ControlKey(int16(kmsg.FindCoordinator), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		return &kmsg.FindCoordinatorResponse{
+			Version: r.GetVersion(), Coordinators: []kmsg.FindCoordinatorResponseCoordinator{{ErrorCode: kerr.GroupAuthorizationFailed.Code}},
+		}, nil, true
+	})
+	require.ErrorContains(t, c.SaveGroupMetadata(t.Context(), "g", map[string]string{"orders": "text"}), "Read on group g")
+}
+
 // Starting partitions wait for the loop markers, so a commit of group sync must not delay the request for them.
 func TestStalledCommitDoesNotDelayAnotherCall(t *testing.T) {
 	t.Parallel()
