@@ -137,7 +137,7 @@ func (s *scenario) requireCheckOfProgressGroup(t *testing.T, m *mirror) {
 		Allow("User:ANONYMOUS").AllowHosts("*").Operations(kadm.OpDescribe))
 	require.NoError(t, err)
 	check := func(group string) ([]byte, error) {
-		return exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), "check", "--config", filepath.Join(m.worker.Dir, "causeway.yaml"),
+		return exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), "check", "--state", "state", "--config", filepath.Join(m.worker.Dir, "causeway.yaml"),
 			"--progress-group", group).CombinedOutput()
 	}
 	out, err := check("allowed")

@@ -52,10 +52,10 @@ worker: {commit_interval: 1h}
 	replays := func() []int { return kafkatest.Replays(t, g.Bootstrap(), g.Bootstrap(), topic, target) }
 	atLeastOnce := []string{"--delivery", route.AtLeastOnce}
 
-	out, err := exec.CommandContext(t.Context(), program, "check", "--config", config).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program, "check", "--state", "state", "--config", config).CombinedOutput()
 	require.Error(t, err, string(out))
 	require.Contains(t, strings.Join(strings.Fields(string(out)), " "), route.AtLeastOnceHint)
-	out, err = exec.CommandContext(t.Context(), program, append([]string{"check", "--config", config}, atLeastOnce...)...).CombinedOutput()
+	out, err = exec.CommandContext(t.Context(), program, append([]string{"check", "--state", "state", "--config", config}, atLeastOnce...)...).CombinedOutput()
 	require.NoError(t, err, string(out))
 
 	load(100)

@@ -366,7 +366,7 @@ func groupSyncACLs(t *testing.T, g *securedCluster) {
 	m := newMirrorProcess(t, "groups", flags...)
 	m.start(t)
 	check := func() string {
-		out, _ := exec.CommandContext(t.Context(), program, append([]string{"check"}, flags...)...).CombinedOutput()
+		out, _ := exec.CommandContext(t.Context(), program, append([]string{"check", "--state", "state"}, flags...)...).CombinedOutput()
 		return string(out)
 	}
 	for _, missing := range []struct {

@@ -39,7 +39,7 @@ func TestOldReleasesAreMirroredThroughAKill(t *testing.T) {
 			}
 			flags := []string{"--source", src.Bootstrap()[0], "--target", dst.Bootstrap()[0], "--topics", topic}
 			load(300)
-			runCauseway(t, "check", flags...)
+			runCauseway(t, "check", slices.Concat(flags, []string{"--state", "state"})...)
 
 			// Nothing is committed before the kill, so the second process must find all copied records on the target.
 			withState := slices.Concat(flags, []string{"--state", t.TempDir(), "--commit-interval", "1h"})
