@@ -53,7 +53,7 @@ func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (a
 	}
 	defer func() { <-o.replaying }()
 	var r deadletter.Result
-	err := o.open(ctx, topic, func(queue *deadletter.Queue) (err error) {
+	err := o.open(topic, func(queue *deadletter.Queue) (err error) {
 		r, err = queue.Replay(ctx, topic, result.DeadLetterTopic)
 		return err
 	})
@@ -70,7 +70,7 @@ func (o *deadLetterStore) RetryDeadLetters(ctx context.Context, topic string) (a
 // DeadLetters implements api.DeadLetterStore.
 func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.DeadLetter, error) {
 	var all []api.DeadLetter
-	err := o.open(ctx, topic, func(queue *deadletter.Queue) error {
+	err := o.open(topic, func(queue *deadletter.Queue) error {
 		found, err := queue.List(ctx, topic, deadletter.Topic(o.pattern, topic))
 		for i := range found {
 			l := &found[i]
@@ -87,7 +87,7 @@ func (o *deadLetterStore) DeadLetters(ctx context.Context, topic string) ([]api.
 }
 
 // open calls do with the route's dead-letter queue.
-func (o *deadLetterStore) open(ctx context.Context, topic string, do func(*deadletter.Queue) error) error {
+func (o *deadLetterStore) open(topic string, do func(*deadletter.Queue) error) error {
 	if err := o.mirrored(topic); err != nil {
 		return err
 	}
