@@ -30,7 +30,8 @@ func (f *File) ControllerConfig(h *handler.Handler) controller.Config {
 // Discovery returns the topic selection of a validated file. h is nil if the process does not know the topic mapping.
 func (f *File) Discovery(h *handler.Handler) controller.Discovery {
 	d, topics := controller.DefaultConfig().Discovery, &f.Route.Topics
-	d.Interval, d.NeedTarget = topics.DiscoverInterval.Duration(), !topics.Create
+	// Workers that spill must get new topics while the target is down. They halt a topic that the target does not have.
+	d.Interval, d.NeedTarget = topics.DiscoverInterval.Duration(), !topics.Create && f.Worker.Spill.MaxBytes == 0
 	d.SameCluster = SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
 	d.Lists, d.Exclusion = filter.Lists(), filter.Exclusion

@@ -128,7 +128,7 @@ type Topics struct {
 	Include []string `yaml:"include" reload:"process worker controller" flag:"topics REGEX,..." help:"topics to mirror, as REGEX,... (RE2; must match the whole name)"`
 	// Patterns of topics that are not mirrored, even if they are included.
 	Exclude []string `yaml:"exclude" reload:"worker controller" flag:"exclude REGEX,..." help:"topics to exclude, as REGEX,... (RE2; must match the whole name)"`
-	// Whether to create missing topics on the target.
+	// Whether to create missing topics on the target. If false, discovery skips them, unless the workers spill.
 	Create bool `yaml:"create" default:"true" flag:"create-topics" help:"create missing topics on the target"`
 	// How often to check the source for new topics and partitions.
 	DiscoverInterval conf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
