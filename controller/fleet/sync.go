@@ -27,7 +27,7 @@ func (c *Controller) newGroupSync() *groupsync.Syncer {
 	cfg.Groups, cfg.Interval = c.file.Route.Sync.Groups.Selection(), c.file.Route.Sync.Groups.Interval.Duration()
 	return groupsync.New(cfg, groupsync.Deps{
 		Log: c.deps.Log.Named("groups"), Registerer: c.deps.Registry, Route: c.file.RouteName(), Events: c.deps.Events,
-		Source: c.deps.Source.Groups, Target: c.deps.Target.Groups, Mirror: mirroredRoute{c.deps.Store, c},
+		Source: c.deps.Source.GroupSync, Target: c.deps.Target.GroupSync, Mirror: mirroredRoute{c.deps.Store, c},
 		Cutovers: func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
 	})
 }

@@ -25,7 +25,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	if !patterns.Enabled() {
 		return
 	}
-	listing, err := source.Groups.List(ctx)
+	listing, err := source.GroupSync.List(ctx)
 	if err != nil || listing.Err != nil {
 		p.add(source.failure(result{Key: selection.GroupsKey, Value: strings.Join(p.file.Route.Sync.Groups.Include, ",")}, cmp.Or(err, listing.Err)))
 		return
@@ -39,7 +39,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	slices.Sort(selected)
 	selected = slices.Compact(selected)
 
-	fetched := source.Groups.Fetch(ctx, selected)
+	fetched := source.GroupSync.Fetch(ctx, selected)
 	p.addDeniedGroups(source, "Describe", slices.DeleteFunc(slices.Clone(selected), func(name string) bool {
 		return cluster.Classify(fetched[name].Err) != cluster.Authorization
 	}))

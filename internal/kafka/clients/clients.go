@@ -41,8 +41,9 @@ type Set struct {
 	// Control and Admin serve the controller, the checks and the commands.
 	Control *wire.Client
 	Admin   *cluster.Admin
-	// Groups sends all requests for consumer groups.
-	Groups *groups.Client
+	// Groups serves the calls for one group, such as the loop markers, which must work on every link on which the data
+	// path works. GroupSync has a shorter timeout, so that one unresponsive coordinator does not delay all groups.
+	Groups, GroupSync *groups.Client
 }
 
 // New validates the connection settings and returns the clients. It does no network I/O. role is cluster.RoleSource or
@@ -57,7 +58,10 @@ func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 		s.Control, err = wire.NewClient(cfg, log)
 	}
 	if err == nil {
-		s.Groups, err = groups.NewClient(cfg, groups.DefaultTimeout, log)
+		s.Groups, err = groups.NewClient(cfg, DataTimeout, log)
+	}
+	if err == nil {
+		s.GroupSync, err = groups.NewClient(cfg, groups.DefaultTimeout, log)
 	}
 	if err != nil { // no client has a connection yet, so there is nothing to close
 		return nil, fmt.Errorf("%s: %w", cfg.Label(), err)
@@ -74,6 +78,7 @@ func (s *Set) Close() {
 	s.Data.Close()
 	s.Control.Close()
 	s.Groups.Close()
+	s.GroupSync.Close()
 	_ = s.DataAdmin.Close() // Close never fails
 	_ = s.Admin.Close()
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// DefaultTimeout is the default request timeout. It is below the brokers' default offsets.commit.timeout.ms, so that a
-// coordinator that cannot replicate commits counts as unresponsive.
+// DefaultTimeout is the request timeout of group sync. It is below the brokers' default offsets.commit.timeout.ms, so
+// that a coordinator that cannot replicate commits counts as unresponsive.
 const DefaultTimeout = 4 * time.Second
 
 // Client accesses the consumer groups of one cluster. It is safe for concurrent use.
