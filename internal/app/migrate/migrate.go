@@ -13,12 +13,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 )
 
 // ErrNoState means that the old side has never mirrored anything, which suggests a wrong configuration.
-var ErrNoState = errors.New("no mirror has stored its state there; check the coordination and offsets sections of --from")
+var ErrNoState = errors.New("no mirror has stored its state there; check the coordination and offsets sections of --from " +
+	"(if the mirror ran with --state, set offsets.dir to that directory)")
 
 // ErrSpilled means that the spill directory of the old side holds records, which the source may already have deleted.
 var ErrSpilled = errors.New("spilled records are not migrated; run the old mirror until it has caught up, then stop it and try again")
@@ -40,8 +40,8 @@ func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result R
 	if result.From == result.To {
 		return result, errors.New("--from and --to both store their checkpoints in " + result.From)
 	}
-	if from.OnDisk() && !bolt.Exists(from.Offsets.Dir) {
-		return result, fmt.Errorf("%s: %w", result.From, ErrNoState)
+	if err = requireStore(ctx, from, log); err != nil {
+		return result, fmt.Errorf("%s: %w", result.From, err)
 	}
 	old, err := connect(ctx, from, log)
 	if err != nil {

@@ -236,3 +236,19 @@ func TestRouteWithAnOffsetsGroupCanLeaveZooKeeper(t *testing.T) {
 	_, err = to.ForRoute(&stored.Routes[0])
 	require.NoError(t, err)
 }
+
+// The file of a mirror that ran with --state does not name the directory, so it selects the Kafka backend.
+func TestMissingStateTopicIsNotCreated(t *testing.T) {
+	t.Parallel()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	from := config.DefaultForRun()
+	from.Route.Target.Bootstrap = c.ListenAddrs()
+	from.SelectBackend()
+
+	_, err = Run(t.Context(), &from, directory(t), hclog.NewNullLogger())
+	require.ErrorIs(t, err, ErrNoState)
+	require.Nil(t, c.TopicInfo(from.StateName()))
+	require.ErrorContains(t, err, "offsets.dir")
+}

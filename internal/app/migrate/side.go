@@ -11,11 +11,13 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -65,6 +67,26 @@ type deployment struct {
 	zk      *zookeeper.Deployment // nil on the other backends
 	catalog coordination.Catalog
 	close   func() error
+}
+
+// requireStore returns ErrNoState if the state file or the state topic is missing, because connect would create it.
+func requireStore(ctx context.Context, f *config.File, log hclog.Logger) error {
+	if f.OnDisk() && !bolt.Exists(f.Offsets.Dir) {
+		return ErrNoState
+	}
+	if !f.OnKafka() {
+		return nil
+	}
+	client, err := wire.NewClient(f.StateCluster(), log)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	metadata, err := client.Metadata(ctx, f.StateName())
+	if err == nil && errors.Is(metadata.Topics[f.StateName()].Err, kerr.UnknownTopicOrPartition) {
+		return ErrNoState
+	}
+	return err
 }
 
 // connect connects to a backend. The caller must close the result.
