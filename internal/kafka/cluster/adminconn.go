@@ -11,14 +11,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl"
 )
 
 // sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
 type sessionDialer struct {
 	cfg         Config
 	withContext func(func(context.Context) error) error // runs a function with a context that abort cancels
-	mechanism   sasl.Mechanism                          // nil without SASL; set before the first Dial
+	mechanism   Mechanism                               // nil without SASL; set before the first Dial
 
 	mu      sync.Mutex // guards the fields below
 	open    map[*sessionConn]struct{}

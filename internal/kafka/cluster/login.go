@@ -32,10 +32,22 @@ const (
 	mechanismHint = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM"
 )
 
+// Mechanism is a SASL mechanism that learns when a broker has rejected its credentials.
+type Mechanism interface {
+	sasl.Mechanism
+	Rejected()
+}
+
+// uncached is a mechanism that reads its credentials for each connection.
+type uncached struct{ sasl.Mechanism }
+
+// Rejected implements Mechanism. There is no cached credential to renew.
+func (uncached) Rejected() {}
+
 // sharedLogin holds the mechanism of a Config and of its copies, so that their clients share tokens and tickets.
 type sharedLogin struct {
 	once      sync.Once
-	mechanism sasl.Mechanism
+	mechanism Mechanism
 	err       error
 }
 
@@ -49,7 +61,7 @@ func (c Config) withSharedLogin() Config {
 
 // Mechanism returns the SASL mechanism, or nil if SASL is disabled. The mechanism reads password and token files for
 // each connection. Reuse it for all connections of a client, because it caches tokens and tickets.
-func (c Config) Mechanism() (sasl.Mechanism, error) {
+func (c Config) Mechanism() (Mechanism, error) {
 	if c.login == nil {
 		return c.newMechanism()
 	}
@@ -57,20 +69,20 @@ func (c Config) Mechanism() (sasl.Mechanism, error) {
 	return c.login.mechanism, c.login.err
 }
 
-func (c Config) newMechanism() (sasl.Mechanism, error) {
+func (c Config) newMechanism() (Mechanism, error) {
 	s := c.SASL
 	switch strings.ToUpper(s.Mechanism) {
 	case "":
 		return nil, nil //nolint:nilnil // nil means no SASL, as documented
 	case mechanismPlain:
-		return plain.Plain(func(context.Context) (plain.Auth, error) {
+		return uncached{plain.Plain(func(context.Context) (plain.Auth, error) {
 			password, err := s.Password.orFile(s.PasswordFile)
 			return plain.Auth{User: s.Username, Pass: password}, err
-		}), nil
+		})}, nil
 	case mechanismScram256:
-		return scram.Sha256(s.scram), nil
+		return uncached{scram.Sha256(s.scram)}, nil
 	case mechanismScram512:
-		return scram.Sha512(s.scram), nil
+		return uncached{scram.Sha512(s.scram)}, nil
 	case mechanismOAuth, mechanismMSK:
 		return bearer{TokenSource: c.tokenSource(), extensions: s.Extensions}, nil
 	case mechanismKerberos:
@@ -134,7 +146,7 @@ var errExchange = errors.New("the broker ended the SASL exchange before it was c
 // Login is the SASL exchange on one connection. Package wire and Admin both use it.
 type Login struct {
 	SASL      SASL
-	Mechanism sasl.Mechanism
+	Mechanism Mechanism
 	Address   string // of the broker, as host:port
 	// MaxVersion returns the highest usable version of a request, or -1 if the broker does not support the request.
 	MaxVersion func(key int16) int16
@@ -202,8 +214,8 @@ func (l Login) handshake(ctx context.Context) error {
 // failure returns the error for a failed exchange. If the broker has rejected a token or a ticket, the mechanism renews
 // it early. Without this, a revoked token would be used for most of its lifetime.
 func (l Login) failure(err error, brokerMessage *string) error {
-	if renewable, ok := l.Mechanism.(interface{ Rejected() }); ok && errors.Is(err, kerr.SaslAuthenticationFailed) {
-		renewable.Rejected()
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		l.Mechanism.Rejected()
 	}
 	failure := &AuthenticationError{Mechanism: strings.ToUpper(l.SASL.Mechanism), User: l.SASL.Username, Err: err}
 	if brokerMessage != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
@@ -27,7 +26,7 @@ var (
 // Client tracks the brokers of one cluster and sends requests to them. It is safe for concurrent use.
 type Client struct {
 	cluster      cluster.Config
-	mechanism    sasl.Mechanism // nil without SASL
+	mechanism    cluster.Mechanism // nil without SASL
 	cfg          Config
 	log          hclog.Logger
 	identity     atomic.Pointer[cluster.Identity] // from the most recent connection; never nil

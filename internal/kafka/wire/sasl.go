@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
@@ -37,7 +36,7 @@ func (c *Client) authenticate(ctx context.Context, conn *Conn) error {
 }
 
 // loginLocked runs one SASL exchange and schedules the next re-authentication.
-func (c *Conn) loginLocked(ctx context.Context, m sasl.Mechanism) error {
+func (c *Conn) loginLocked(ctx context.Context, m cluster.Mechanism) error {
 	login := cluster.Login{SASL: c.client.cluster.SASL, Mechanism: m, Address: c.addr, MaxVersion: c.MaxVersion}
 	var started time.Time // when the last request was sent; the time for obtaining a token is not part of the session
 	login.Call = func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
