@@ -121,12 +121,18 @@ func (rs *Routes) reload(next *config.File) error {
 	for _, apply := range changes {
 		apply()
 	}
-	config.Hooks(config.InProcess,
-		config.Hook{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
-		config.Hook{Keys: []string{"routes", "route.topics.include"}, Apply: p.backend.Reconfigure},
-		config.Hook{Keys: []string{"routes"}, Apply: func(f *config.File) { rs.file = f; signal(rs.wake) }},
-	)(next)
+	rs.applyLocked(next)
 	return nil
+}
+
+// reloadHooks lists the keys that a running process applies.
+func (rs *Routes) reloadHooks() []config.Hook {
+	p := rs.process
+	return []config.Hook{
+		{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
+		{Keys: []string{"routes", "route.topics.include"}, Apply: func(f *config.File) { p.backend.Reconfigure(f) }},
+		{Keys: []string{"routes"}, Apply: func(f *config.File) { rs.file = f; signal(rs.wake) }},
+	}
 }
 
 // readMapping returns the topic mapping of a route. It returns nil if only the workers know the mapping, for example
@@ -165,18 +171,24 @@ func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
 // reconfigure applies a configuration that checkReload has accepted.
 func (r *Route) reconfigure(next *config.File, mapping *handler.Handler) {
 	r.file.Store(next)
-	config.Hooks(config.InRoute,
-		config.Hook{Keys: []string{"log.level"}, Apply: func(f *config.File) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
-		config.Hook{Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"}, Apply: func(*config.File) {
-			if r.handler != nil {
-				r.handler.Replace(mapping) // before the worker, which reads the limits of the topics from the handler
-			}
-		}},
-	)(next)
+	r.nextMapping = mapping
+	r.reload(next)
 	if r.Worker != nil {
 		r.Worker.Reconfigure(next)
 	}
 	if r.Controller != nil {
 		r.Controller.Reconfigure(next)
+	}
+}
+
+// reloadHooks lists the keys that a running route applies itself.
+func (r *Route) reloadHooks() []config.Hook {
+	return []config.Hook{
+		{Keys: []string{"log.level"}, Apply: func(f *config.File) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
+		{Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"}, Apply: func(*config.File) {
+			if r.handler != nil {
+				r.handler.Replace(r.nextMapping) // before the worker, which reads the limits of the topics from the handler
+			}
+		}},
 	}
 }

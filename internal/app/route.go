@@ -42,7 +42,9 @@ type Route struct {
 	registry       *prometheus.Registry        // every metric in it needs the label route
 	events         *events.History
 	handler        *handler.Handler // the topic mapping; nil if only the workers know it
-	source, target *clients.Set     // nil if uReplicator's options do not name the cluster
+	nextMapping    *handler.Handler // the mapping that checkReload has accepted; reload copies it into handler
+	reload         func(*config.File)
+	source, target *clients.Set // nil if uReplicator's options do not name the cluster
 	backend        *RouteBackend
 	check          *coordination.RouteCheck
 	mirror         api.Mirror // the status that the API serves
@@ -98,6 +100,7 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 func (p *Process) newRoute(f *config.File) *Route {
 	r, name := &Route{Log: p.log, initial: f, registry: prometheus.NewRegistry()}, f.RouteName()
 	r.file.Store(f)
+	r.reload = config.Hooks(config.InRoute, r.reloadHooks()...)
 	if name.Name != "" {
 		r.Log = p.log.With("route", name.Name)
 	}

@@ -30,12 +30,13 @@ type Routes struct {
 	catalog coordination.Catalog // if nil, routes cannot be added at run time
 	// listed is the list of routes that the API serves. It is replaced after each change, so that a request never waits
 	// for a route to start.
-	listed  atomic.Pointer[listing]
-	reading chan struct{} // a lock that keeps an older catalog from replacing a newer one; full while the lock is held
-	wake    chan struct{} // makes supervise reconcile
-	reread  chan struct{} // makes followCatalog read
-	release chan struct{} // closed when the workers of all routes have stopped
-	running sync.WaitGroup
+	listed      atomic.Pointer[listing]
+	reading     chan struct{} // a lock that keeps an older catalog from replacing a newer one; full while the lock is held
+	wake        chan struct{} // makes supervise reconcile
+	reread      chan struct{} // makes followCatalog read
+	release     chan struct{} // closed when the workers of all routes have stopped
+	running     sync.WaitGroup
+	applyLocked func(*config.File) // applies a reloaded configuration to the process
 
 	mu         sync.Mutex
 	file       *config.File
@@ -75,6 +76,7 @@ func newRoutes(p *Process, catalog coordination.Catalog) *Routes {
 		reading: make(chan struct{}, 1), wake: make(chan struct{}, 1), reread: make(chan struct{}, 1),
 		release: make(chan struct{}),
 	}
+	rs.applyLocked = config.Hooks(config.InProcess, rs.reloadHooks()...)
 	if catalog != nil {
 		rs.catalogErr = errors.New("the routes that were added at run time have not been read yet")
 	}

@@ -28,8 +28,8 @@ type Hook struct {
 // if its keys are unchanged, because a key can name a file whose content has changed.
 //
 // Hooks panics unless the hooks cover exactly the keys whose reload tag names the component. Without this check, a
-// reload could report success and change nothing. The check does not depend on any configuration, so every test that
-// reloads fails if a hook is missing.
+// reload could report success and change nothing. The check does not depend on any configuration, so call Hooks when the
+// component is built. Every test that starts the component then fails if a hook is missing.
 func Hooks(c Component, hooks ...Hook) func(next *File) {
 	var declared, hooked []string
 	for _, k := range declaredKeys() {
