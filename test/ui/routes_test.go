@@ -13,10 +13,11 @@ import (
 
 	"github.com/causeway-mirror/causeway/docs"
 	embedded "github.com/causeway-mirror/causeway/internal/cli/demo"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
 // severalRoutes runs a mirror with two routes between three clusters, and returns its base URL. Its token is
-// s3cret. A route with the name "broken" fails to start, because a file is in place of its spill directory.
+// s3cret. A route with the name "broken" fails to start, because its stored record has another rename pattern.
 func severalRoutes(t *testing.T, program string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -31,11 +32,14 @@ func severalRoutes(t *testing.T, program string) string {
   - {name: sjc1-dca1, source: sjc1, target: dca1, topics: {include: [orders]}}
   - {name: dca1-sjc1, source: dca1, target: sjc1, topics: {include: [replies]}}
 offsets: {dir: state}
-worker: {spill: {max_bytes: 64MiB}}
 server: {auth: {token_file: token}}
 `
-	require.NoError(t, os.MkdirAll(filepath.Join(dir, "state", "routes"), 0o700))
-	for name, content := range map[string]string{"causeway.yaml": text, "token": "s3cret", "state/routes/broken": ""} {
+	state := coordinationtest.OpenStore(t, filepath.Join(dir, "state"))
+	require.NoError(t, state.Update(t.Context(), []string{"routes/broken/route"}, func(string, []byte) ([]byte, error) {
+		return []byte(`{"rename":"other.{topic}"}`), nil
+	}))
+	require.NoError(t, state.Close())
+	for name, content := range map[string]string{"causeway.yaml": text, "token": "s3cret"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	return run(t, dir, program, "run", "--config", "causeway.yaml")
