@@ -21,6 +21,7 @@ func TestTargetTopicIsCreatedWithTheSourceConfigs(t *testing.T) {
 			"cleanup.policy": "compact", "retention.ms": "-1", "message.timestamp.difference.max.ms": "3600000",
 		})
 		r.cfg.TopicConfigs.Overrides = map[string]string{"segment.ms": "123456", "unknown.config": "1"}
+		r.cfg.TopicConfigs.Enabled = false // otherwise the controller's config sync reports the rejected override
 		r.produce(0, 10)
 		r.start()
 		r.awaitCopied(10)
