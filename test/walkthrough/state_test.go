@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -67,7 +68,8 @@ func TestMigrateState(t *testing.T) {
 	load(100)
 	s.do(t, migrate)
 	s.do(t, migrate) // the command can be repeated
-	mirror := s.start(t, "mirror", s.tagged(t, "start", 1)[0][0])
+	startMirror := s.tagged(t, "start", 1)[0][0]
+	mirror := s.start(t, "mirror", startMirror)
 	call(http.MethodGet, "wait?timeout=5s&topic="+topic, "")
 	s.do(t, s.tagged(t, "verify", 1)[0])
 	require.Empty(t, s.blocks, "commands that no test runs")
@@ -78,8 +80,21 @@ func TestMigrateState(t *testing.T) {
 	require.NoError(t, mirror.Stop())
 	requireRefusal("different state")
 
-	// Move back to ZooKeeper.
+	// Back up the state topic and restore it, as docs/operations.md describes. The rest of the test needs the checkpoints.
+	backup := strings.ReplaceAll(s.files["kafka.yaml"], "backend: kafka", "backend: local") + "   offsets: {dir: backup}\n" // indented as in the document
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "backup.yaml"), []byte(s.localize(backup)), 0o600))
+	s.runToCompletion(t, command{words: []string{"causeway", "state", "migrate", "--from", "kafka.yaml", "--to", "backup.yaml"}})
+	target.DeleteTopic(t, selection.StatePrefix+s.localize("sjc1-dca1"))
+	s.runToCompletion(t, command{words: []string{"causeway", "state", "migrate", "--from", "backup.yaml", "--to", "kafka.yaml"}})
 	load(200)
+	mirror = s.start(t, "restored", startMirror)
+	for _, name := range []string{topic, manual} {
+		call(http.MethodGet, "wait?timeout=5s&topic="+name, "")
+	}
+	require.NoError(t, mirror.Stop())
+
+	// Move back to ZooKeeper.
+	load(300)
 	back := strings.ReplaceAll(s.files["zookeeper.yaml"], "sjc1-dca1", "sjc1-dca1-back")
 	s.files["back.yaml"] = back
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "back.yaml"), []byte(s.localize(back)), 0o600))
