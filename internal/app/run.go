@@ -28,6 +28,8 @@ func Run(ctx context.Context, f *config.File, prog Program) error {
 
 // open builds the process. No step waits for Kafka or ZooKeeper, so a process starts during an outage and reports the
 // outage in its API. Other processes do not see this one yet.
+//
+// A federated process does wait for ZooKeeper, but before it calls Run (see package ureplicator).
 func (p *Process) open(ctx context.Context) error {
 	// 1. The port. The backend publishes its address. The error is returned later, together with those of the routes.
 	listenErr := p.listen(ctx)
