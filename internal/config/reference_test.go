@@ -131,6 +131,9 @@ func (r *reference) row(key Key, description string) {
 	if k := v.Kind(); k == reflect.Struct || k == reflect.Map || (k == reflect.Slice || k == reflect.String) && v.Len() == 0 {
 		preset = ""
 	}
+	if key.Name == "offsets.store" { // the default depends on the backend, as the description says
+		preset = ""
+	}
 	fmt.Fprintf(out, "| `%s` | %s | %s | %s |\n", key.Name, typeWord(v.Type()), preset, strings.ReplaceAll(description, "|", `\|`))
 }
 
