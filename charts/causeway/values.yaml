@@ -27,14 +27,14 @@ imagePullSecrets: []
 #
 # The chart sets the IDs, coordination.backend, offsets.dir, worker.spill.dir, worker.shutdown_timeout, server.listen,
 # server.advertise, server.tls and server.auth. It also provides these defaults:
-# - coordination.name (coordination.cluster in cluster mode) is NAMESPACE-RELEASE.
+# - coordination.name (coordination.cluster if mode=cluster) is NAMESPACE-RELEASE.
 # - worker.memory is two thirds of worker.resources.limits.memory. More than three quarters is rejected.
 config:
   # route:
   #   source: {name: sjc1, bootstrap: ["kafka-a:9092"]}
   #   target: {name: dca1, bootstrap: ["kafka-b:9092"]}
   #   topics: {include: ["orders"]}
-  # coordination: {zookeeper: "zookeeper:2181"} # only in cluster mode; ci/zookeeper-values.yaml adds auth and tls
+  # coordination: {zookeeper: "zookeeper:2181"} # only if mode=cluster; ci/zookeeper-values.yaml adds auth and tls
   log: {format: json}
 
 # The pod that checks the configuration, for `helm test` and before an upgrade replaces running pods.
@@ -47,7 +47,7 @@ check:
 # How long a worker or a gateway may drain during shutdown. Kubernetes kills the pod 15 seconds after that.
 shutdownTimeoutSeconds: 30
 
-controller: # only in cluster mode
+controller: # only if mode=cluster
   replicas: 2 # one is the leader; the others are standbys
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
 

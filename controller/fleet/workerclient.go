@@ -70,7 +70,7 @@ type directory interface {
 	Workers(ctx context.Context) (map[string]coordination.Endpoint, error)
 }
 
-// httpWorkers gives access to the workers of a cluster over HTTP. The HTTP client must have no timeout, because each
+// httpWorkers gives access to the workers of a route over HTTP. The HTTP client must have no timeout, because each
 // request sets its own timeout.
 type httpWorkers struct {
 	directory directory

@@ -24,7 +24,7 @@ const (
 
 const (
 	// keyIterations is the PBKDF2 iteration count. It slows down offline guessing of the token from a captured
-	// challenge. All processes of a cluster must use the same value.
+	// challenge. All processes of a deployment must use the same value.
 	keyIterations = 200_000
 	// maxHealthBody limits how many bytes of a /healthz response are read. The body is read only so that the connection
 	// can be reused.

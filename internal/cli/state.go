@@ -67,19 +67,19 @@ func loadSide(flag, path string) (config.File, error) {
 }
 
 func newZooKeeper(stdout io.Writer) *cobra.Command {
-	return group("zookeeper", "Manage the ZooKeeper nodes of a cluster", newZooKeeperSecure(stdout))
+	return group("zookeeper", "Manage the ZooKeeper nodes of a deployment", newZooKeeperSecure(stdout))
 }
 
 func newZooKeeperSecure(stdout io.Writer) *cobra.Command {
 	var path, oldPasswordFile string
 	cmd := &cobra.Command{
-		Use: "secure", Short: "Apply the configured ACL to the existing ZooKeeper nodes of a cluster", Args: argsFromUsage,
+		Use: "secure", Short: "Apply the configured ACL to the existing ZooKeeper nodes of a deployment", Args: argsFromUsage,
 		Example: `  causeway zookeeper secure --config causeway.yaml`,
 		RunE: action(func(ctx context.Context) error {
 			return secureZooKeeper(ctx, stdout, path, oldPasswordFile)
 		}),
 	}
-	cmd.Flags().StringVar(&path, "config", "", "YAML `FILE` of the cluster's workers and controllers")
+	cmd.Flags().StringVar(&path, "config", "", "YAML `FILE` of the deployment's workers and controllers")
 	cmd.Flags().StringVar(&oldPasswordFile, "old-password-file", "", "`FILE` with the previous password, after a password change")
 	return cmd
 }

@@ -16,7 +16,7 @@ import (
 )
 
 func newWorkers(stdout io.Writer) *cobra.Command {
-	return group("workers", "List, drain and enable the workers of a cluster",
+	return group("workers", "List, drain and enable the workers of a deployment",
 		newWorkersList(stdout), newWorkersDrain(stdout), newWorkersEnable(stdout))
 }
 

@@ -285,7 +285,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"/config/worker/streams":            `config: {worker: {streams: many}}`,
 		"/image/digest":                     `image: {digest: latest}`,
 		"remove it, or set mode: cluster":   `config: {coordination: {zookeeper: "zk:2181"}}`,
-		"must be set in cluster mode":       `mode: cluster`,
+		"must be set if mode=cluster":       `mode: cluster`,
 		"config.worker.memory: 2GiB":        `config: {worker: {memory: 2GiB}}`,
 		"config.worker.memory: 289MiB":      `config: {worker: {memory: 289MiB}}`,
 		"config.worker.memory: cannot":      `config: {worker: {memory: "${MEMORY}"}}`,

@@ -1,4 +1,4 @@
-# Cluster mode with every feature enabled: TLS to Kafka and for the API, a token, alerts, the dashboard and autoscaling.
+# Separate controllers and workers, with every feature enabled: TLS to Kafka and for the API, a token, alerts, the dashboard and autoscaling.
 mode: cluster
 fullnameOverride: sjc1-dca1
 image: {repository: registry.example.com/causeway, tag: "1.2.3", digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}

@@ -1,4 +1,4 @@
-# Cluster mode in which each worker spills to its own volume during an outage of the target.
+# Separate controllers and workers. Each worker spills to its own volume during an outage of the target.
 mode: cluster
 config:
   route:

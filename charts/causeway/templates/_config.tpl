@@ -46,7 +46,7 @@
 {{- if and $zookeeper (ne .Values.mode "cluster") -}}
 {{- fail (printf "config.coordination.zookeeper: is not used in %s mode; remove it, or set mode: cluster" .Values.mode) -}}
 {{- else if and (not $zookeeper) (eq .Values.mode "cluster") -}}
-{{- fail "config.coordination.zookeeper: must be set in cluster mode" -}}
+{{- fail "config.coordination.zookeeper: must be set if mode=cluster" -}}
 {{- end -}}
 {{- with $config.route -}}
 {{- range $side := list "source" "target" -}}

@@ -34,7 +34,7 @@ const kinds: Record<Kind, { verb: string; forced: string; effect: string }> = {
 const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
 
 export function Failover({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
-  if (status.role === "worker") return <p class="quiet">This is one worker of a cluster. Open a controller's web UI to promote or fail over.</p>;
+  if (status.role === "worker") return <p class="quiet">This is one worker of a deployment. Open a controller's web UI to promote or fail over.</p>;
   const id = loc.query.get("id");
   if (id) return <Report key={id} id={id} />;
   return (

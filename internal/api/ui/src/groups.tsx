@@ -67,7 +67,7 @@ export function Groups({ status, loc }: { status: Status; loc: ViewLocation }): 
       <Panel title="Consumer groups" id="groups">
         <p class="quiet">
           {status.role === "worker"
-            ? "This is one worker of a cluster. Open a controller's web UI to see the consumer groups."
+            ? "This is one worker of a deployment. Open a controller's web UI to see the consumer groups."
             : "Consumer group sync is off. Set --groups or route.sync.groups.include, so that consumers can continue on the target."}
         </p>
       </Panel>

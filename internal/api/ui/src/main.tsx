@@ -151,7 +151,7 @@ function View({ status, info, loc }: { status: Status; info: RouteInfo | undefin
   return <p>This page does not exist.</p>;
 }
 
-/** Returns the cluster's workers on a controller. A worker returns only itself. */
+/** Returns the deployment's workers on a controller. A worker returns only itself. */
 function useWorkers(status: Status): PollResult<Worker[]> {
   const { data, error } = usePoll<List<Worker>>(status.role === "controller" ? "workers?limit=1000" : null);
   if (status.role === "controller") return { data: data?.items, error };

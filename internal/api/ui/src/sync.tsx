@@ -37,7 +37,7 @@ export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JS
   const pages = (loc.query.get("after") ?? "").split("\n").filter(Boolean); // cursors of the pages visited so far
   const query = new URLSearchParams({ limit: String(size), filter, sort: "status", after: pages.at(-1) ?? "" });
   const { data, error } = usePoll<Plan>(status.role === "worker" ? null : "sync/plan?" + query.toString(), pollMs);
-  if (status.role === "worker") return <p class="quiet">This is one worker of a cluster. Open a controller's web UI to see the sync plan.</p>;
+  if (status.role === "worker") return <p class="quiet">This is one worker of a deployment. Open a controller's web UI to see the sync plan.</p>;
   const empty = filter ? "No differences match the filter." : "No differences were found.";
   return (
     <Panel title="Sync plan" id="sync">

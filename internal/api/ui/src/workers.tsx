@@ -56,9 +56,9 @@ export function Workers({ status, workers, events }: { status: Status; workers: 
             </table>
           </div>
         ) : (
-          <Placeholder error={workers.error} empty={workers.data && "No worker has joined this cluster yet."} />
+          <Placeholder error={workers.error} empty={workers.data && "No worker has joined this deployment yet."} />
         )}
-        {status.role === "worker" && <p class="quiet">This is one worker of a cluster. Open a controller's web UI to see all workers and to make changes.</p>}
+        {status.role === "worker" && <p class="quiet">This is one worker of a deployment. Open a controller's web UI to see all workers and to make changes.</p>}
       </Panel>
       {status.role === "controller" && (
         <Panel title="Rebalances" id="rebalances">
