@@ -237,7 +237,7 @@ func newBackups(t *Term) *backups { return &backups{term: t} }
 
 // run writes a backup if the state has changed since the last run. It skips a cluster without topics, so that an
 // emptied cluster does not overwrite a good backup.
-func (b *backups) run(ctx context.Context) error {
+func (b *backups) run(context.Context) error {
 	if unreadable := b.term.State().Unreadable; len(unreadable) > 0 {
 		return fmt.Errorf("backup skipped and previous backup kept: cannot read the ideal states of %s", strings.Join(slices.Sorted(maps.Keys(unreadable)), ", "))
 	}

@@ -190,8 +190,7 @@ func checkVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
 // missing returns an error that lists the required fields of a struct that are absent or null in the JSON.
 func missing(t reflect.Type, present map[string]*json.RawMessage) error {
 	var errs []error
-	for i := range t.NumField() { // reflect.VisibleFields would cost more than decoding the JSON
-		field := t.Field(i)
+	for field := range t.Fields() { // reflect.VisibleFields would cost more than decoding the JSON
 		switch name, option, _ := strings.Cut(field.Tag.Get("json"), ","); {
 		case field.Anonymous:
 			errs = append(errs, missing(field.Type, present))

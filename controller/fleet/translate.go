@@ -27,7 +27,7 @@ func (c *Controller) translator() translator { return translator{view: c.view, s
 
 // Translate implements api.Translator.
 func (t translator) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
-	state, clients, err := t.owners(ctx)
+	state, workers, err := t.owners(ctx)
 	if err != nil {
 		return api.Translation{}, err
 	}
@@ -36,7 +36,7 @@ func (t translator) Translate(ctx context.Context, p route.Partition, offset rou
 		return api.Translation{}, missing
 	}
 	// Until the source has responded, the assignment may lack topics that have checkpoints.
-	one, err := translateAt(ctx, clients, chooseWorker(state, clients, p), p, offset)
+	one, err := translateAt(ctx, workers, chooseWorker(state, workers, p), p, offset)
 	if missing != nil && errors.Is(err, control.ErrNotFound) {
 		return one, undiscovered
 	}
@@ -66,14 +66,14 @@ func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Tra
 	if err != nil {
 		return nil, fmt.Errorf("read the committed offsets of group %s on the source (a single offset can be translated without the source): %w", group, err)
 	}
-	state, clients, err := t.owners(ctx)
+	state, workers, err := t.owners(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := t.undiscovered(); err != nil && len(state.Topics) == 0 {
 		return nil, err
 	}
-	return t.translateAll(ctx, state, clients, committed), nil
+	return t.translateAll(ctx, state, workers, committed), nil
 }
 
 func (t translator) owners(ctx context.Context) (*coordination.State, map[string]workerClient, error) {
@@ -81,13 +81,13 @@ func (t translator) owners(ctx context.Context) (*coordination.State, map[string
 	if err != nil {
 		return nil, nil, err
 	}
-	clients, err := t.view.workers.clients(ctx)
-	return term.State(), clients, err
+	workers, err := t.view.workers.clients(ctx)
+	return term.State(), workers, err
 }
 
 // translateAll returns one result for each offset in a mirrored topic. If an offset cannot be translated, its result
 // contains the reason.
-func (t translator) translateAll(ctx context.Context, s *coordination.State, clients map[string]workerClient,
+func (t translator) translateAll(ctx context.Context, s *coordination.State, workers map[string]workerClient,
 	committed groups.Offsets,
 ) []api.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
@@ -107,7 +107,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 			fail(i, err)
 			continue
 		}
-		worker := chooseWorker(s, clients, p)
+		worker := chooseWorker(s, workers, p)
 		byWorker[worker] = append(byWorker[worker], i)
 	}
 	var requests sync.WaitGroup
@@ -117,7 +117,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 			for _, i := range indexes {
 				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
 				if r := t.view.workers.last.Load().byWorker[worker]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
-					all[i], err = translateAt(ctx, clients, worker, parts[i], committed[parts[i]].Offset)
+					all[i], err = translateAt(ctx, workers, worker, parts[i], committed[parts[i]].Offset)
 				}
 				if err != nil {
 					fail(i, err)
@@ -131,21 +131,21 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, cli
 
 // chooseWorker prefers the partition's owner, which knows whether the partition is halted. Any other worker can
 // translate from the stored checkpoint.
-func chooseWorker(s *coordination.State, clients map[string]workerClient, p route.Partition) string {
+func chooseWorker(s *coordination.State, workers map[string]workerClient, p route.Partition) string {
 	owner := s.Topics[p.Topic].Owner(p.Partition)
-	if clients[owner] == nil && len(clients) > 0 {
-		return slices.Min(slices.Collect(maps.Keys(clients)))
+	if workers[owner] == nil && len(workers) > 0 {
+		return slices.Min(slices.Collect(maps.Keys(workers)))
 	}
 	return owner
 }
 
-func translateAt(ctx context.Context, clients map[string]workerClient, worker string, p route.Partition,
+func translateAt(ctx context.Context, workers map[string]workerClient, worker string, p route.Partition,
 	offset route.Offset,
 ) (api.Translation, error) {
-	if clients[worker] == nil {
+	if workers[worker] == nil {
 		return api.Translation{}, fmt.Errorf("no live worker serves the API (owner of the partition: %q)", worker)
 	}
-	one, err := clients[worker].Translate(ctx, p, offset)
+	one, err := workers[worker].Translate(ctx, p, offset)
 	if err != nil {
 		return one, fmt.Errorf("worker %s: %w", worker, err)
 	}

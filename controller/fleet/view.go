@@ -65,7 +65,7 @@ func (v *view) Snapshot() api.Snapshot {
 func (v *view) snapshot() api.Snapshot {
 	t, err := v.controller.Term()
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), leaderLookupTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), leaderLookupTimeout) //nolint:forbidigo // api.Mirror.Snapshot has no context
 		defer cancel()
 		return v.standbySnapshot(v.controller.Leader(ctx))
 	}

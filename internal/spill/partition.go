@@ -120,7 +120,7 @@ func (m *Manager) NewPartition(source route.Partition, origin string, limiter Ra
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.partitions[source] != nil {
-		return nil, fmt.Errorf("spill of %m: %w", source, queue.ErrBusy)
+		return nil, fmt.Errorf("spill of %s: %w", source, queue.ErrBusy)
 	}
 	m.partitions[source] = p
 	return p, nil

@@ -139,10 +139,10 @@ func TestDiskFailureIsReportedOnceUntilRecovery(t *testing.T) {
 }
 
 // lastFailure returns the time of the latest disk error.
-func (l *Partition) lastFailure() time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lastErr.at
+func (p *Partition) lastFailure() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastErr.at
 }
 
 func TestSpillOfAnotherLogIsSetAside(t *testing.T) {
@@ -282,10 +282,10 @@ func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 }
 
 // holeEnd returns the end of the offset range that is missing on disk and must be fetched from the source.
-func (l *Partition) holeEnd() route.Offset {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.hole
+func (p *Partition) holeEnd() route.Offset {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hole
 }
 
 // With a memory capacity of 0, all batches go through the disk.

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -60,15 +59,15 @@ func (m *mirrorProcess) haltCommand(t *testing.T, topic string, partitions int) 
 	t.Helper()
 	command := regexp.MustCompile("`causeway (partitions reset [^`]*)`")
 	var args []string
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	require.Eventually(t, func() bool {
 		args = nil
 		for _, p := range m.partitions(t, topic) {
-			match := command.FindStringSubmatch(p.Reason)
-			require.True(c, p.State == "halted" && match != nil, "%+v", p)
-			args = append(args, match[1])
+			if match := command.FindStringSubmatch(p.Reason); p.State == "halted" && match != nil {
+				args = append(args, match[1])
+			}
 		}
-		require.Len(c, args, partitions)
-	}, catchUpTimeout, 50*time.Millisecond)
+		return len(args) == partitions
+	}, catchUpTimeout, 50*time.Millisecond, "not all partitions of %s have halted with a command in their reason", topic)
 	require.Len(t, slices.Compact(args), 1)
 	return exec.CommandContext(t.Context(), m.program, append(strings.Fields(args[0]), "--api", m.api(t))...)
 }

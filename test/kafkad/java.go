@@ -82,7 +82,7 @@ func (i Install) Format(ctx context.Context, dir, properties, clusterID string) 
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // our own argument list
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.SysProcAttr = sysProcAttr()
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("format storage in %s: %w\n%s", dir, err, out)

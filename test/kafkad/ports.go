@@ -20,7 +20,7 @@ func ListenFree() (net.Listener, error) {
 			errs = errors.Join(errs, err)
 			continue
 		}
-		l, err := net.Listen("tcp", Loopback(port)) //nolint:noctx // listening on loopback does not block
+		l, err := net.Listen("tcp", Loopback(port))
 		if err == nil {
 			return l, nil
 		}

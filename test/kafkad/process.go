@@ -39,8 +39,8 @@ func (p *Process) Launch() error {
 	if err != nil {
 		return fmt.Errorf("open log of %s: %w", p.Name, err)
 	}
-	defer out.Close()                             // the child has its own descriptor
-	cmd := exec.Command(p.Args[0], p.Args[1:]...) //nolint:gosec,noctx // our own argument list; Kill or Stop ends the process
+	defer out.Close() // the child has its own descriptor
+	cmd := exec.Command(p.Args[0], p.Args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.SysProcAttr = out, out, p.Dir, sysProcAttr()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", p.Name, err)

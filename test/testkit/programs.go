@@ -32,7 +32,7 @@ func Build(ctx context.Context, name, at string) error {
 	if name == ShortTimers {
 		args = []string{"build", "-o", at, "-ldflags=-X " + module + "internal/worker.shortTimers=1", module + "cmd/causeway"}
 	}
-	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil { //nolint:gosec // our own programs
+	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", name, err, out)
 	}
 	return nil
