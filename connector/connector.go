@@ -63,7 +63,7 @@ type Connector struct {
 	source, target *wire.Client
 	pool           *slab.Pool
 	fetchers       *fetcher.Fetchers
-	spill          *spill.Manager // nil if spill is off; Run sets it with mu held
+	spill          *spill.Manager // nil if spill is off; OpenSpill sets it with mu held
 	mirror         *mirror.Mirror
 	producer       *producer.Producer
 
@@ -166,7 +166,7 @@ func (c *Connector) buildComponents() {
 // Run mirrors until ctx ends. It then drains and commits all partitions. An error means that the store has failed or
 // that an invariant was violated.
 func (c *Connector) Run(ctx context.Context) error {
-	if err := c.openSpill(); err != nil {
+	if err := c.OpenSpill(); err != nil {
 		return err
 	}
 	if c.cfg.AtLeastOnce { // stored, because the controller lists only stored events

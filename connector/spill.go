@@ -12,8 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-func (c *Connector) openSpill() error {
-	if !c.cfg.spills() {
+// OpenSpill opens and locks the spill directory, if spill is on. Run calls it if necessary, and closes the directory.
+func (c *Connector) OpenSpill() error {
+	if !c.cfg.spills() || c.spill != nil {
 		return nil
 	}
 	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: c.cfg.Timers.SpillRetryInterval}, spill.Deps{

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -270,4 +272,25 @@ func TestFileWithMoreRoutesThanTheMemoryLimitAllowsIsRejected(t *testing.T) {
 	err := Run(t.Context(), f, bothRoles())
 	require.ErrorContains(t, err, "worker.memory")
 	require.ErrorContains(t, err, "260MiB")
+}
+
+func TestUnusableSpillDirectoryFailsOnlyItsRoute(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := fileWith("one", "two")
+		f.Worker.Spill.Dir, f.Worker.Spill.MaxBytes = t.TempDir(), 1<<30
+		obstacle := filepath.Join(f.Worker.Spill.Dir, "routes", "b")
+		require.NoError(t, os.Mkdir(filepath.Dir(obstacle), 0o700))
+		require.NoError(t, os.WriteFile(obstacle, nil, 0o600))
+		h := startScripted(t, f, untilStopped)
+		require.NotNil(t, h.Hosted()[0].Server)
+		require.ErrorContains(t, h.Hosted()[1].Err, "worker.spill.dir")
+		require.ErrorContains(t, h.Hosted()[1].Err, obstacle)
+
+		require.NoError(t, os.Remove(obstacle))
+		<-time.After(3 * retryInterval)
+		require.NotNil(t, h.Hosted()[1].Server)
+		h.stop()
+		require.NoError(t, h.ended())
+	})
 }

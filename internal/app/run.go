@@ -107,6 +107,11 @@ func (r *Route) run(ctx context.Context, drained func()) error {
 		r.setDraining()
 		return err
 	}
+	if r.Worker != nil { // an unusable spill directory fails only this route, but an error of Mirror ends the process
+		if err := r.Worker.OpenSpill(); err != nil {
+			return err
+		}
+	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	check := start(ctx, r.check.Watch, stop)

@@ -77,7 +77,7 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 		},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("open spill directory: %w", err)
+		return nil, fmt.Errorf("open spill directory (worker.spill.dir): %w", err)
 	}
 	return m, nil
 }

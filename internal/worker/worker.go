@@ -100,6 +100,9 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	return w, nil
 }
 
+// OpenSpill opens the spill directory. After it has succeeded, the caller must run Mirror, which closes the directory.
+func (w *Worker) OpenSpill() error { return w.data.OpenSpill() }
+
 // Mirror runs the data path until ctx ends. It then stops the remaining partitions and commits their checkpoints. An
 // error wraps program.ErrInternal.
 func (w *Worker) Mirror(ctx context.Context) error { return w.exitError(w.data.Run(ctx)) }
