@@ -144,6 +144,11 @@ func (c *Controller) Leader(ctx context.Context) (coordination.Leader, error) {
 // lead does the leader's work, from the election until ctx ends.
 func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) error {
 	t := newTerm(c, cluster)
+	// The stored assignment may list topics that the configuration no longer selects. They are removed before the term
+	// assigns partitions and before Elected is closed, because a worker would copy their records in the meantime.
+	if d := c.discovery.Load(); c.deps.Source != nil && d.Interval > 0 {
+		_ = t.stopDeselected(ctx, d) // the first discovery repeats the call, and reports the error
+	}
 	c.deps.Pool.enter(t)
 	defer c.deps.Pool.leave(t)
 	c.term.Store(t)

@@ -52,7 +52,8 @@ type RouteBackend struct {
 	// The remaining fields are optional. fleet.Deps describes the first two.
 	Health          fleet.Backend
 	IgnoredPatterns func() []string
-	Monitor         func(context.Context) // a background job of the route
+	Monitor         func(context.Context)         // a background job of the route
+	HoldUntil       func(elected <-chan struct{}) // see coordination.RouteClient.HoldUntil
 }
 
 // Store keeps the checkpoints and the events of a route.
@@ -127,7 +128,7 @@ func (s *state) OpenRoute(_ context.Context, f *config.File, _ prometheus.Regist
 	client := s.Route(name)
 	return &RouteBackend{
 		Store: kvstore.New(s.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
-		Health: s.Node, IgnoredPatterns: func() []string { return s.IgnoredPatternsOf(name) },
+		Health: s.Node, IgnoredPatterns: func() []string { return s.IgnoredPatternsOf(name) }, HoldUntil: client.HoldUntil,
 	}, nil
 }
 

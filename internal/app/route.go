@@ -91,6 +91,9 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 		if r.Controller, err = p.buildController(r); err != nil {
 			return nil, err
 		}
+		if r.backend.HoldUntil != nil {
+			r.backend.HoldUntil(r.Controller.Elected())
+		}
 	}
 	p.buildRouteServer(r)
 	return r, nil

@@ -27,6 +27,10 @@ func (r *RouteClient) Member() Member {
 	return &member{RouteClient: r, partitions: newPartitions(r.node.cfg.ID), commandsChanged: make(chan struct{}, 1)}
 }
 
+// HoldUntil keeps the worker of a leading node from starting partitions until the node's controller closes elected. A
+// worker that restarts with the same ID would otherwise follow an outdated assignment. Call it before Member.Run.
+func (r *RouteClient) HoldUntil(elected <-chan struct{}) { r.elected = elected }
+
 // Status implements Member.
 func (m *member) Status() Membership {
 	var membership Membership
@@ -69,13 +73,14 @@ func (m *member) Run(ctx context.Context, h Handler) error {
 
 // follow starts transitions until ctx ends or the node is refused.
 func (m *member) follow(ctx context.Context, h Handler, work *sync.WaitGroup) error {
+	elected := m.elected // nil once it is closed
 	for ctx.Err() == nil {
 		status, nodeChanged := m.node.snapshot()
 		if status.refused != nil {
 			return status.refused
 		}
 		s, changed := m.snapshot()
-		if m.joined(s) {
+		if m.joined(s) && (elected == nil || !m.node.leads(status)) {
 			h.Configure(s.Settings)
 			for _, t := range m.partitions.plan(s) {
 				work.Go(func() { m.apply(ctx, h, t) })
@@ -85,6 +90,8 @@ func (m *member) follow(ctx context.Context, h Handler, work *sync.WaitGroup) er
 		select {
 		case <-changed:
 		case <-nodeChanged:
+		case <-elected:
+			elected = nil
 		case <-m.partitions.finished:
 			backoff.Sleep(ctx, settleDelay)
 		case <-ctx.Done():

@@ -34,6 +34,7 @@ type RouteClient struct {
 	watch   kv.Watch
 	stop    func()
 	running sync.WaitGroup
+	elected <-chan struct{} // see HoldUntil; may be nil
 
 	mu      sync.Mutex
 	current *snapshot
