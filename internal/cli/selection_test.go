@@ -120,7 +120,8 @@ func TestRecordsHeldBackByATransactionAreReported(t *testing.T) {
 	_, metrics := get(t, r.api+"/metrics")
 	require.Regexp(t, `(?m)^causeway_held_back_records\{.*topic="orders"\} 2$`, metrics)
 	require.Regexp(t, `(?m)^causeway_partitions_at_risk\{kind="open_transaction".* 1$`, metrics)
-	r.require(t, exitFailure, "2 records are held back", "wait", "--timeout", "300ms")
+	// The sentence around the count depends on whether the source has responded within the timeout.
+	r.require(t, exitFailure, " 2 records", "wait", "--timeout", "300ms")
 	r.require(t, exitIncomparable, "2 records of orders-0 held back", "verify", "--timeout", "100ms")
 	r.require(t, exitOK, "2 records of orders-0 held back", "check", "--timeout", "10s")
 
