@@ -118,7 +118,7 @@ func (rs *Routes) Remove(ctx context.Context, name string) error {
 	})
 }
 
-// change updates the catalog, and waits until the named route is no longer starting.
+// change updates the catalog, and waits until the named route has passed its checks, has failed, or is gone.
 func (rs *Routes) change(ctx context.Context, name string, change func(*coordination.StoredRoutes, *config.File) error) error {
 	if rs.catalog == nil {
 		return fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", control.ErrUnsupported)
@@ -130,9 +130,15 @@ func (rs *Routes) change(ctx context.Context, name string, change func(*coordina
 	if err = rs.Refresh(ctx); err != nil {
 		return fmt.Errorf("the change was stored, but this process has not applied it yet: %w", err)
 	}
-	starting := func(r api.HostedRoute) bool { return r.Name == name && r.Server == nil && r.Err == nil }
-	for l := rs.listed.Load(); slices.ContainsFunc(l.routes, starting); l = rs.listed.Load() {
+	notFailed := func(r api.HostedRoute) bool { return r.Name == name && r.Err == nil }
+	for l := rs.listed.Load(); slices.ContainsFunc(l.routes, notFailed); l = rs.listed.Load() {
+		var checked <-chan struct{} // nil while an earlier instance of the route is stopping
+		if r := l.built[name]; r != nil {
+			checked = r.checked
+		}
 		select {
+		case <-checked:
+			return nil
 		case <-l.replaced:
 		case <-ctx.Done():
 			return fmt.Errorf("the change was stored, but route %s has not started yet: %w", name, ctx.Err())

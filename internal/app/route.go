@@ -49,6 +49,7 @@ type Route struct {
 	check          *coordination.RouteCheck
 	mirror         api.Mirror // the status that the API serves
 	server         *api.Server
+	checked        chan struct{} // closed when the route check has passed and the spill directory is open
 	ready          chan struct{} // if not nil, the API holds its requests until it is closed
 }
 
@@ -101,7 +102,7 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 
 // newRoute returns a route that has only its log, its metrics and its events.
 func (p *Process) newRoute(f *config.File) *Route {
-	r, name := &Route{Log: p.log, initial: f, registry: prometheus.NewRegistry()}, f.RouteName()
+	r, name := &Route{Log: p.log, initial: f, registry: prometheus.NewRegistry(), checked: make(chan struct{})}, f.RouteName()
 	r.file.Store(f)
 	r.reload = config.Hooks(config.InRoute, r.reloadHooks()...)
 	if name.Name != "" {

@@ -142,7 +142,7 @@ func (rs *Routes) reconcile(ctx context.Context) bool {
 	return true
 }
 
-// drainWorkers tells all routes to stop, and waits until their workers have stopped.
+// drainWorkers stops all routes, and waits until their workers have stopped.
 func (rs *Routes) drainWorkers() {
 	rs.mu.Lock()
 	rs.stopping = true

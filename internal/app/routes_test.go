@@ -228,7 +228,7 @@ func TestRouteThatIsAddedAgainWhileItDrainsGetsAnotherInstance(t *testing.T) {
 		})
 		spec := control.RouteSpec{Name: "a", Source: "east", Target: "west"}
 		require.NoError(t, h.Add(t.Context(), spec))
-		<-time.After(coordination.ProbeTimeout + time.Second) // the worker joins after the route check
+		synctest.Wait() // the worker joins
 		draining := h.built(t, "a")
 		require.NoError(t, h.Remove(t.Context(), "a"))
 		require.NoError(t, h.Add(t.Context(), spec))
@@ -240,29 +240,31 @@ func TestRouteThatIsAddedAgainWhileItDrainsGetsAnotherInstance(t *testing.T) {
 
 func TestRouteIsRefusedIfTheMemoryLimitIsTooSmallForIt(t *testing.T) {
 	t.Parallel()
-	f := unreachable(t)
-	f.Worker.Memory = 64 << 20
-	p := newProcess(f, bothRoles())
-	err := p.open(t.Context())
-	require.NoError(t, err)
-	add := func(n int) error {
-		name := fmt.Sprint("r", n)
-		return p.routes.Add(t.Context(), control.RouteSpec{Name: name, Source: "source", Target: "target", Topics: []string{name}})
-	}
-	for n := range 15 {
-		require.NoError(t, add(n))
-	}
-	err = add(15)
-	require.ErrorIs(t, err, control.ErrInvalid)
-	require.ErrorContains(t, err, "worker.memory")
-	require.ErrorContains(t, p.routes.Check(t.Context(), control.RouteSpec{Name: "back", Source: "target", Target: "source"}), "worker.memory")
+	synctest.Test(t, func(t *testing.T) {
+		f := fileWith("one")
+		f.Worker.Memory = 64 << 20
+		h := startScripted(t, f, untilStopped)
+		add := func(n int) error {
+			name := fmt.Sprint("r", n)
+			return h.Add(t.Context(), control.RouteSpec{Name: name, Source: "east", Target: "west", Topics: []string{name}})
+		}
+		for n := range 15 {
+			require.NoError(t, add(n))
+		}
+		err := add(15)
+		require.ErrorIs(t, err, control.ErrInvalid)
+		require.ErrorContains(t, err, "worker.memory")
+		require.ErrorContains(t, h.Check(t.Context(), control.RouteSpec{Name: "back", Source: "west", Target: "east"}), "worker.memory")
 
-	require.NoError(t, p.routes.Remove(t.Context(), "r0"))
-	require.NoError(t, add(15))
-	for _, r := range p.routes.Hosted() {
-		require.NoError(t, r.Err, "the removed route has left its share")
-	}
-	require.NoError(t, p.abandon())
+		require.NoError(t, h.Remove(t.Context(), "r0"))
+		synctest.Wait()
+		require.NoError(t, add(15))
+		for _, r := range h.Hosted() {
+			require.NoError(t, r.Err, "the removed route has left its share")
+		}
+		h.stop()
+		require.NoError(t, h.ended())
+	})
 }
 
 func TestFileWithMoreRoutesThanTheMemoryLimitAllowsIsRejected(t *testing.T) {

@@ -112,6 +112,7 @@ func (r *Route) run(ctx context.Context, drained func()) error {
 			return err
 		}
 	}
+	close(r.checked)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	check := start(ctx, r.check.Watch, stop)

@@ -88,9 +88,8 @@ func TestCommandsCoverAllRoutes(t *testing.T) {
 	exits(t, exitFailure, "routes remove a-b", at)
 	exits(t, exitIncomparable, "verify --route extra", file, at)
 
-	// The route's record has the earlier rename pattern, so the route fails its check soon after it has started.
-	command(t.Context(), append(words("routes add extra --source a --target b --topics audit --rename 'other.{topic}'"), at)...)
-	awaitOutput(t, "failed", "routes", "list", at)
+	// The route's record has the earlier rename pattern, so the route fails its check.
+	exits(t, exitFailure, "routes add extra --source a --target b --topics audit --rename 'other.{topic}'", at)
 	require.Regexp(t, `extra +a +b +failed`, exits(t, exitOK, "routes list", at))
 	exits(t, exitFailure, "status", at)
 	require.Contains(t, exits(t, exitFailure, "wait --timeout 0s", at), "route extra: ")

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// Group tells the nodes of a deployment which nodes are live, and which of them leads. It is a [KafkaGroup] or a
+// Group reports to the nodes of a deployment which nodes are live, and which of them leads. It is a [KafkaGroup] or a
 // [LocalGroup].
 type Group interface {
 	// String names the group for an operator.
