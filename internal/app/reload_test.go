@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
@@ -87,4 +88,36 @@ func TestInvalidFileIsReportedAndChangesNothing(t *testing.T) {
 	failed := func(e events.Event) bool { return e.Type == events.ConfigReloadFailed && e.Reason == "invalid" }
 	require.True(t, r.events.Await(t.Context(), time.Minute, "", func() bool { return slices.ContainsFunc(r.events.Since(0), failed) }))
 	require.Same(t, r.initial, r.file.Load())
+}
+
+func TestProcessThatIsNotTheLeaderRejectsANewFilterForItsRunningTopic(t *testing.T) {
+	t.Parallel()
+	f := config.DefaultForRun()
+	for id, bootstrap := range map[string]*[]string{"source": &f.Route.Source.Bootstrap, "target": &f.Route.Target.Bootstrap} {
+		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(4, "orders"))
+		require.NoError(t, err)
+		t.Cleanup(c.Close)
+		*bootstrap = c.ListenAddrs()
+	}
+	f.Route.Topics.Include, f.Server.Listen = []string{"orders"}, "127.0.0.1:0"
+	f.SelectBackend()
+	var p running
+	var r *Route
+	for _, id := range []string{"leader", "other"} {
+		own, prog := f, bothRoles()
+		prog.ID = id
+		var err error
+		p, err = launch(t, &own, prog)
+		require.NoError(t, err)
+		r, _ = p.routes.Route(route.DefaultName)
+		require.Eventually(t, func() bool { return len(r.Worker.Snapshot().Partitions) > 0 }, time.Minute, 20*time.Millisecond)
+	}
+	_, err := r.Controller.Term()
+	require.Error(t, err, "the second process must not be the leader")
+
+	next := *r.initial
+	next.Route.Topics.Overrides = map[string]handler.TopicConfig{"orders": {Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}}
+	var restart *restartError
+	require.ErrorAs(t, p.routes.reload(&next), &restart)
+	require.Equal(t, "orders", restart.topic)
 }
