@@ -131,7 +131,6 @@ func (c Cluster) stateModel(name string) string     { return c.join("STATEMODELD
 func (c Cluster) liveInstances() string             { return c.join("LIVEINSTANCES") }
 func (c Cluster) liveInstance(i string) string      { return c.join("LIVEINSTANCES", i) }
 func (c Cluster) instances() string                 { return c.join("INSTANCES") }
-func (c Cluster) instance(i string) string          { return c.join("INSTANCES", i) }
 func (c Cluster) messages(i string) string          { return c.join("INSTANCES", i, "MESSAGES") }
 func (c Cluster) message(i, id string) string       { return c.join("INSTANCES", i, "MESSAGES", id) }
 func (c Cluster) currentStates(i string) string     { return c.join("INSTANCES", i, "CURRENTSTATES") }

@@ -28,7 +28,7 @@ func TestJoinCreatesHelixZnodes(t *testing.T) {
 	require.NoError(t, err)
 	in := ParseInstance("host1_9001", config)
 	require.Equal(t, Instance{Name: "host1_9001", Host: "host1", Port: "9001", Enabled: true, Disabled: map[string][]string{}}, in)
-	dirs, err := r.session().Children(ctx, c.instance("host1_9001"), nil)
+	dirs, err := r.session().Children(ctx, c.join("INSTANCES", "host1_9001"), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"CURRENTSTATES", "CUSTOMIZEDSTATES", "ERRORS", "HISTORY", "MESSAGES", "STATUSUPDATES", "TASKCURRENTSTATES"}, dirs)
 	live, stat, err := r.session().GetRecord(ctx, c.liveInstance("host1_9001"), nil)
