@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Count returns n with thousands separators, such as 1,234,567. A negative number means unknown and is shown as a dash.
@@ -38,3 +39,16 @@ func And(names []string) string {
 
 // Throughput returns bytes per second as MB/s (10^6).
 func Throughput(bytesPerSecond float64) string { return fmt.Sprintf("%.2f MB/s", bytesPerSecond/1e6) }
+
+// Duration returns d in its largest useful unit, rounded down, such as "26 s", "2 min" or "5 h".
+func Duration(d time.Duration) string {
+	switch {
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", int(d.Seconds()))
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(d.Hours()))
+	}
+	return fmt.Sprintf("%d days", int(d.Hours()/24))
+}

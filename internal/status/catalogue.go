@@ -1,0 +1,95 @@
+package status
+
+import (
+	_ "embed"
+	"slices"
+	"sync"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Severity states how urgent a condition is.
+type Severity string
+
+// The severities. A route with a warning or an error is not healthy.
+const (
+	Info    Severity = "info"
+	Warning Severity = "warning"
+	Error   Severity = "error"
+)
+
+// Readiness states what a failover would do to the applications if the source were lost now.
+type Readiness string
+
+// The three verdicts, from best to worst.
+const (
+	// Ready means that every item of the source's inventory is covered, or is ignored by the configuration.
+	Ready Readiness = "ready"
+	// ReadyWithLimits means that no record is lost or skipped beyond the recovery point, but some items need attention.
+	ReadyWithLimits Readiness = "ready with limits"
+	// NotReady means that a failover would lose or skip more, or lock applications out, or that the mirror cannot tell.
+	NotReady Readiness = "not ready"
+)
+
+// Entry describes a code, and what a condition with that code means for the verdict.
+type Entry struct {
+	Code     Code     `json:"code"     yaml:"code"`
+	Severity Severity `json:"severity" yaml:"severity"`
+	Summary  string   `json:"summary"  yaml:"summary"` // a lowercase phrase
+	Remedy   string   `json:"remedy"   yaml:"remedy"`  // whole sentences, with commands in backquotes
+	// State is the state that is shown while this is the most important condition. It is empty if the code does not
+	// change the state.
+	State State `json:"state,omitempty" yaml:"state"`
+	// Records is true if the target may lack records, whatever the offsets show. The subject is then not caught up.
+	Records bool `json:"records" yaml:"records"`
+	// Failover is the best readiness that a route with this condition can have. It is empty if the code has no effect.
+	Failover Readiness `json:"failover,omitempty" yaml:"failover"`
+	// Explains lists the codes that are only consequences while this condition holds for the whole route.
+	Explains []Code `json:"explains,omitempty" yaml:"explains"`
+	// Errors lists the error names, of Kafka or of Causeway, that halt a partition with this code.
+	Errors []string `json:"errors,omitempty" yaml:"errors"`
+
+	rank int // the position in the catalogue; a lower rank is more important
+}
+
+//go:embed catalogue.yaml
+var catalogueText []byte
+
+//nolint:gochecknoglobals // a cache of the embedded file, which never changes
+var catalogue = sync.OnceValues(func() ([]Entry, map[Code]*Entry) {
+	var entries []Entry
+	if err := yaml.Unmarshal(catalogueText, &entries); err != nil {
+		panic(err) // every test of this package reads the file
+	}
+	byCode := make(map[Code]*Entry, len(entries))
+	for i := range entries {
+		entries[i].rank, byCode[entries[i].Code] = i, &entries[i]
+	}
+	return entries, byCode
+})
+
+// Catalogue returns all entries, the most important first. The caller must not change them.
+func Catalogue() []Entry {
+	entries, _ := catalogue()
+	return entries
+}
+
+// Entry returns the description of a code. The caller must not change it. A worker of a newer release may report a code
+// that this process does not know. Such a code has the worst effect on the verdict.
+func (c Code) Entry() *Entry {
+	_, byCode := catalogue()
+	if e := byCode[c]; e != nil {
+		return e
+	}
+	return byCode[UnknownCode]
+}
+
+// CodeOfError returns the code whose entry lists an error name, such as MESSAGE_TOO_LARGE, or else the fallback.
+func CodeOfError(name string, fallback Code) Code {
+	for i, entries := 0, Catalogue(); i < len(entries); i++ {
+		if slices.Contains(entries[i].Errors, name) {
+			return entries[i].Code
+		}
+	}
+	return fallback
+}

@@ -1,0 +1,54 @@
+package status
+
+import (
+	"bytes"
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+func TestEveryCodeHasASummaryAndARemedy(t *testing.T) {
+	t.Parallel()
+	decoder := yaml.NewDecoder(bytes.NewReader(catalogueText))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(new([]Entry)); err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile("codes.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var declared, described []Code
+	for _, match := range regexp.MustCompile(`Code = "(\w+)"`).FindAllSubmatch(source, -1) {
+		declared = append(declared, Code(match[1]))
+	}
+	for _, e := range Catalogue() {
+		described = append(described, e.Code)
+		if e.Summary == "" || e.Remedy == "" || !slices.Contains([]Severity{Info, Warning, Error}, e.Severity) ||
+			!slices.Contains([]Readiness{"", ReadyWithLimits, NotReady}, e.Failover) {
+			t.Errorf("the entry of %s is incomplete: %+v", e.Code, e)
+		}
+		for _, consequence := range e.Explains {
+			if consequence.Entry().Code != consequence {
+				t.Errorf("%s explains the unknown code %s", e.Code, consequence)
+			}
+		}
+	}
+	slices.Sort(declared)
+	slices.Sort(described)
+	if !slices.Equal(declared, described) {
+		t.Errorf("codes.go and catalogue.yaml differ:\n%v\n%v", declared, described)
+	}
+}
+
+func TestAnUnknownCodeIsAnError(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Reports["a"].Conditions = []Condition{{Code: "from_a_newer_release", Severity: Info, Scope: ScopeRoute}}
+	if r := Evaluate(f, now).Route; r.Healthy || r.CaughtUp || r.Failover != NotReady {
+		t.Fatalf("%+v", r)
+	}
+}

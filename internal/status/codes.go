@@ -1,0 +1,112 @@
+package status
+
+// Code identifies a kind of condition. The values appear in the API and in metric labels. catalogue.yaml describes each code.
+type Code string
+
+// The route in one process.
+const (
+	RouteFailed Code = "route_failed"
+	Draining    Code = "draining"
+)
+
+// Outages.
+const (
+	TargetUnreachable       Code = "target_unreachable"
+	SourceUnreachable       Code = "source_unreachable"
+	StateUnavailable        Code = "state_unavailable"
+	SourceBrokerUnreachable Code = "source_broker_unreachable"
+	WorkerSuspended         Code = "worker_suspended"
+	NoLeader                Code = "no_leader"
+	NoWorker                Code = "no_worker"
+	WorkerUnresponsive      Code = "worker_unresponsive"
+)
+
+// Cutovers that have happened.
+const (
+	SourceWrittenAfterCutover Code = "source_written_after_cutover"
+	FailedOver                Code = "failed_over"
+	StrandedRecords           Code = "stranded_records"
+)
+
+// Halted partitions.
+const (
+	ACLMissing           Code = "acl_missing"
+	RecordTooLarge       Code = "record_too_large"
+	RecordRejected       Code = "record_rejected"
+	BatchCorrupt         Code = "batch_corrupt"
+	SourceTruncated      Code = "source_truncated"
+	SourceDiverged       Code = "source_diverged"
+	SourceTopicRecreated Code = "source_topic_recreated"
+	TargetLostRecords    Code = "target_lost_records"
+	ForeignWriter        Code = "foreign_writer"
+	TargetTopicUnusable  Code = "target_topic_unusable"
+	CheckpointMissing    Code = "checkpoint_missing"
+	CheckpointUnusable   Code = "checkpoint_unusable"
+	ReplicationLoop      Code = "replication_loop"
+	RouteConflict        Code = "route_conflict"
+	ConfigurationInvalid Code = "configuration_invalid"
+	PartitionHalted      Code = "partition_halted"
+)
+
+// Records that are not being copied.
+const (
+	SourcePartitionOffline Code = "source_partition_offline"
+	TargetPartitionOffline Code = "target_partition_offline"
+	TopicMissing           Code = "topic_missing"
+	TargetMayLackRecords   Code = "target_may_lack_records"
+	SourceFailing          Code = "source_failing"
+	TargetFailing          Code = "target_failing"
+	TransactionStalled     Code = "transaction_stalled"
+	ConfigConflict         Code = "config_conflict"
+	SourceTopicDeleted     Code = "source_topic_deleted"
+	RoutePaused            Code = "route_paused"
+	PartitionPaused        Code = "partition_paused"
+	PatternMatchesNothing  Code = "pattern_matches_nothing"
+	SpillFailed            Code = "spill_failed"
+)
+
+// Facts that are not known yet, or no longer.
+const (
+	RouteStarting       Code = "route_starting"
+	SourceUnknown       Code = "source_unknown"
+	TargetUnknown       Code = "target_unknown"
+	PartialView         Code = "partial_view"
+	TopicsUnknown       Code = "topics_unknown"
+	RoutesUnknown       Code = "routes_unknown"
+	NothingMirrored     Code = "nothing_mirrored"
+	PartitionUnknown    Code = "partition_unknown"
+	PartitionPadding    Code = "partition_padding"
+	PartitionDraining   Code = "partition_draining"
+	PartitionNotStarted Code = "partition_not_started"
+	GroupsUnknown       Code = "groups_unknown"
+	InventoryUnknown    Code = "inventory_unknown"
+	UnknownCode         Code = "unknown_code"
+)
+
+// Features beside the data path.
+const (
+	GroupSyncFailed     Code = "group_sync_failed"
+	SyncFailed          Code = "sync_failed"
+	CertificateExpiring Code = "certificate_expiring"
+	CutoverInProgress   Code = "cutover_in_progress"
+)
+
+// Items of the inventory that a failover would not cover.
+const (
+	InventoryIncomplete Code = "inventory_incomplete"
+	GroupNotSelected    Code = "group_not_selected"
+	GroupNotSynced      Code = "group_not_synced"
+	GroupRepeatsRecords Code = "group_repeats_records"
+	OffsetsDiffer       Code = "offsets_differ"
+	ConfigDiffers       Code = "config_differs"
+)
+
+// Facts that need no action.
+const (
+	Retired        Code = "retired"
+	FailedBack     Code = "failed_back"
+	WorkerView     Code = "worker_view"
+	Throttled      Code = "throttled"
+	RateLimited    Code = "rate_limited"
+	RecordsSkipped Code = "records_skipped"
+)

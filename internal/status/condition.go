@@ -1,0 +1,201 @@
+package status
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Scope is the kind of thing that a condition is about.
+type Scope string
+
+// The scopes.
+const (
+	ScopeDeployment Scope = "deployment"
+	ScopeRoute      Scope = "route"
+	ScopeTopic      Scope = "topic"     // the subjects are source topics
+	ScopePartition  Scope = "partition" // the subjects are source partitions, such as orders-3
+	ScopeGroup      Scope = "group"     // the subjects are consumer groups
+)
+
+// Condition is a problem, or a fact that an operator should know. A component reports one condition for each subject,
+// and [Group] combines the conditions that have the same code.
+type Condition struct {
+	Code     Code     `json:"code"`
+	Severity Severity `json:"severity"`
+	Scope    Scope    `json:"scope"`
+	// Subjects names at most MaxSubjects topics, partitions or groups. Count is the number of all subjects.
+	Subjects []string `json:"subjects,omitempty"`
+	Count    int      `json:"count,omitempty"`
+	// Workers names the workers to which a condition of the route is limited.
+	Workers []string `json:"workers,omitempty"`
+	// Since is when the condition began. A [Tracker] sets it if the component does not know it.
+	Since time.Time `json:"since,omitzero"`
+	// Message has the details, such as the broker and its error. It may be empty. No code decides on this text.
+	Message string `json:"message"`
+
+	// Summary and Remedy are set by Group. Summary is one line, such as "target unreachable for 2 min".
+	Summary string `json:"summary,omitempty"`
+	Remedy  string `json:"remedy,omitempty"`
+}
+
+// MaxSubjects is the maximum length of Condition.Subjects.
+const MaxSubjects = 100
+
+// OfRoute returns a condition of the whole route.
+func (c Code) OfRoute(message string) Condition {
+	return Condition{Code: c, Severity: c.Entry().Severity, Scope: ScopeRoute, Message: message}
+}
+
+// Of returns a condition of one subject.
+func (c Code) Of(scope Scope, subject, message string) Condition {
+	return Condition{Code: c, Severity: c.Entry().Severity, Scope: scope, Subjects: []string{subject}, Count: 1, Message: message}
+}
+
+// OfPartition returns a condition of a source partition.
+func (c Code) OfPartition(p route.Partition, message string) Condition {
+	return c.Of(ScopePartition, p.String(), message)
+}
+
+// From returns the condition with a start time.
+func (c Condition) From(since time.Time) Condition {
+	c.Since = since
+	return c
+}
+
+// String returns the summary and the message.
+func (c Condition) String() string {
+	summary := cmp.Or(c.Summary, c.Code.Entry().Summary)
+	if c.Message == "" {
+		return summary
+	}
+	return summary + ": " + c.Message
+}
+
+// Find returns the first condition that has a code.
+func Find(conditions []Condition, code Code) (Condition, bool) {
+	if i := slices.IndexFunc(conditions, func(c Condition) bool { return c.Code == code }); i >= 0 {
+		return conditions[i], true
+	}
+	return Condition{}, false
+}
+
+// Has reports whether one of the conditions has a code.
+func Has(conditions []Condition, code Code) bool {
+	_, found := Find(conditions, code)
+	return found
+}
+
+// Group combines the conditions that have the same code and scope, and sorts the result by importance. A combined
+// condition has the earliest start time, and the message of the first condition.
+func Group(conditions []Condition, now time.Time) []Condition {
+	grouped := []Condition{}
+	for i := range conditions {
+		c := &conditions[i]
+		at := slices.IndexFunc(grouped, func(g Condition) bool { return g.Code == c.Code && g.Scope == c.Scope })
+		if at < 0 {
+			at, grouped = len(grouped), append(grouped, Condition{Code: c.Code, Severity: c.Code.Entry().Severity, Scope: c.Scope})
+		}
+		grouped[at].add(c)
+	}
+	slices.SortStableFunc(grouped, func(a, b Condition) int { return cmp.Compare(a.Code.Entry().rank, b.Code.Entry().rank) })
+	for i := range grouped {
+		grouped[i].Summary, grouped[i].Remedy = grouped[i].summary(now), grouped[i].Code.Entry().Remedy
+	}
+	return grouped
+}
+
+func (c *Condition) add(other *Condition) {
+	c.Count += other.Count
+	for _, subject := range other.Subjects {
+		if slices.Contains(c.Subjects, subject) { // two workers may report the same topic
+			c.Count--
+		} else if len(c.Subjects) < MaxSubjects {
+			c.Subjects = append(c.Subjects, subject)
+		}
+	}
+	c.Workers, c.Message = append(c.Workers, other.Workers...), cmp.Or(c.Message, other.Message)
+	if c.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(c.Since) {
+		c.Since = other.Since
+	}
+}
+
+// summary names the subjects of a condition. Without subjects, it states how long the problem has lasted.
+func (c *Condition) summary(now time.Time) string {
+	text := c.Code.Entry().Summary
+	switch {
+	case c.Count > 1:
+		return fmt.Sprintf("%s (%s and %s more)", text, c.Subjects[0], human.Count(c.Count-1))
+	case c.Count == 1:
+		return text + " (" + c.Subjects[0] + ")"
+	case c.Severity != Info && !c.Since.IsZero() && now.Sub(c.Since) >= time.Second:
+		return text + " for " + human.Duration(now.Sub(c.Since))
+	}
+	return text
+}
+
+// Tracker gives each condition the time at which it was first seen. The zero value is ready for use, and it is safe for
+// concurrent use.
+type Tracker struct {
+	mu    sync.Mutex
+	first map[trackerKey]time.Time
+}
+
+type trackerKey struct {
+	code    Code
+	subject string
+}
+
+// Stamp sets the missing start times of the conditions and of the partitions' conditions. Each call must have all current
+// conditions, because the tracker forgets the others.
+func (t *Tracker) Stamp(now time.Time, conditions []Condition, parts []Partition) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	next := make(map[trackerKey]time.Time, len(t.first))
+	stamp := func(conditions []Condition) {
+		for i := range conditions {
+			c, key := &conditions[i], trackerKey{code: conditions[i].Code}
+			if len(c.Subjects) > 0 {
+				key.subject = c.Subjects[0]
+			}
+			c.Since = cmp.Or(c.Since, t.first[key], now)
+			next[key] = c.Since
+		}
+	}
+	stamp(conditions)
+	for i := range parts {
+		stamp(parts[i].Conditions)
+	}
+	t.first = next
+}
+
+// HaltError marks an error that a retry does not fix. A partition that fails to start with such an error is halted: it
+// is still retried, but an operator has to change something.
+type HaltError struct {
+	error
+
+	Code Code
+}
+
+// Unwrap returns the cause.
+func (e *HaltError) Unwrap() error { return e.error }
+
+// Halt marks err as a *HaltError with this code.
+func (c Code) Halt(err error) error { return &HaltError{err, c} }
+
+// Haltf is fmt.Errorf for a *HaltError with this code.
+func (c Code) Haltf(format string, args ...any) error { return c.Halt(fmt.Errorf(format, args...)) }
+
+// HaltCode returns the code of the *HaltError that err wraps, and false if there is none.
+func HaltCode(err error) (Code, bool) {
+	if halt, ok := errors.AsType[*HaltError](err); ok {
+		return halt.Code, true
+	}
+	return "", false
+}

@@ -1,0 +1,153 @@
+package status
+
+import (
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Facts is what one process knows about a route. The zero value means that it knows nothing.
+type Facts struct {
+	// Process holds what the process knows at first hand, such as the health of the coordination backend.
+	Process Observation
+	// Source and Target show whether the clusters respond to this process.
+	Source, Target Observation
+	// Topics is the latest comparison of the configuration with the topics of the source.
+	Topics Observation
+	// Groups is the latest round of group sync.
+	Groups Observation
+	// Inventory is the latest comparison of the source's inventory with the target.
+	Inventory Observation
+
+	// Expected lists the partitions that the route must have, sorted by topic and partition. Each has its owner, the
+	// conditions and the offsets that the controller knows, and the recovery point.
+	Expected []Partition
+	// CompleteAt is the last time at which a leader was known to have all partitions and all reports. On the leader it is
+	// the time that is passed to Evaluate. If it is earlier, the view is partial.
+	CompleteAt time.Time
+	// Reports has the latest report of each live worker, by ID. A worker that has never responded has an empty report.
+	Reports map[string]*Report
+}
+
+// Observation is the result of one check. A check that has found nothing has no conditions.
+type Observation struct {
+	// ValidUntil is the time of the check plus the time after which the next result is overdue. The process that
+	// evaluates the observation sets it, so the clocks of two hosts are never compared.
+	ValidUntil time.Time   `json:"-"`
+	Conditions []Condition `json:"conditions"`
+}
+
+// Observed returns an observation that expires at the given time.
+func Observed(validUntil time.Time, conditions ...Condition) Observation {
+	return Observation{ValidUntil: validUntil, Conditions: conditions}
+}
+
+// Current returns the conditions that hold at a time. If the observation has expired or was never made, they include the
+// code unknown. An expired observation keeps its conditions, because nothing shows that they have ended.
+func (o *Observation) Current(at time.Time, unknown Code) []Condition {
+	if at.After(o.ValidUntil) {
+		return append([]Condition{unknown.OfRoute("").From(o.ValidUntil)}, o.Conditions...)
+	}
+	return o.Conditions
+}
+
+// Report is the status of a route on one worker. Its conditions apply to all partitions of the worker, unless they have
+// subjects.
+type Report struct {
+	Observation
+
+	Partitions []Partition `json:"partitions"` // sorted by topic and partition
+	Excluded   []Excluded  `json:"excluded"`   // assigned topics that the worker does not copy
+}
+
+// Excluded is a source topic that is not mirrored.
+type Excluded struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
+}
+
+// Partition is the status of one source partition. Unknown numbers are -1; start from [UnknownPartition].
+type Partition struct {
+	Topic           string `json:"topic"`
+	Partition       int32  `json:"partition"`
+	TargetTopic     string `json:"target_topic"`
+	TargetPartition int32  `json:"target_partition"`
+	Worker          string `json:"worker"`
+
+	// Copying is true if the worker knows which records the target has, and is copying the others or is waiting for new
+	// ones. Without this evidence, a partition is never shown as mirroring.
+	Copying    bool        `json:"copying"`
+	Conditions []Condition `json:"conditions,omitempty"`
+
+	// Only Evaluate sets these four fields.
+	State     State  `json:"state"`
+	Reason    string `json:"reason"`
+	Risk      string `json:"risk"`                // why the target may lack records although the partition is being copied
+	Throttled string `json:"throttled,omitempty"` // a broker whose quota slows down the partition
+
+	SourceTopicID route.TopicID `json:"source_topic_id,omitzero"`
+	Delivery      string        `json:"delivery,omitempty"` // the worker's route.delivery; empty without a worker
+	TopicOrigin   string        `json:"-"`                  // discovered, manual or unknown; empty on a worker
+
+	SourceStart      route.Offset `json:"source_start"`
+	SourceEnd        route.Offset `json:"source_end"`
+	SourceLastStable route.Offset `json:"source_last_stable"`
+	Position         route.Offset `json:"position"`   // the next source offset to fetch
+	Acked            route.Offset `json:"acked"`      // all records before this source offset are on the target
+	Committed        route.Offset `json:"committed"`  // the source offset of the stored checkpoint
+	TargetEnd        route.Offset `json:"target_end"` // the target offset after this route's last record
+
+	LagRecords int64   `json:"lag_records"`
+	LagBytes   int64   `json:"lag_bytes"` // estimated from the mean record size
+	LagSeconds float64 `json:"lag_seconds"`
+	// HeldBackRecords is the number of source records that cannot be read yet because of open transactions. These
+	// records are not part of the lag.
+	HeldBackRecords int64 `json:"held_back_records"`
+	// RecoveryPointSeconds is the age of the oldest source record that is not yet on the target, or 0 if there is none. A
+	// worker reports the age of the first record in its queue, and the controller completes that value (see package lag).
+	RecoveryPointSeconds float64 `json:"recovery_point_seconds"`
+
+	RecordsPerSecond float64 `json:"records_per_second"`
+	BytesPerSecond   float64 `json:"bytes_per_second"`
+	SpilledBytes     int64   `json:"spilled_bytes"` // bytes buffered on the worker's disk
+	Path             string  `json:"path"`          // raw (forwarded unchanged) or rewrite (re-encoded)
+	LastError        string  `json:"last_error"`
+
+	// Offsets is identical, different or unknown. It is empty unless route.preserve_offsets is set and the partition runs.
+	Offsets       string           `json:"offsets,omitempty"`
+	OffsetsReason string           `json:"offsets_reason,omitempty"` // why the offsets are not identical
+	Padding       *PaddingProgress `json:"padding,omitempty"`        // nil unless the target partition is being padded
+
+	obstacle *Condition // why the partition is not caught up, whatever its lag; set by Evaluate
+}
+
+// UnknownPartition returns the status of a partition about which nothing is known.
+func UnknownPartition(p route.Partition) Partition {
+	const none = route.NoOffset
+	return Partition{
+		Topic: p.Topic, Partition: p.Partition, TargetPartition: p.Partition, Path: "raw",
+		SourceStart: none, SourceEnd: none, SourceLastStable: none, Position: none, Acked: none, Committed: none, TargetEnd: none,
+		LagRecords: -1, LagBytes: -1, RecoveryPointSeconds: -1,
+	}
+}
+
+// Source returns the source partition.
+func (p *Partition) Source() route.Partition {
+	return route.Partition{Topic: p.Topic, Partition: p.Partition}
+}
+
+// Add adds a condition of this partition, unless the partition already has one with the same code.
+func (p *Partition) Add(code Code, message string) {
+	if !Has(p.Conditions, code) {
+		p.Conditions = append(p.Conditions, code.OfPartition(p.Source(), message))
+	}
+}
+
+// PaddingProgress is the progress of a partition whose target is being padded with filler records.
+type PaddingProgress struct {
+	From    route.Offset `json:"from"`    // the target's log end offset before the first filler
+	Reached route.Offset `json:"reached"` // the target's log end offset now
+	To      route.Offset `json:"to"`      // the source offset at which copying starts
+	// SecondsRemaining is an estimate from the mean rate so far. It is -1 until that rate is known.
+	SecondsRemaining float64 `json:"seconds_remaining"`
+}

@@ -1,0 +1,311 @@
+package status
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// State is one word for the status of a route or a partition. It follows from the most important condition.
+type State string
+
+// The states.
+const (
+	StateStarting   State = "starting"
+	StateMirroring  State = "mirroring" // a route has this state only if it is healthy
+	StatePadding    State = "padding"
+	StatePaused     State = "paused"
+	StateSuspended  State = "suspended"
+	StateDegraded   State = "degraded"
+	StateHalted     State = "halted"
+	StateUnassigned State = "unassigned"
+	StateDraining   State = "draining"
+	StateStopped    State = "stopped"
+	StatePromoted   State = "promoted"
+	StateRetired    State = "retired"
+	StateFailed     State = "failed"
+)
+
+// Status is the result of Evaluate. It must not be changed.
+type Status struct {
+	Route      Route
+	Partitions []Partition // sorted by topic and partition
+
+	own []Condition // the conditions that may keep the route or a topic from being caught up, apart from those of partitions
+}
+
+// Route is the verdict on a route, with its totals.
+type Route struct {
+	Name string `json:"name"` // set by the API
+
+	// Healthy is true if everything was checked recently, and no condition is a warning or an error. Lag is not a problem
+	// by itself.
+	Healthy bool `json:"healthy"`
+	// CaughtUp is true if the lag is 0, and nothing suggests that the target lacks records.
+	CaughtUp bool `json:"caught_up"`
+	// Failover is empty if the route has ended on purpose, so that it has nothing to fail over.
+	Failover Readiness `json:"failover"`
+	// FailoverPossible is true if the failover command would succeed now, whatever it would leave behind.
+	FailoverPossible bool `json:"failover_possible"`
+	// Partial is true if the status covers only the partitions of the process that has computed it.
+	Partial bool `json:"partial"`
+
+	State State `json:"state"`
+	// Summary, Reason and Remedy describe the condition that has set the state. Reason adds the details to Summary.
+	Summary string `json:"summary"`
+	Reason  string `json:"reason"`
+	Remedy  string `json:"remedy"`
+	// Conditions is sorted by importance. It omits the conditions that are only consequences of another one.
+	Conditions []Condition `json:"conditions"`
+
+	Warnings    []string `json:"warnings"`              // the other warnings and errors, one line each
+	Paused      bool     `json:"paused,omitempty"`      // an operator has paused the route; State may name a problem instead
+	Unreachable string   `json:"unreachable,omitempty"` // "source" or "target"
+
+	Totals
+}
+
+// Evaluate derives the status of a route from the facts. It does not change them.
+func Evaluate(f *Facts, now time.Time) *Status {
+	own, features := f.conditions(now)
+	s := &Status{Partitions: make([]Partition, len(f.Expected)), own: own}
+	all, workers := slices.Concat(own, features), make(map[string][]Condition, len(f.Reports))
+	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
+		for _, c := range f.Reports[id].Current(now, WorkerUnresponsive) {
+			if c.Scope == ScopeRoute {
+				c.Workers, workers[id] = []string{id}, append(workers[id], c)
+			} else {
+				s.own = append(s.own, c)
+			}
+			all = append(all, c)
+		}
+	}
+	for i := range f.Expected {
+		p := &s.Partitions[i]
+		*p = f.partition(&f.Expected[i], now)
+		p.derive(workers[p.Worker])
+		all = append(all, p.Conditions...)
+	}
+	if len(f.Expected) == 0 {
+		all = append(all, NothingMirrored.OfRoute(""))
+	}
+	r := &s.Route
+	r.Conditions, r.Totals = withoutConsequences(Group(all, now)), Sum(s.Partitions)
+	r.judge(len(s.Partitions))
+	if now.After(f.CompleteAt) {
+		r.LagRecords, r.RecoveryPointSeconds = -1, f.partialRecoveryPoint(r.RecoveryPointSeconds, now)
+	}
+	_, blocked := s.Obstacle("")
+	r.CaughtUp = !blocked && r.LagRecords == 0
+	// A failover needs a leader, the state and the target. It does not need the source or the workers.
+	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(s.own, func(c Condition) bool {
+		return c.Scope == ScopeRoute && slices.Contains([]Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, FailedOver}, c.Code)
+	})
+	return s
+}
+
+// conditions returns the conditions of all observations other than the reports. Those of the optional features are
+// separate, because they have no effect on whether the route has caught up.
+func (f *Facts) conditions(now time.Time) (own, features []Condition) {
+	own = slices.Concat(f.Process.Current(now, RouteStarting), f.Target.Current(now, TargetUnknown))
+	if now.After(f.CompleteAt) {
+		own = append(own, PartialView.OfRoute("").From(f.CompleteAt))
+	}
+	if slices.ContainsFunc(f.Process.Conditions, func(c Condition) bool {
+		return c.Scope == ScopeRoute && (c.Code == FailedOver || c.Code == FailedBack || c.Code == Retired)
+	}) {
+		return own, nil // all topics are promoted, so the old source may be gone for good
+	}
+	// Nothing can be read from an unreachable source. What was current when the outage began is the best evidence that a
+	// failover can have, so it does not expire during the outage.
+	sourceReadAt := now
+	if outage, down := Find(f.Source.Conditions, SourceUnreachable); down && !outage.Since.IsZero() && outage.Since.Before(now) {
+		sourceReadAt = outage.Since
+	}
+	own = slices.Concat(own, f.Source.Current(now, SourceUnknown), f.Topics.Current(sourceReadAt, TopicsUnknown))
+	return own, slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
+}
+
+// partialRecoveryPoint returns the recovery point of a partial view. Nothing is known about the other partitions since
+// the view was last complete, so every record that was written since then may be missing.
+func (f *Facts) partialRecoveryPoint(seen float64, now time.Time) float64 {
+	if seen < 0 || f.CompleteAt.IsZero() {
+		return -1
+	}
+	return max(seen, now.Sub(f.CompleteAt).Seconds())
+}
+
+// partition combines what the controller knows about a partition with the report of its owner.
+func (f *Facts) partition(expected *Partition, now time.Time) Partition {
+	p, report := *expected, f.Reports[expected.Worker]
+	current := report != nil && !now.After(report.ValidUntil)
+	var reported *Partition
+	if current {
+		reported = report.Find(expected.Source())
+	}
+	if reported != nil {
+		p = *reported
+		p.Worker, p.TargetTopic, p.TopicOrigin = expected.Worker, cmp.Or(p.TargetTopic, expected.TargetTopic), expected.TopicOrigin
+		p.RecoveryPointSeconds = expected.RecoveryPointSeconds
+	}
+	p.Copying, p.Conditions = reported != nil && reported.Copying, slices.Clone(p.Conditions)
+	for _, c := range expected.Conditions {
+		if !Has(p.Conditions, c.Code) {
+			p.Conditions = append(p.Conditions, c)
+		}
+	}
+	// A partition that is not being fetched has an old log end offset, so its lag may be too low. Only the controller's
+	// measurement can show that the lag is 0.
+	if !p.Copying && (expected.LagRecords > p.LagRecords || p.LagRecords == 0) {
+		p.SourceEnd, p.SourceLastStable, p.Committed = expected.SourceEnd, expected.SourceLastStable, expected.Committed
+		p.LagRecords, p.LagBytes, p.LagSeconds, p.HeldBackRecords = expected.LagRecords, expected.LagBytes, expected.LagSeconds, expected.HeldBackRecords
+	}
+	switch {
+	case !current && p.Worker != "":
+		p.Add(PartitionUnknown, "worker "+p.Worker+" has not reported it")
+	case !p.Copying && first(cmp.Or(reported, expected).Conditions, changesState) == nil:
+		p.Add(PartitionNotStarted, "")
+	}
+	return p
+}
+
+// Find returns the status of a partition, or nil if the report does not have it.
+func (r *Report) Find(source route.Partition) *Partition {
+	// slices.BinarySearchFunc would copy a Partition for each comparison.
+	i := sort.Search(len(r.Partitions), func(i int) bool { return r.Partitions[i].Source().Compare(source) >= 0 })
+	if i == len(r.Partitions) || r.Partitions[i].Source() != source {
+		return nil
+	}
+	return &r.Partitions[i]
+}
+
+// derive sets the fields that follow from the conditions of a partition and of its worker.
+func (p *Partition) derive(ofWorker []Condition) {
+	p.State, p.Reason, p.Risk, p.Throttled = StateMirroring, "", "", ""
+	outage, own := first(ofWorker, concernsRecords), first(p.Conditions, changesState)
+	shown := cmp.Or(own, outage, first(p.Conditions, func(*Entry) bool { return true }))
+	if own != nil && outage != nil && slices.Contains(outage.Code.Entry().Explains, own.Code) {
+		shown = outage
+	}
+	if shown != nil {
+		e := shown.Code.Entry()
+		p.State, p.Reason = cmp.Or(e.State, StateMirroring), cmp.Or(shown.Message, e.Summary)
+	}
+	doubt := first(p.Conditions, concernsRecords)
+	if doubt != nil && p.Copying {
+		p.Risk = doubt.String()
+	}
+	if c, found := Find(p.Conditions, Throttled); found {
+		p.Throttled = c.Message
+	}
+	// During an outage, the offsets are old. The checkpoint of a partition that is not being copied may belong to another
+	// target or to a deleted topic, so it does not prove that the lag is 0.
+	if outage != nil || doubt != nil && !p.Copying && p.LagRecords == 0 {
+		p.LagRecords, p.LagBytes = -1, -1
+	}
+	p.obstacle = cmp.Or(doubt, outage)
+}
+
+func changesState(e *Entry) bool    { return e.State != "" }
+func concernsRecords(e *Entry) bool { return e.Records }
+
+// first returns the most important condition whose entry matches, or nil.
+func first(conditions []Condition, matches func(*Entry) bool) (found *Condition) {
+	for i := range conditions {
+		if e := conditions[i].Code.Entry(); matches(e) && (found == nil || e.rank < found.Code.Entry().rank) {
+			found = &conditions[i]
+		}
+	}
+	return found
+}
+
+// withoutConsequences removes the conditions that a condition of the whole route explains.
+func withoutConsequences(grouped []Condition) []Condition {
+	var explained []Code
+	for i := range grouped {
+		if grouped[i].Scope == ScopeRoute {
+			explained = append(explained, grouped[i].Code.Entry().Explains...)
+		}
+	}
+	return slices.DeleteFunc(grouped, func(c Condition) bool { return slices.Contains(explained, c.Code) })
+}
+
+// judge sets the verdict from the route's conditions.
+func (r *Route) judge(partitions int) {
+	r.Healthy, r.Failover, r.State, r.Warnings = true, Ready, StateMirroring, []string{}
+	for i := range r.Conditions {
+		c, e := &r.Conditions[i], r.Conditions[i].Code.Entry()
+		if e.Failover != "" && r.Failover != NotReady {
+			r.Failover = e.Failover
+		}
+		switch {
+		case c.Severity == Info:
+		case r.Healthy:
+			r.Healthy = false
+			r.show(c, partitions)
+		default:
+			r.Warnings = append(r.Warnings, c.String())
+		}
+	}
+	for _, code := range []Code{Retired, FailedBack} {
+		if c, ended := Find(r.Conditions, code); ended && c.Scope == ScopeRoute && r.Healthy {
+			r.Failover = ""
+			r.show(&c, partitions)
+		}
+	}
+	r.Partial, r.Paused = Has(r.Conditions, PartialView) || Has(r.Conditions, WorkerView), Has(r.Conditions, RoutePaused)
+	if Has(r.Conditions, SourceUnreachable) {
+		r.Unreachable = "source"
+	} else if Has(r.Conditions, TargetUnreachable) {
+		r.Unreachable = "target"
+	}
+}
+
+// show makes a condition the headline. A route is halted or paused only if all its partitions are.
+func (r *Route) show(c *Condition, partitions int) {
+	r.State, r.Summary, r.Reason, r.Remedy = c.Code.Entry().State, c.Summary, c.String(), c.Remedy
+	whole := c.Scope == ScopeRoute || r.Partitions[r.State] == partitions
+	if r.State == "" || !whole && r.State != StateStarting {
+		r.State = StateDegraded
+	}
+}
+
+// Obstacle returns the most important reason why a topic ("" means all topics) must not be reported as caught up,
+// whatever its offsets show. For example, a partition whose source log was truncated has no lag, but it is halted.
+func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
+	var relevant []Condition
+	for _, c := range s.own {
+		if topic == "" || c.Scope != ScopeTopic || slices.Contains(c.Subjects, topic) {
+			relevant = append(relevant, c)
+		}
+	}
+	parts := s.Of(topic)
+	if len(parts) == 0 {
+		relevant = append(relevant, NothingMirrored.OfRoute(""))
+	}
+	for i := range parts {
+		if p := &parts[i]; p.obstacle != nil {
+			relevant = append(relevant, *p.obstacle)
+		} else if p.LagRecords < 0 {
+			relevant = append(relevant, PartitionUnknown.OfPartition(p.Source(), "its lag has not been measured"))
+		}
+	}
+	if c := first(withoutConsequences(Group(relevant, time.Time{})), concernsRecords); c != nil {
+		return *c, true
+	}
+	return Condition{}, false
+}
+
+// Of returns the partitions of a topic, or all partitions if topic is "".
+func (s *Status) Of(topic string) []Partition {
+	if topic == "" {
+		return s.Partitions
+	}
+	from := sort.Search(len(s.Partitions), func(i int) bool { return s.Partitions[i].Topic >= topic })
+	to := sort.Search(len(s.Partitions), func(i int) bool { return s.Partitions[i].Topic > topic })
+	return s.Partitions[from:to]
+}

@@ -1,0 +1,249 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+
+var topics = []string{"audit", "orders"}
+
+// goodFacts describes a correct, quiet route with two topics on two workers.
+func goodFacts() *Facts {
+	fresh := Observed(now.Add(10 * time.Second))
+	f := &Facts{
+		Process: fresh, Source: fresh, Target: fresh, Topics: fresh, Groups: fresh, Inventory: fresh, CompleteAt: now,
+		Reports: map[string]*Report{"a": {Observation: fresh}, "b": {Observation: fresh}},
+	}
+	for _, topic := range topics {
+		for n, worker := range []string{"a", "b"} {
+			p := UnknownPartition(route.Partition{Topic: topic, Partition: int32(n)})
+			p.Worker, p.RecoveryPointSeconds = worker, 0
+			f.Expected = append(f.Expected, p)
+			p.Copying, p.LagRecords = true, 0
+			f.Reports[worker].Partitions = append(f.Reports[worker].Partitions, p)
+		}
+	}
+	return f
+}
+
+func (f *Facts) observations() map[string]*Observation {
+	all := map[string]*Observation{
+		"process": &f.Process, "source": &f.Source, "target": &f.Target, "topics": &f.Topics, "groups": &f.Groups, "inventory": &f.Inventory,
+	}
+	for id, r := range f.Reports {
+		all["report "+id] = &r.Observation
+	}
+	return all
+}
+
+func pick[T any](r *rand.Rand, all []T) T { return all[r.IntN(len(all))] }
+
+func (f *Facts) pickObservation(r *rand.Rand) (string, *Observation) {
+	all := f.observations()
+	name := pick(r, slices.Sorted(maps.Keys(all)))
+	return name, all[name]
+}
+
+// randomFacts adds a few problems to good facts. With many problems, every verdict would be the worst one.
+func randomFacts(r *rand.Rand) *Facts {
+	f := goodFacts()
+	for range r.IntN(4) {
+		code, since := pick(r, Catalogue()).Code, now.Add(-time.Duration(r.IntN(600))*time.Second)
+		report := f.Reports[pick(r, []string{"a", "b"})]
+		reported, expected := &report.Partitions[r.IntN(len(topics))], &f.Expected[r.IntN(len(f.Expected))]
+		switch _, o := f.pickObservation(r); r.IntN(8) {
+		case 0:
+			o.Conditions = append(o.Conditions, code.OfRoute("").From(since))
+		case 1:
+			o.Conditions = append(o.Conditions, code.Of(ScopeTopic, pick(r, topics), ""))
+		case 2:
+			f.Source.Conditions = append(f.Source.Conditions, SourceUnreachable.OfRoute("").From(since))
+		case 3:
+			reported.Add(code, "")
+			reported.Copying = r.IntN(2) == 0
+		case 4:
+			expected.Add(code, "")
+		case 5:
+			reported.LagRecords = r.Int64N(4) - 1
+		case 6:
+			expected.LagRecords, expected.RecoveryPointSeconds = r.Int64N(4)-1, float64(r.IntN(4)-1)
+		case 7:
+			weaken(r, f)
+		}
+	}
+	return f
+}
+
+// weaken removes a fact or makes it older, and returns what it has done.
+func weaken(r *rand.Rand, f *Facts) string {
+	age, worker := time.Duration(r.IntN(900))*time.Second, pick(r, []string{"a", "b"})
+	switch name, o := f.pickObservation(r); r.IntN(8) {
+	case 0:
+		*o = Observation{}
+		return "remove " + name
+	case 1, 2:
+		if !o.ValidUntil.IsZero() {
+			o.ValidUntil = o.ValidUntil.Add(-age)
+		}
+		return fmt.Sprint("age ", name, " by ", age)
+	case 3:
+		if !f.CompleteAt.IsZero() {
+			f.CompleteAt = f.CompleteAt.Add(-age)
+		}
+		return fmt.Sprint("age the view by ", age)
+	case 4:
+		f.CompleteAt = time.Time{}
+		return "remove the leader"
+	case 5:
+		p := &f.Expected[r.IntN(len(f.Expected))]
+		p.LagRecords, p.RecoveryPointSeconds = -1, -1
+		return "remove the measurement of " + p.Source().String()
+	case 6:
+		p := &f.Reports[worker].Partitions[r.IntN(len(topics))]
+		*p = UnknownPartition(p.Source())
+		return "remove the reported status of " + p.Source().String()
+	default:
+		f.Reports[worker].Observation = Observation{}
+		return "remove the report of " + worker
+	}
+}
+
+// badness lists every part of the verdict as a number. A higher number is worse.
+func badness(s *Status) map[string]float64 {
+	bad := func(good bool) float64 { return map[bool]float64{false: 1}[good] }
+	r := &s.Route
+	all := map[string]float64{
+		"healthy": bad(r.Healthy), "caught up": bad(r.CaughtUp), "lag 0": bad(r.LagRecords == 0),
+		"mirroring": bad(r.State == StateMirroring), "recovery point": r.RecoveryPointSeconds,
+		"failover": map[Readiness]float64{"": 0, Ready: 0, ReadyWithLimits: 1, NotReady: 2}[r.Failover],
+	}
+	if r.RecoveryPointSeconds < 0 {
+		all["recovery point"] = math.Inf(1)
+	}
+	for _, topic := range topics {
+		_, blocked := s.Obstacle(topic)
+		all["obstacle of "+topic] = bad(!blocked)
+	}
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		all["state of "+p.Source().String()] = bad(p.State == StateMirroring)
+	}
+	return all
+}
+
+func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
+	t.Parallel()
+	worsened := map[string]bool{}
+	for seed := range uint64(20_000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		f := randomFacts(r)
+		before := Evaluate(f, now)
+		for range 3 {
+			change, at := "let time pass", now.Add(time.Duration(r.IntN(60))*time.Second)
+			if r.IntN(5) > 0 {
+				change, at = weaken(r, f), now
+			}
+			after := Evaluate(f, at)
+			was := badness(before)
+			for part, is := range badness(after) {
+				if is < was[part] {
+					t.Fatalf("seed %d: %q improves %q:\nbefore: %v\nafter:  %v", seed, change, part, before.Route.Conditions, after.Route.Conditions)
+				}
+				worsened[part] = worsened[part] || is > was[part]
+			}
+			if at.Equal(now) {
+				before = after
+			}
+		}
+	}
+	for part := range badness(Evaluate(goodFacts(), now)) {
+		if !worsened[part] {
+			t.Errorf("no change has made %q worse, so the generator does not test it", part)
+		}
+	}
+}
+
+func TestEvaluateDoesNotChangeItsFacts(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(1000) {
+		f, same := randomFacts(rand.New(rand.NewPCG(seed, 0))), randomFacts(rand.New(rand.NewPCG(seed, 0)))
+		if first := Evaluate(f, now); !reflect.DeepEqual(f, same) || !reflect.DeepEqual(first, Evaluate(f, now)) {
+			t.Fatalf("seed %d: the facts or the result have changed", seed)
+		}
+	}
+}
+
+func TestEveryBadVerdictHasAReasonAndARemedy(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(5000) {
+		r := Evaluate(randomFacts(rand.New(rand.NewPCG(seed, 0))), now).Route
+		if !r.Healthy && (r.Summary == "" || r.Remedy == "" || r.State == StateMirroring) {
+			t.Fatalf("seed %d: %+v", seed, r)
+		}
+	}
+}
+
+func TestACorrectRouteIsHealthyCaughtUpAndReady(t *testing.T) {
+	t.Parallel()
+	r := Evaluate(goodFacts(), now).Route
+	if !r.Healthy || !r.CaughtUp || r.Failover != Ready || !r.FailoverPossible || r.Partial || len(r.Conditions) > 0 || r.RecoveryPointSeconds != 0 {
+		t.Fatalf("%+v", r)
+	}
+}
+
+func TestWithoutFactsNothingIsGoodOrZero(t *testing.T) {
+	t.Parallel()
+	r := Evaluate(&Facts{}, now).Route
+	if r.Healthy || r.CaughtUp || r.Failover != NotReady || r.FailoverPossible || !r.Partial || r.LagRecords >= 0 || r.RecoveryPointSeconds >= 0 {
+		t.Fatalf("%+v", r)
+	}
+}
+
+func TestTheReasonNamesTheOutageAndNotItsConsequence(t *testing.T) {
+	t.Parallel()
+	f, since := goodFacts(), now.Add(-130*time.Second)
+	f.Target.Conditions = []Condition{TargetUnreachable.OfRoute("connection refused").From(since)}
+	f.Process.Conditions = []Condition{NoLeader.OfRoute(""), StateUnavailable.OfRoute("")}
+	f.CompleteAt = since
+	r := Evaluate(f, now).Route
+	if r.Summary != "target unreachable for 2 min" || Has(r.Conditions, NoLeader) || !r.Partial || r.RecoveryPointSeconds != 130 || r.FailoverPossible {
+		t.Fatalf("%+v", r)
+	}
+}
+
+func TestAFailoverIsPossibleDuringALongSourceOutage(t *testing.T) {
+	t.Parallel()
+	f, since := goodFacts(), now.Add(-time.Hour)
+	f.Source.Conditions = []Condition{SourceUnreachable.OfRoute("").From(since)}
+	f.Topics, f.Groups, f.Inventory = Observed(since), Observed(since), Observed(since)
+	if r := Evaluate(f, now).Route; r.Healthy || r.Failover != ReadyWithLimits || !r.FailoverPossible {
+		t.Fatalf("with an inventory from before the outage: %+v", r)
+	}
+	f.Inventory = Observation{}
+	if r := Evaluate(f, now).Route; r.Failover != NotReady || !r.FailoverPossible {
+		t.Fatalf("without an inventory: %+v", r)
+	}
+}
+
+func TestAHaltedPartitionBlocksOnlyItsTopic(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	p := f.Reports["a"].Find(route.Partition{Topic: "orders"})
+	p.Copying = false
+	p.Add(RecordTooLarge, "")
+	s := Evaluate(f, now)
+	_, audit := s.Obstacle("audit")
+	if c, _ := s.Obstacle("orders"); c.Code != RecordTooLarge || audit || s.Route.Healthy || s.Route.State != StateDegraded || s.Route.LagRecords >= 0 {
+		t.Fatalf("%+v", s.Route)
+	}
+}
