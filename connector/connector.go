@@ -115,7 +115,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 }
 
 func (c *Connector) buildDataPath() {
-	log, registerer, label := c.deps.Log, c.deps.Registerer, c.deps.Route.String()
+	log, registerer, label := c.deps.Log, c.deps.Registerer, c.deps.Route.Key()
 	if c.pool = c.deps.Buffers; c.pool == nil {
 		c.pool = slab.NewPool(slab.NewBudget(c.cfg.bufferBytes()), IdleBytes(c.cfg.MemoryBytes))
 	}

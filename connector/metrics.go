@@ -8,7 +8,7 @@ import (
 )
 
 func (c *Connector) registerMetrics() {
-	labels := prometheus.Labels{"route": c.deps.Route.String()}
+	labels := prometheus.Labels{"route": c.deps.Route.Key()}
 	buffers := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "causeway_buffer_bytes", Help: "Bytes reserved for batches in memory.", ConstLabels: labels,
 	}, func() float64 { return float64(c.pool.Budget().Used()) })
@@ -29,7 +29,7 @@ func (c *Connector) registerMetrics() {
 	for role, client := range map[string]*wire.Client{cluster.RoleSource: c.source, cluster.RoleTarget: c.target} {
 		c.deps.Registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "causeway_throttle_seconds_total", Help: "Sum of the throttle times that brokers reported because of a quota.",
-			ConstLabels: prometheus.Labels{"route": c.deps.Route.String(), "side": role},
+			ConstLabels: prometheus.Labels{"route": c.deps.Route.Key(), "side": role},
 		}, func() float64 { return client.ThrottleTime().Seconds() }))
 	}
 }

@@ -44,7 +44,7 @@ func TestRisksAppearInStatusAndMetrics(t *testing.T) {
 	require.NoError(t, testutil.GatherAndCompare(c.deps.Registerer.(prometheus.Gatherer), strings.NewReader(`
 # HELP causeway_partitions_at_risk Partitions whose data is not safe on the target, by the kind of risk.
 # TYPE causeway_partitions_at_risk gauge
-causeway_partitions_at_risk{kind="open_transaction",route="@src@dst@1",topic="t1"} 1
+causeway_partitions_at_risk{kind="open_transaction",route="default",topic="t1"} 1
 `), "causeway_partitions_at_risk"))
 
 	c.transactions.update(nil, time.Now())

@@ -110,7 +110,7 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 	if deps.Pool == nil {
 		deps.Pool = &Pool{}
 	}
-	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.String()), elected: make(chan struct{})}
+	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.Key()), elected: make(chan struct{})}
 	c.SetDiscovery(cfg.Discovery)
 	return c, nil
 }

@@ -260,7 +260,7 @@ type metrics struct {
 }
 
 func newMetrics(m *Manager) *metrics {
-	labels, topic := prometheus.Labels{"route": m.deps.Route.String()}, []string{"topic"}
+	labels, topic := prometheus.Labels{"route": m.deps.Route.Key()}, []string{"topic"}
 	return &metrics{
 		manager:  m,
 		promoted: prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route no longer mirrors.", nil, labels),

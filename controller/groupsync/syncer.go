@@ -111,7 +111,7 @@ type term struct {
 // New returns a syncer. It opens no connections.
 func New(cfg Config, deps Deps) *Syncer {
 	s := &Syncer{cfg: cfg, deps: deps, turn: make(chan struct{}, 1)}
-	s.metrics = newMetrics(deps.Registerer, deps.Route.String(), s.status.Load)
+	s.metrics = newMetrics(deps.Registerer, deps.Route.Key(), s.status.Load)
 	return s
 }
 

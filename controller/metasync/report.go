@@ -108,7 +108,7 @@ type metrics struct {
 }
 
 func newMetrics(s *Syncer) *metrics {
-	with, labels := promauto.With(s.deps.Registerer), prometheus.Labels{"route": s.deps.Route.String()}
+	with, labels := promauto.With(s.deps.Registerer), prometheus.Labels{"route": s.deps.Route.Key()}
 	m := &metrics{
 		syncer: s,
 		changes: with.NewCounterVec(prometheus.CounterOpts{

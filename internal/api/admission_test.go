@@ -57,8 +57,8 @@ func TestFullPoolRejectsRequestsButNotProbes(t *testing.T) {
 		require.False(t, busy(path))
 	}
 	_, _, metrics := h.do(t, http.MethodGet, "/metrics")
-	require.Contains(t, metrics, `causeway_network_requests_refused_total{pool="requests",route="@a@b@1"} 2`)
-	require.Contains(t, metrics, `causeway_network_idle_ratio{pool="waits",route="@a@b@1"} 0`)
+	require.Contains(t, metrics, `causeway_network_requests_refused_total{pool="requests",route="default"} 2`)
+	require.Contains(t, metrics, `causeway_network_idle_ratio{pool="waits",route="default"} 0`)
 }
 
 // The clients connect and then send nothing, incomplete headers, or data that is not HTTP.

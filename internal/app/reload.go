@@ -64,7 +64,7 @@ func (p *Process) reloadOnHangup(ctx context.Context) {
 
 func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.Gauge {
 	g := promauto.With(reg).NewGauge(prometheus.GaugeOpts{
-		Name: "causeway_config_last_reload_successful", ConstLabels: prometheus.Labels{"route": label.String()},
+		Name: "causeway_config_last_reload_successful", ConstLabels: prometheus.Labels{"route": label.Key()},
 		Help: "0 if the last configuration reload was rejected, otherwise 1.",
 	})
 	g.Set(1)

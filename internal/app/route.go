@@ -102,12 +102,10 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 
 // newRoute returns a route that has only its log, its metrics and its events.
 func (p *Process) newRoute(f *config.File) *Route {
-	r, name := &Route{Log: p.log, initial: f, registry: prometheus.NewRegistry(), checked: make(chan struct{})}, f.RouteName()
+	name := f.RouteName()
+	r := &Route{Log: p.log.With("route", name.Key()), initial: f, registry: prometheus.NewRegistry(), checked: make(chan struct{})}
 	r.file.Store(f)
 	r.reload = config.Hooks(config.InRoute, r.reloadHooks()...)
-	if name.Name != "" {
-		r.Log = p.log.With("route", name.Name)
-	}
 	r.events = events.NewHistory(events.NewLog(name, p.program.ID, maxEventsInMemory, p.log.Named("events"), r.registry))
 	r.events.KeepUpTo(func() int { return max(maxEventsInMemory/max(len(p.routes.Hosted()), 1), minEventsInMemory) })
 	return r

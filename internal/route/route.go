@@ -18,11 +18,11 @@ type Route struct {
 // DefaultName is the name of the route that the flags or the route section of the configuration define.
 const DefaultName = "default"
 
-// String identifies the route in logs, metrics and loop markers. It returns the name, or @source@target@id for the
-// default route.
+// String identifies the route in what it stores on a cluster, such as loop markers, where the default routes of two
+// deployments must differ. It returns the name, or @source@target@id for the default route.
 func (r Route) String() string { return cmp.Or(r.Name, "@"+r.Source+"@"+r.Target+"@"+r.ID) }
 
-// Key returns the name that selects the route in the API and in the state of its deployment.
+// Key returns the name of the route in commands, the API, metrics, events, logs and the state of its deployment.
 func (r Route) Key() string { return cmp.Or(r.Name, DefaultName) }
 
 // Partition is a topic-partition: the unit of assignment, order, progress and failure.

@@ -269,7 +269,7 @@ func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 	second.eventually(t, http.MethodGet, "/api/v1/partitions?topic=orders&limit=1", http.StatusOK, `"state":"paused"`)
 	first.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
 	first.eventually(t, http.MethodGet, "/api/v1/events?type=worker_joined", http.StatusOK, `worker w_2 joined`)
-	first.eventually(t, http.MethodGet, "/metrics", http.StatusOK, `causeway_controller_leader{route="@source@target@1"} 1`)
+	first.eventually(t, http.MethodGet, "/metrics", http.StatusOK, `causeway_controller_leader{route="default"} 1`)
 
 	status, saved := second.request(http.MethodGet, "/api/v1/backup", "")
 	require.Equal(t, http.StatusOK, status)

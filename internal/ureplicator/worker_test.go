@@ -238,7 +238,7 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	require.Equal(t, http.StatusOK, code)
 	for line := range strings.Lines(body) {
 		if strings.HasPrefix(line, "causeway_") && strings.Contains(line, "helix") {
-			require.Contains(t, line, `route="@source@target@1"`)
+			require.Contains(t, line, `route="default"`)
 		}
 	}
 	require.NoError(t, stop())

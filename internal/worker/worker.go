@@ -85,9 +85,9 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 		return nil, err
 	}
 	w.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
-	deps.Registry.MustRegister(newCertificates(name.String(), f.Route.Source, f.Route.Target))
+	deps.Registry.MustRegister(newCertificates(name.Key(), f.Route.Source, f.Route.Target))
 	if f.OnDisk() {
-		deps.Registry.MustRegister(newDisk(name.String(), f.Offsets.Dir))
+		deps.Registry.MustRegister(newDisk(name.Key(), f.Offsets.Dir))
 	}
 	for _, c := range []cluster.Config{f.Route.Source, f.Route.Target} {
 		if len(c.Ignored) > 0 {

@@ -287,7 +287,7 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.Tri
 		for _, a := range response.Data.Alerts {
 			if name := a.Labels["alertname"]; a.State == "firing" && slices.Contains(missing, name) {
 				missing = slices.DeleteFunc(missing, func(m string) bool { return m == name })
-				require.Contains(t, a.Annotations["summary"], "@sjc1@dca1@1")
+				require.Contains(t, a.Annotations["summary"], "default")
 				t.Log(a.Annotations["summary"])
 			}
 		}

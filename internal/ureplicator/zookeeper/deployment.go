@@ -126,7 +126,7 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 		return nil, err
 	}
 	r, name := &Route{trees: trees, log: log}, f.RouteName()
-	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.String()}, reg)
+	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.Key()}, reg)
 	if d.process.Controller {
 		if r.Alone, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
 			return nil, err
