@@ -174,7 +174,7 @@ func (p *Process) buildRouteServer(r *Route) {
 
 // jobs returns the background jobs of the route.
 func (r *Route) jobs() []func(context.Context) {
-	jobs, store := []func(context.Context){r.server.Sample}, r.backend.Store
+	jobs, store := []func(context.Context){r.source.Watch, r.target.Watch, r.server.Sample}, r.backend.Store
 	if r.backend.Monitor != nil {
 		jobs = append(jobs, r.backend.Monitor)
 	}

@@ -9,6 +9,7 @@
 //   - Two routes. Each route has its own sets, even if the routes use the same cluster.
 //   - The worker and the controller. A sync round or a Metadata request for all topics must not delay a takeover.
 //   - Fetch, Produce and DeleteRecords requests, and log scans. They use dedicated connections from wire.Client.Dial.
+//   - The probes of [Set.Watch] and all other requests. A slow request must not look like an outage.
 //   - Two calls of the group client, and two group coordinators.
 //   - The state topic and `causeway verify`. They use franz-go, and have no part in a route's sets.
 package clients
@@ -17,6 +18,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +27,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // DataTimeout applies to the worker's requests that do not wait for replication. It is short enough to detect a dead
@@ -44,6 +47,11 @@ type Set struct {
 	// Groups serves the calls for one group, such as the loop markers, which must work on every link on which the data
 	// path works. GroupSync has a shorter timeout, so that one unresponsive coordinator does not delay all groups.
 	Groups, GroupSync *groups.Client
+
+	probe       *wire.Client // reserved for Watch
+	unreachable status.Code  // the code of an outage, which depends on the role
+	mu          sync.Mutex
+	state       probeState
 }
 
 // New validates the connection settings and returns the clients. It does no network I/O. role is cluster.RoleSource or
@@ -51,11 +59,19 @@ type Set struct {
 func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	cfg, log = cfg.WithRole(role), log.Named(role)
 	s := &Set{Config: cfg, DataAdmin: cluster.NewAdmin(cfg, log), Admin: cluster.NewAdmin(cfg, log)}
+	if s.unreachable = status.TargetUnreachable; role == cluster.RoleSource {
+		s.unreachable = status.SourceUnreachable
+	}
 	data := wire.DefaultConfig()
 	data.RequestTimeout = DataTimeout
+	probe := data
+	probe.ProbeTimeout, probe.RedialLimit = probeTimeout, probeInterval
 	var err error
 	if s.Data, err = wire.New(cfg, data, log); err == nil {
 		s.Control, err = wire.NewClient(cfg, log)
+	}
+	if err == nil {
+		s.probe, err = wire.New(cfg, probe, log)
 	}
 	if err == nil {
 		s.Groups, err = groups.NewClient(cfg, DataTimeout, log)
@@ -77,6 +93,7 @@ func (s *Set) Close() {
 	}
 	s.Data.Close()
 	s.Control.Close()
+	s.probe.Close()
 	s.Groups.Close()
 	s.GroupSync.Close()
 	_ = s.DataAdmin.Close() // Close never fails

@@ -1,0 +1,85 @@
+package clients
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+const (
+	// probeInterval is the time between two probes. After a failed probe, the next one follows after probeRetry.
+	probeInterval = 2 * time.Second
+	probeRetry    = 500 * time.Millisecond
+	// probeTimeout is how long a probe waits for one broker before it tries the next. It doubles after each timeout, so a
+	// probe passes two hanging brokers within unreachableAfter.
+	probeTimeout = 1500 * time.Millisecond
+	// unreachableAfter is how long no broker may respond before the cluster is unreachable.
+	unreachableAfter = 5 * time.Second
+	// probeValidity is how long a result counts. A result expires only if Watch is not running, because Status reports a
+	// probe that hangs as an outage.
+	probeValidity = 30 * time.Second
+)
+
+// probeState is what the probes have shown so far.
+type probeState struct {
+	responded time.Time // when a broker last responded
+	waiting   time.Time // when the first probe without a response started; zero if there is none
+	err       error     // the latest error since then
+}
+
+// Watch sends a Metadata request without topics every few seconds, until ctx ends. The other requests of a route do not
+// show whether a cluster responds: an idle route sends nothing to the target, and a paused route fetches nothing from
+// the source. On a nil Set, Watch returns at once.
+func (s *Set) Watch(ctx context.Context) {
+	for s != nil && ctx.Err() == nil {
+		s.mu.Lock()
+		if s.state.waiting.IsZero() {
+			s.state.waiting = time.Now()
+		}
+		s.mu.Unlock()
+		_, err := s.probe.Brokers(ctx)
+		// The probes of all routes start at the same instants, so that an idle process rarely wakes up.
+		pause := probeInterval - time.Duration(time.Now().UnixNano())%probeInterval
+		s.mu.Lock()
+		if err == nil {
+			s.state = probeState{responded: time.Now()}
+		} else if pause = probeRetry; ctx.Err() == nil && namesCause(err) {
+			s.state.err = err
+		}
+		s.mu.Unlock()
+		backoff.Sleep(ctx, pause)
+	}
+}
+
+// namesCause is false if the probe has tried no broker, because each has yet to respond to an earlier probe.
+func namesCause(err error) bool {
+	link, ok := errors.AsType[*wire.LinkError](err)
+	return !ok || link.Addr != ""
+}
+
+// Status reports whether the cluster responds to Watch. The result is unknown until a broker has responded or the cluster
+// counts as unreachable, and on a nil Set. It does no I/O.
+func (s *Set) Status() status.Observation {
+	if s == nil {
+		return status.Observation{}
+	}
+	s.mu.Lock()
+	state := s.state
+	s.mu.Unlock()
+	switch now := time.Now(); {
+	case !state.waiting.IsZero() && now.Sub(state.waiting) >= unreachableAfter:
+		message := strings.TrimSpace(s.Config.Label()+" "+strings.Join(s.Config.Bootstrap, ",")) + ": no broker responds"
+		if state.err != nil {
+			message = state.err.Error()
+		}
+		return status.Observed(now.Add(probeValidity), s.unreachable.OfRoute(message).From(state.waiting))
+	case state.responded.IsZero():
+		return status.Observation{}
+	}
+	return status.Observed(state.responded.Add(probeValidity))
+}
