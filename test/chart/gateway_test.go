@@ -64,6 +64,6 @@ func TestGatewayModeHasNoMirrorChecksOrAlerts(t *testing.T) {
 			alerts[rule.Alert] = rule.Expr.String()
 		}
 	}
-	require.Len(t, alerts, 3)
+	require.Len(t, alerts, 2)
 	require.Equal(t, "absent(causeway_gateway_brokers{"+scope+"})", alerts["CausewayAbsent"])
 }

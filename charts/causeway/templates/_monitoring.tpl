@@ -21,7 +21,7 @@ inside the dashboard's JSON.
 {{- define "causeway.scoped" -}}
 {{- $release := (first .).Release -}}
 {{- $scope := printf "{namespace='%s',helm_release='%s'" $release.Namespace $release.Name -}}
-{{- regexReplaceAll `\b((causeway|process|go)_\w+|up)\b` (last .) (print "${1}" $scope "}") | replace (print $scope "}{") (print $scope ",") -}}
+{{- regexReplaceAll `\b((causeway|process|go)_\w+|up|ALERTS)\b` (last .) (print "${1}" $scope "}") | replace (print $scope "}{") (print $scope ",") -}}
 {{- end -}}
 
 {{- /* The alert rules of this release. Gateway mode has no mirror process, so it gets only the alerts about processes. */ -}}
@@ -37,7 +37,7 @@ inside the dashboard's JSON.
 {{- end -}}
 {{- $_ := set . "expr" (include "causeway.scoped" (list $ .expr)) -}}
 {{- $_ := merge .labels (include "causeway.releaseLabels" $ | fromYaml) -}}
-{{- if or (not $gateway) (has .alert (list "CausewayDown" "CausewayAbsent" "CausewayRestarts")) -}}
+{{- if or (not $gateway) (has .alert (list "CausewayAbsent" "CausewayProcessWarning")) -}}
 {{- $rules = append $rules . -}}
 {{- end -}}
 {{- end -}}
