@@ -44,6 +44,8 @@ type Entry struct {
 	Records bool `json:"records" yaml:"records"`
 	// Failover is the best readiness that a route with this condition can have. It is empty if the code has no effect.
 	Failover Readiness `json:"failover,omitempty" yaml:"failover"`
+	// Ignorable is true for an item of the inventory, which route.readiness.ignore may name.
+	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
 	// Explains lists the codes that are only consequences while this condition holds for the whole route.
 	Explains []Code `json:"explains,omitempty" yaml:"explains"`
 	// Errors lists the error names, of Kafka or of Causeway, that halt a partition with this code.

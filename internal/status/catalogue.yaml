@@ -491,7 +491,7 @@
   summary: topic configs or ACLs cannot be synced
   remedy: >-
     `causeway sync plan` shows the reason.
-  failover: not ready
+  failover: ready with limits
 - code: certificate_expiring
   severity: warning
   summary: a client certificate has expired or expires soon
@@ -510,36 +510,96 @@
   remedy: >-
     Grant the ACL that the message names, or add the item to `route.readiness.ignore`.
   failover: not ready
+  ignorable: true
 - code: group_not_selected
   severity: info
   summary: consumer groups are not synced, and would have no offsets on the target
   remedy: >-
-    Add them to `route.sync.groups.include` (`--groups`), or to `route.readiness.ignore`.
+    Select them with `route.sync.groups.include` (`--groups`), or add them to `route.readiness.ignore`.
   failover: not ready
+  ignorable: true
 - code: group_not_synced
   severity: info
   summary: consumer groups would not resume at their position
   remedy: >-
-    `causeway groups describe` shows the reason for each partition.
+    `causeway groups describe GROUP` shows the reason for each partition.
   failover: not ready
-- code: group_repeats_records
+  ignorable: true
+- code: group_lacks_commit
   severity: info
-  summary: consumer groups would read some records again
+  summary: consumer groups have no committed offset in partitions that have records
   remedy: >-
-    Make sure that the applications tolerate duplicates. `causeway groups describe` shows the reason.
-  failover: ready with limits
+    On the target, `auto.offset.reset` would decide where they start, and `latest` skips records. Let the groups commit
+    an offset in each partition, or add them to `route.readiness.ignore`.
+  failover: not ready
+  ignorable: true
+- code: share_group_not_synced
+  severity: info
+  summary: share groups would have no offsets on the target
+  remedy: >-
+    The state of a share group cannot be synced. Set `share.auto.offset.reset=earliest` for the group on the target, so
+    that it skips no record. Then add the group to `route.readiness.ignore`.
+  failover: not ready
+  ignorable: true
+- code: acl_not_on_target
+  severity: info
+  summary: the target lacks ACLs that applications have on the source
+  remedy: >-
+    Create the ACLs on the target, or add them to `route.readiness.ignore`. `route.sync.acls.enabled` (`--sync-acls`)
+    copies the ACLs of topics and groups, but not those of transactional IDs or of the cluster.
+  failover: not ready
+  ignorable: true
+- code: scram_user_missing
+  severity: info
+  summary: the target lacks SCRAM credentials
+  remedy: >-
+    Kafka does not reveal passwords, so create the credentials on the target with `kafka-configs.sh`, or add the users
+    to `route.readiness.ignore`.
+  failover: not ready
+  ignorable: true
 - code: offsets_differ
   severity: info
   summary: offsets are no longer identical
   remedy: >-
     Applications that store offsets outside Kafka must translate them with `causeway offsets translate`.
   failover: not ready
+  ignorable: true
+- code: group_repeats_records
+  severity: info
+  summary: consumer groups would read some records again
+  remedy: >-
+    Make sure that the applications tolerate duplicates. `causeway groups describe GROUP` shows the reason.
+  failover: ready with limits
+  ignorable: true
+- code: group_reads_other_topics
+  severity: info
+  summary: consumer groups also read topics that this route does not mirror
+  remedy: >-
+    Mirror these topics too, or add the groups to `route.readiness.ignore`.
+  failover: ready with limits
+  ignorable: true
 - code: config_differs
   severity: info
   summary: topic configs differ
   remedy: >-
-    `causeway sync plan` lists the differences. Sync the configs, or add them to `route.readiness.ignore`.
+    Set the configs on the target topic, or in `route.sync.configs.overrides`. If a difference is intended, add the
+    config to `route.sync.configs.exclude`, or the topic to `route.readiness.ignore`.
   failover: ready with limits
+  ignorable: true
+- code: access_not_restricted
+  severity: info
+  summary: the target allows access that the source denies
+  remedy: >-
+    Enable an authorizer on the target and create the DENY ACLs there, or add the items to `route.readiness.ignore`.
+  failover: ready with limits
+  ignorable: true
+- code: quota_missing
+  severity: info
+  summary: the target lacks client quotas
+  remedy: >-
+    Set the quotas on the target with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
+  failover: ready with limits
+  ignorable: true
 
 # Facts that need no action.
 - code: retired
@@ -562,6 +622,12 @@
   remedy: >-
     Ask a controller for the status of the whole route.
   failover: not ready
+- code: group_pattern_unmatched
+  severity: info
+  summary: a consumer group pattern matches nothing
+  remedy: >-
+    None, if the groups do not exist yet. Otherwise correct `route.sync.groups.include` (`--groups`), or grant Describe
+    on the groups to the principal of the mirror.
 - code: throttled
   severity: info
   summary: a broker quota slows down the route

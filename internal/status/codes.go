@@ -93,12 +93,19 @@ const (
 
 // Items of the inventory that a failover would not cover.
 const (
-	InventoryIncomplete Code = "inventory_incomplete"
-	GroupNotSelected    Code = "group_not_selected"
-	GroupNotSynced      Code = "group_not_synced"
-	GroupRepeatsRecords Code = "group_repeats_records"
-	OffsetsDiffer       Code = "offsets_differ"
-	ConfigDiffers       Code = "config_differs"
+	InventoryIncomplete   Code = "inventory_incomplete"
+	ShareGroupNotSynced   Code = "share_group_not_synced"
+	GroupLacksCommit      Code = "group_lacks_commit"
+	ACLNotOnTarget        Code = "acl_not_on_target"
+	ScramUserMissing      Code = "scram_user_missing"
+	GroupNotSelected      Code = "group_not_selected"
+	GroupNotSynced        Code = "group_not_synced"
+	GroupRepeatsRecords   Code = "group_repeats_records"
+	OffsetsDiffer         Code = "offsets_differ"
+	ConfigDiffers         Code = "config_differs"
+	GroupReadsOtherTopics Code = "group_reads_other_topics"
+	AccessNotRestricted   Code = "access_not_restricted"
+	QuotaMissing          Code = "quota_missing"
 )
 
 // Facts that need no action.
@@ -109,4 +116,6 @@ const (
 	Throttled      Code = "throttled"
 	RateLimited    Code = "rate_limited"
 	RecordsSkipped Code = "records_skipped"
+
+	GroupPatternUnmatched Code = "group_pattern_unmatched"
 )

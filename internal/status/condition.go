@@ -22,6 +22,7 @@ const (
 	ScopeTopic      Scope = "topic"     // the subjects are source topics
 	ScopePartition  Scope = "partition" // the subjects are source partitions, such as orders-3
 	ScopeGroup      Scope = "group"     // the subjects are consumer groups
+	ScopeResource   Scope = "resource"  // the subjects are other things, such as ACLs, users or quotas
 )
 
 // Condition is a problem, or a fact that an operator should know. A component reports one condition for each subject,

@@ -18,6 +18,8 @@ type Facts struct {
 	Groups Observation
 	// Inventory is the latest comparison of the source's inventory with the target.
 	Inventory Observation
+	// Ignore is route.readiness.ignore. The conditions that it matches are not part of the route's verdict.
+	Ignore []Ignore
 
 	// Expected lists the partitions that the route must have, sorted by topic and partition. Each has its owner, the
 	// conditions and the offsets that the controller knows, and the recovery point.

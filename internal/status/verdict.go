@@ -94,7 +94,7 @@ func Evaluate(f *Facts, now time.Time) *Status {
 		all = append(all, NothingMirrored.OfRoute(""))
 	}
 	r := &s.Route
-	r.Conditions, r.Totals = withoutConsequences(Group(all, now)), Sum(s.Partitions)
+	r.Conditions, r.Totals = withoutConsequences(Group(slices.DeleteFunc(all, f.ignores), now)), Sum(s.Partitions)
 	r.judge(len(s.Partitions))
 	if now.After(f.CompleteAt) {
 		r.LagRecords, r.RecoveryPointSeconds = -1, f.partialRecoveryPoint(r.RecoveryPointSeconds, now)

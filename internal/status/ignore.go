@@ -1,0 +1,56 @@
+package status
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+)
+
+// Ignore is an entry of route.readiness.ignore: an item of the inventory that the user has chosen not to protect.
+type Ignore struct {
+	code     Code
+	subjects *regexp.Regexp // nil matches all subjects
+}
+
+// ParseIgnore parses CODE or CODE:PATTERN. The pattern (RE2) must match a whole subject.
+func ParseIgnore(text string) (Ignore, error) {
+	name, pattern, limited := strings.Cut(text, ":")
+	var ignorable []string
+	for i, entries := 0, Catalogue(); i < len(entries); i++ {
+		if entries[i].Ignorable {
+			ignorable = append(ignorable, string(entries[i].Code))
+		}
+	}
+	ignore := Ignore{code: Code(name)}
+	if !slices.Contains(ignorable, name) {
+		problem := "only items of the inventory can be ignored"
+		if ignore.code.Entry().Code != ignore.code {
+			problem = "unknown code" + conf.DidYouMean(name, ignorable, "")
+		}
+		return Ignore{}, errors.New(problem + " (the valid codes are " + strings.Join(ignorable, ", ") + ")")
+	}
+	if limited {
+		if _, err := regexp.Compile(pattern); err != nil {
+			return Ignore{}, fmt.Errorf("invalid pattern: %w", err)
+		}
+		var err error
+		if ignore.subjects, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil || pattern == "" {
+			return Ignore{}, errors.New("a pattern must follow the colon")
+		}
+	}
+	return ignore, nil
+}
+
+// ignores reports whether the entries cover all subjects of a condition.
+func (f *Facts) ignores(c Condition) bool {
+	return slices.ContainsFunc(f.Ignore, func(i Ignore) bool {
+		if i.code != c.Code || i.subjects == nil {
+			return i.code == c.Code
+		}
+		return len(c.Subjects) > 0 && !slices.ContainsFunc(c.Subjects, func(s string) bool { return !i.subjects.MatchString(s) })
+	})
+}
