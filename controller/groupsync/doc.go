@@ -12,5 +12,6 @@
 //   - A failure affects only the groups and partitions that it concerns.
 //
 // A round reads both clusters (round.go), decides for each target partition (decide.go, which does no I/O), commits,
-// and publishes the result (report.go). Run owns one more goroutine, which refines inexact translations (refine.go).
+// and publishes the result (report.go) with its conditions (observe.go). Run owns one more goroutine, which refines
+// inexact translations (refine.go).
 package groupsync

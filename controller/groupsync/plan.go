@@ -127,7 +127,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) (ro
 	if d.result.exact {
 		return d.result.offset, Result{State: Exact}
 	}
-	return d.result.offset, Result{State: Earlier, Reason: t.Reason}
+	return d.result.offset, Result{State: Earlier, Reason: t.Reason, ahead: t.Precision == offsets.Clamped}
 }
 
 // translate translates the offsets of the source partitions of one target partition, and describes them in s.want.

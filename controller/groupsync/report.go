@@ -49,6 +49,7 @@ func (r *round) publish() *Status {
 	for _, problem := range slices.Sorted(maps.Keys(news)) {
 		r.emit(news[problem])
 	}
+	r.observe(status)
 	return status
 }
 
@@ -77,7 +78,7 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 			g.Result = row.Result
 		}
 		if _, seen := problems[row.Problem]; !seen && row.Problem != "" {
-			problems[row.Problem] = Result{row.State, row.Problem, row.source().String() + ": " + row.Reason}
+			problems[row.Problem] = resultOf(row.Problem, row.source().String()+": "+row.Reason)
 		}
 	}
 	return g, problems
@@ -131,7 +132,7 @@ func (r *round) checkPatterns() {
 	for _, problem := range problems {
 		if !slices.ContainsFunc(r.term.unmatched, func(known selection.Problem) bool { return known.Entry == problem.Entry }) {
 			r.deps.Events.Emit(events.Event{
-				Type: events.PatternMatchesNothing, Severity: events.Warning,
+				Type: events.PatternMatchesNothing, Severity: events.Info,
 				Message: "a consumer group pattern matches nothing", Reason: problem.String(),
 			})
 		}

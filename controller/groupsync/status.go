@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // State is the result of syncing a partition. The state of a group is the worst state of its partitions.
@@ -67,14 +68,16 @@ type Result struct {
 	State   State   `json:"state"`
 	Problem Problem `json:"problem"` // empty if State is Exact or Earlier
 	Reason  string  `json:"reason"`  // empty if State is Exact
+
+	ahead bool // State is Earlier only because the group has read records that are not checkpointed yet
 }
 
 // resultOf returns the result for a problem.
 func resultOf(problem Problem, reason string) Result {
 	if slices.Contains(failures(), problem) {
-		return Result{Failed, problem, reason}
+		return Result{State: Failed, Problem: problem, Reason: reason}
 	}
-	return Result{Skipped, problem, reason}
+	return Result{State: Skipped, Problem: problem, Reason: reason}
 }
 
 // worse reports whether r has a worse state than other. An expected problem must not hide another one of the same state.
@@ -132,6 +135,9 @@ type Status struct {
 	// Unmatched describes the include patterns that select no group.
 	Unmatched []string
 	Groups    []Group // sorted by name
+
+	observation status.Observation
+	unsettled   bool // the round had a problem that usually ends within seconds
 }
 
 // Group returns the status of one group.

@@ -9,11 +9,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -106,6 +108,9 @@ type term struct {
 
 	listing   reported // the failures to list the groups
 	unmatched []selection.Problem
+
+	tracker      status.Tracker
+	failingSince time.Time // the start of the first of the consecutive rounds with a transient failure
 }
 
 // New returns a syncer. It opens no connections.
@@ -122,17 +127,24 @@ func (s *Syncer) Run(ctx context.Context) {
 	var refining sync.WaitGroup
 	defer refining.Wait()
 	refining.Go(func() { t.refiner.run(ctx) })
-	ticker := time.NewTicker(s.cfg.Interval)
-	defer ticker.Stop()
-	for {
-		_, _ = s.SyncNow(ctx, Request{}) // fails only if ctx has ended
-		select {
-		case <-ctx.Done():
+	for retry := firstRetry; ; {
+		result, err := s.SyncNow(ctx, Request{})
+		if err != nil { // ctx has ended
 			return
-		case <-ticker.C:
 		}
+		wait := time.Until(result.Round.Add(s.cfg.Interval))
+		if result.unsettled {
+			wait, retry = min(wait, retry), min(2*retry, s.cfg.Interval)
+		} else {
+			retry = firstRetry
+		}
+		backoff.Sleep(ctx, wait)
 	}
 }
+
+// firstRetry is the first delay after a round that found a partition starting or a coordinator moving. Without an early
+// retry, a route that has just started would not be ready for a whole interval.
+const firstRetry = 200 * time.Millisecond
 
 func (s *Syncer) begin(ctx context.Context) *term {
 	s.turn <- struct{}{}
@@ -155,8 +167,8 @@ func (s *Syncer) end() {
 
 // Status returns the result of the latest round, or control.ErrNotLeader.
 func (s *Syncer) Status() (*Status, error) {
-	if status := s.status.Load(); status != nil {
-		return status, nil
+	if latest := s.status.Load(); latest != nil {
+		return latest, nil
 	}
 	return nil, control.ErrNotLeader
 }
@@ -196,8 +208,8 @@ func (s *Syncer) SyncNow(ctx context.Context, req Request) (*Status, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	status := r.publish()
-	s.status.Store(status)
+	result := r.publish()
+	s.status.Store(result)
 	s.metrics.roundSeconds.Observe(time.Since(r.start).Seconds())
-	return status, nil
+	return result, nil
 }

@@ -3,6 +3,7 @@ package metasync
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // maxEvents limits the events of one type in one round, so that a change to thousands of topics does not push all other
@@ -100,6 +102,33 @@ func (s *Syncer) reportError(kind Kind, err error, reported string) string {
 	return problem
 }
 
+// setFailure records whether a round has left something that needs an operator. A retriable error counts only if the
+// round before has failed too, because a rolling restart of the brokers causes single failures.
+func (r *result) setFailure(changes []Change, err error) {
+	blocked := slices.IndexFunc(changes, func(c Change) bool { return c.Status == Blocked })
+	switch {
+	case err != nil && (r.failing || needsOperator(err)):
+		r.failure = err.Error()
+	case err != nil:
+	case blocked >= 0:
+		r.failure = fmt.Sprintf("cannot %s: %s", &changes[blocked], changes[blocked].Reason)
+	default:
+		r.failure = ""
+	}
+	r.failing = err != nil
+}
+
+// Conditions returns the failures of the latest rounds. It does no I/O.
+func (s *Syncer) Conditions() (conditions []status.Condition) {
+	results := s.leaderResults()
+	for _, kind := range []Kind{Configs, ACLs} {
+		if failure := results[kind].failure; failure != "" {
+			conditions = append(conditions, status.SyncFailed.Of(status.ScopeResource, string(kind), failure))
+		}
+	}
+	return conditions
+}
+
 // metrics are the metrics of a Syncer. Only the leader reports the gauges.
 type metrics struct {
 	syncer            *Syncer
@@ -147,8 +176,8 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 			since = r.termStart
 		}
 		to <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, time.Since(since).Seconds(), string(kind))
-		for _, status := range []Status{Pending, Waiting, Withheld, Skipped, Blocked} {
-			to <- prometheus.MustNewConstMetric(m.pending, prometheus.GaugeValue, float64(r.counts[status]), string(kind), string(status))
+		for _, state := range []Status{Pending, Waiting, Withheld, Skipped, Blocked} {
+			to <- prometheus.MustNewConstMetric(m.pending, prometheus.GaugeValue, float64(r.counts[state]), string(kind), string(state))
 		}
 	}
 }

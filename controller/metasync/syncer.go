@@ -90,6 +90,8 @@ type result struct {
 	counts    map[Status]int    // the changes that remained after the last round that could be planned
 	warnings  map[string]string // the reported problems of that round: reasons by Change.ID
 	problem   string            // the reported error of the last round
+	failing   bool              // the last round had an error
+	failure   string            // the message of the condition sync_failed, or ""
 }
 
 // New returns a Syncer. It does no I/O.
@@ -182,6 +184,7 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind, promoted ...Topic) (ch
 	if next.problem = s.reportError(kind, err, next.problem); err == nil {
 		next.lastSync = time.Now()
 	}
+	next.setFailure(changes, err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.results[kind] = next

@@ -1,0 +1,91 @@
+package groupsync
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// codes returns the codes that the route's status would show now.
+func (r *rig) codes() (codes []status.Code) {
+	o := r.Observation()
+	for _, c := range o.Current(time.Now(), status.GroupsUnknown) {
+		codes = append(codes, c.Code)
+	}
+	return codes
+}
+
+func TestObservationListsWhatAFailoverWouldNotCover(t *testing.T) {
+	t.Parallel()
+	active, other := groups.Listed{ProtocolType: "consumer", State: "Stable"}, route.Partition{Topic: "other"}
+	for name, row := range map[string]struct {
+		change func(*rig)
+		want   []status.Code
+	}{
+		"exact":                   {func(*rig) {}, nil},
+		"ahead of the checkpoint": {func(r *rig) { r.source.commit("billing", orders(0), 250) }, nil},
+		"moved to the target":     {func(r *rig) { r.target.commit("billing", orders(0), 7); r.target.listed["billing"] = active }, nil},
+		"only other topics":       {func(r *rig) { r.source.commit("audit", other, 1) }, nil},
+		"also other topics":       {func(r *rig) { r.source.commit("billing", other, 1) }, []status.Code{status.GroupReadsOtherTopics}},
+		"unmatched pattern":       {func(r *rig) { r.restart("billing", "typo.*") }, []status.Code{status.GroupPatternUnmatched}},
+		"target offset wins":      {func(r *rig) { r.target.commit("billing", orders(0), 90) }, []status.Code{status.GroupNotSynced}},
+		"commit denied":           {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, []status.Code{status.GroupSyncFailed}},
+		"active on both": {func(r *rig) {
+			r.target.commit("billing", orders(0), 7)
+			r.source.listed["billing"], r.target.listed["billing"] = active, active
+		}, []status.Code{status.GroupNotSynced}},
+		"shared target partition": {func(r *rig) {
+			r.source.topics["orders"], r.topic.Partitions = newFakeCluster("a", 2).topics["orders"], 2
+			r.mirrored(1, 0, 100, 100)
+		}, []status.Code{status.GroupRepeatsRecords}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			row.change(r)
+			require.Equal(t, []status.Code{status.GroupsUnknown}, r.codes())
+			r.round()
+			require.Equal(t, row.want, r.codes())
+		})
+	}
+}
+
+func TestOnlyALastingFailureChangesTheObservation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.round()
+		r.target.groupErrs["billing"] = kerr.NotCoordinator
+		r.round()
+		require.Empty(t, r.codes())
+		time.Sleep(tolerance)
+		r.round()
+		require.Equal(t, []status.Code{status.GroupSyncFailed}, r.codes())
+		r.source.err = errDown
+		r.round()
+		require.Contains(t, r.codes(), status.GroupNotSynced, "an outage of the source explains only group_sync_failed")
+	})
+}
+
+func TestRoundIsRepeatedSoonWhileAPartitionStarts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		clear(r.checkpoints)
+		go r.Run(t.Context())
+		synctest.Wait()
+		require.Equal(t, []status.Code{status.GroupNotSynced}, r.codes())
+		r.turn <- struct{}{} // the lock of the rounds
+		r.mirrored(0, 100, 0, 100)
+		<-r.turn
+		time.Sleep(time.Second)
+		require.Empty(t, r.codes())
+	})
+}
