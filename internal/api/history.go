@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,8 +12,8 @@ import (
 	"time"
 )
 
-// Limits of the metric history. Each topic has a ring buffer of historySamples × 4 float64 values, so the maximum
-// number of topics (historyTopics) uses less than 13 MB. The routes of a process divide that number equally. Ring
+// Limits of the metric history. Each topic has a ring buffer of historySamples × 5 float64 values, so the maximum
+// number of topics (historyTopics) uses less than 17 MB. The routes of a process divide that number equally. Ring
 // buffers are allocated on demand.
 const (
 	historyInterval = 10 * time.Second
@@ -26,42 +25,42 @@ const (
 
 // historyMetrics returns the names of the sampled metrics, in the order of the elements of sampleValues.
 func historyMetrics() []string {
-	return []string{"records_per_second", "bytes_per_second", "lag_records", "lag_seconds"}
+	return []string{"records_per_second", "bytes_per_second", "lag_records", "lag_seconds", "recovery_point_seconds"}
 }
 
-// These constants are the indexes of the lag metrics in sampleValues. For the whole route, lagSeconds is the maximum
-// over all topics. Every other metric is the sum over all topics.
-const (
-	lagRecords = 2
-	lagSeconds = 3
-)
+// sampleValues holds one value per metric. An unknown value is negative.
+type sampleValues [5]float64
 
-// sampleValues holds one value per metric, or NaN if the value is unknown. If the first element is NaN, no sample was
-// taken.
-type sampleValues [lagSeconds + 1]float64
+func unknownSample() sampleValues { return sampleValues{-1, -1, -1, -1, -1} }
+
+func newSample(records, bytes float64, lag int64, lagSeconds, recoveryPoint float64) sampleValues {
+	if lag < 0 && lagSeconds == 0 { // a time above 0 was measured, even if the lag in records is unknown
+		lagSeconds = -1
+	}
+	return sampleValues{records, bytes, float64(lag), lagSeconds, recoveryPoint}
+}
 
 // ring is a ring buffer with the samples of one topic or of the whole route. It is indexed by the tick (the number of
 // the sampling interval) modulo historySamples.
 type ring struct {
-	samples [historySamples]sampleValues
-	last    int // number of the sampling interval of the newest sample
+	samples     [historySamples]sampleValues
+	first, last int // the ticks of the first and of the newest sample
 }
 
-func newRing() *ring {
-	r := &ring{}
-	for i := range r.samples {
-		r.samples[i][0] = math.NaN()
-	}
-	return r
-}
-
-// put stores the sample for a sampling interval (tick). Intervals that were skipped since the previous sample are
-// marked as missing.
+// put stores the sample for a tick. The ticks that were skipped since the previous sample become unknown.
 func (r *ring) put(tick int, m sampleValues) {
 	for gap := max(r.last+1, tick-historySamples+1); gap < tick; gap++ {
-		r.samples[gap%historySamples][0] = math.NaN()
+		r.samples[gap%historySamples] = unknownSample()
 	}
 	r.samples[tick%historySamples], r.last = m, tick
+}
+
+// value returns a metric at a tick, or nil if it is unknown.
+func (r *ring) value(tick, metric int) *float64 {
+	if value := r.samples[tick%historySamples][metric]; tick >= r.first && tick <= r.last && value >= 0 {
+		return &value
+	}
+	return nil
 }
 
 // History is the response of GET /api/v1/history.
@@ -75,7 +74,7 @@ type History struct {
 // Sample is the value of a metric at one time.
 type Sample struct {
 	Time  time.Time `json:"time"`
-	Value float64   `json:"value"`
+	Value *float64  `json:"value"` // nil if it is unknown
 }
 
 // history stores the samples of the last hour in memory.
@@ -90,7 +89,7 @@ type history struct {
 }
 
 func newHistory() *history {
-	return &history{total: newRing(), topics: map[string]*ring{}, limit: historyTopics}
+	return &history{total: &ring{first: 1}, topics: map[string]*ring{}, limit: historyTopics}
 }
 
 // share limits the history to the part of one of several routes, and evicts topics if there are too many.
@@ -103,47 +102,25 @@ func (h *history) share(routes int) {
 
 // add records a sample for each topic and for the whole route. A topic that is no longer mirrored is evicted after an
 // hour, or earlier if the history is full.
-func (h *history) add(at time.Time, topics []Topic) {
+func (h *history) add(at time.Time, total *Route, topics []Topic) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.tick++
 	h.times[h.tick%historySamples] = at
 	full := len(h.topics) >= h.limit
 	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool { return r.last <= h.tick-historySamples || full && r.last < h.tick-1 })
-	var total sampleValues
-	lag := lagSum{known: len(topics) == 0} // an empty route has no lag
+	var lagSeconds float64
 	for i := range topics {
 		t := &topics[i]
-		m := sampleValues{t.RecordsPerSecond, t.BytesPerSecond, float64(max(t.LagRecords, 0)), t.LagSeconds}
-		for k := range lagSeconds {
-			total[k] += m[k]
+		lagSeconds = max(lagSeconds, t.LagSeconds)
+		if h.topics[t.Topic] == nil && len(h.topics) < h.limit {
+			h.topics[t.Topic] = &ring{first: h.tick}
 		}
-		total[lagSeconds] = max(total[lagSeconds], m[lagSeconds])
-		m.setLagKnown(t.LagRecords >= 0)
-		lag.add(t.LagRecords, t.States[StateDegraded] > 0)
-		r := h.topics[t.Topic]
-		if r == nil && len(h.topics) < h.limit {
-			r = newRing()
-			h.topics[t.Topic] = r
-		}
-		if r != nil {
-			r.put(h.tick, m)
+		if r := h.topics[t.Topic]; r != nil {
+			r.put(h.tick, newSample(t.RecordsPerSecond, t.BytesPerSecond, t.LagRecords, t.LagSeconds, t.RecoveryPointSeconds))
 		}
 	}
-	total.setLagKnown(lag.total() >= 0)
-	h.total.put(h.tick, total)
-}
-
-// setLagKnown sets the sample's lag to NaN if the lag is unknown. It keeps a non-zero lag in seconds, which can be
-// measured even when the lag in records is unknown.
-func (m *sampleValues) setLagKnown(known bool) {
-	if known {
-		return
-	}
-	m[lagRecords] = math.NaN()
-	if m[lagSeconds] == 0 {
-		m[lagSeconds] = math.NaN()
-	}
+	h.total.put(h.tick, newSample(total.RecordsPerSecond, total.BytesPerSecond, total.LagRecords, lagSeconds, total.RecoveryPointSeconds))
 }
 
 // read returns the samples of a topic ("" means the whole route) taken at or after since, oldest first. It returns
@@ -158,10 +135,9 @@ func (h *history) read(topic string, metric int, since time.Time) ([]Sample, boo
 		}
 	}
 	out := []Sample{}
-	for tick := max(1, h.tick-historySamples+1); tick <= r.last; tick++ {
-		m, at := r.samples[tick%historySamples], h.times[tick%historySamples]
-		if !math.IsNaN(m[0]) && !math.IsNaN(m[metric]) && !at.Before(since) {
-			out = append(out, Sample{Time: at, Value: m[metric]})
+	for tick := max(r.first, h.tick-historySamples+1); tick <= h.tick; tick++ {
+		if at := h.times[tick%historySamples]; !at.Before(since) {
+			out = append(out, Sample{Time: at, Value: r.value(tick, metric)})
 		}
 	}
 	return out, true
@@ -178,13 +154,7 @@ func (h *history) trend(topic string, metric int) []*float64 {
 	}
 	out := make([]*float64, 0, trendSamples)
 	for tick := max(1, h.tick-trendSamples+1); tick <= h.tick; tick++ {
-		m := &r.samples[tick%historySamples]
-		if tick > r.last || math.IsNaN(m[0]) || math.IsNaN(m[metric]) {
-			out = append(out, nil)
-			continue
-		}
-		value := m[metric]
-		out = append(out, &value)
+		out = append(out, r.value(tick, metric))
 	}
 	return out
 }
@@ -209,7 +179,8 @@ func (s *Server) Sample(ctx context.Context) {
 		case now := <-ticker.C:
 			if s.leads() {
 				s.history.share(len(s.deps.Routes.Hosted()))
-				s.history.add(now, totalsOfTopics(s.deps.Mirror.Snapshot().Partitions))
+				snapshot := s.deps.Mirror.Snapshot()
+				s.history.add(now, new(totalsOfRoute("", snapshot)), totalsOfTopics(snapshot.Partitions))
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -43,9 +45,10 @@ func queryHistory(t *testing.T, s *Server, query string) (int, History) {
 	return w.Code, h
 }
 
+// values returns -1 for a sample that is null.
 func values(h History) (out []float64) {
 	for _, s := range h.Items {
-		out = append(out, s.Value)
+		out = append(out, *cmp.Or(s.Value, new(-1.0)))
 	}
 	return out
 }
@@ -85,21 +88,21 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 		_, h = queryHistory(t, s, "metric=lag_records&since="+url.QueryEscape(start.Add(20*time.Second).Format(time.RFC3339)))
 		require.Equal(t, []float64{6, 6}, values(h))
 		_, h = queryHistory(t, s, "metric=lag_records&topic=a")
-		require.Equal(t, []float64{4}, values(h), "the history of a removed topic is retained")
+		require.Equal(t, []float64{4, -1, -1}, values(h), "the history of a removed topic is retained")
 
 		m.set(Partition{Topic: "a", LagRecords: 1}, Partition{Topic: "b", LagRecords: 7}) // topic a is added again
 		time.Sleep(historyInterval)
 		synctest.Wait()
 		_, h = queryHistory(t, s, "metric=lag_records&topic=a")
-		require.Equal(t, []float64{4, 1}, values(h))
-		require.Equal(t, 3*historyInterval, h.Items[1].Time.Sub(h.Items[0].Time))
+		require.Equal(t, []float64{4, -1, -1, 1}, values(h))
+		require.Equal(t, 3*historyInterval, h.Items[3].Time.Sub(h.Items[0].Time))
 
 		m.set(Partition{Topic: "b", LagRecords: 8})
 		time.Sleep(historySpan)
 		synctest.Wait()
 		_, h = queryHistory(t, s, "metric=lag_records")
 		require.Len(t, h.Items, historySamples)
-		require.InDelta(t, 8, h.Items[0].Value, 0)
+		require.InDelta(t, 8, *h.Items[0].Value, 0)
 		code, _ := queryHistory(t, s, "metric=lag_records&topic=a")
 		require.Equal(t, http.StatusNotFound, code)
 	})
@@ -112,20 +115,18 @@ func TestUnknownLagIsGapInHistory(t *testing.T) {
 	s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 	require.NoError(t, err)
 	m.set()
-	for _, lags := range [][2]int64{{3, 4}, {-1, 4}, {-1, 0}} {
-		s.history.add(time.Now(), []Topic{{Topic: "a", LagRecords: lags[0], RecordsPerSecond: 1}, {Topic: "b", LagRecords: lags[1], LagSeconds: 2}})
+	for _, lag := range []int64{3, -1, 0} {
+		s.history.add(time.Now(), &Route{LagRecords: lag, RecoveryPointSeconds: float64(lag)},
+			[]Topic{{Topic: "a", LagRecords: lag, RecordsPerSecond: 1}, {Topic: "b", LagRecords: lag, LagSeconds: 2}})
 	}
-	s.history.add(time.Now(), nil)
 	for query, want := range map[string][]float64{
-		"metric=lag_records": {7, 4, 0}, "metric=lag_records&topic=a": {3}, "metric=lag_seconds&topic=a": {0}, "metric=lag_seconds&topic=b": {2, 2, 2},
-		"metric=records_per_second&topic=a": {1, 1, 1}, "metric=lag_seconds": {2, 2, 2, 0},
+		"metric=lag_records": {3, -1, 0}, "metric=recovery_point_seconds": {3, -1, 0}, "metric=lag_records&topic=a": {3, -1, 0},
+		"metric=lag_seconds&topic=a": {0, -1, 0}, "metric=lag_seconds&topic=b": {2, 2, 2}, "metric=records_per_second&topic=a": {1, 1, 1},
 	} {
 		_, h := queryHistory(t, s, query)
 		require.Equal(t, want, values(h), query)
 	}
-	trend := s.history.trend("a", lagRecords)
-	require.NotNil(t, trend[0])
-	require.Equal(t, []*float64{nil, nil, nil}, trend[1:])
+	require.Equal(t, []*float64{new(3.0), nil, new(0.0)}, s.history.trend("a", slices.Index(historyMetrics(), "lag_records")))
 }
 
 func TestStandbyTakesNoSamples(t *testing.T) {
@@ -189,11 +190,11 @@ func TestHistoryMemoryIsBounded(t *testing.T) { // not parallel: it measures the
 	before := heap()
 	h := newHistory()
 	for i := range historySamples {
-		h.add(time.Unix(int64(i), 0), namedTopics(0, 3*historyTopics))
+		h.add(time.Unix(int64(i), 0), &Route{}, namedTopics(0, 3*historyTopics))
 	}
 	used := heap() - before
 	runtime.KeepAlive(h)
-	require.Less(t, used, uint64(15<<20))
+	require.Less(t, used, uint64(18<<20))
 	require.Len(t, h.topics, historyTopics)
 }
 
@@ -201,15 +202,15 @@ func TestFullHistoryEvictsRemovedTopics(t *testing.T) {
 	t.Parallel()
 	h := newHistory()
 	at := time.Unix(0, 0)
-	h.add(at, namedTopics(0, historyTopics))
-	h.add(at, namedTopics(5, historyTopics)) // five topics are removed and five are added
+	h.add(at, &Route{}, namedTopics(0, historyTopics))
+	h.add(at, &Route{}, namedTopics(5, historyTopics)) // five topics are removed and five are added
 	_, found := h.read(fmt.Sprintf("topic-%06d", historyTopics), 0, time.Time{})
 	require.False(t, found, "the history is full, and removed topics are evicted only at the next sample")
-	h.add(at, namedTopics(5, historyTopics))
+	h.add(at, &Route{}, namedTopics(5, historyTopics))
 	items, found := h.read(fmt.Sprintf("topic-%06d", historyTopics+4), 2, time.Time{})
 	require.True(t, found)
 	require.Len(t, items, 1)
-	require.InDelta(t, historyTopics+4, items[0].Value, 0)
+	require.InDelta(t, historyTopics+4, *items[0].Value, 0)
 	_, found = h.read("topic-000000", 0, time.Time{})
 	require.False(t, found)
 }
@@ -220,10 +221,10 @@ func TestTopicListIncludesTrend(t *testing.T) {
 	h := newHarness(t)
 	all := totalsOfTopics(h.mirror.snapshot.Partitions) // bills, orders, zebra
 	for range trendSamples {
-		h.server.history.add(time.Now(), all)
+		h.server.history.add(time.Now(), &Route{}, all)
 	}
-	h.server.history.add(time.Now(), all[:1])
-	h.server.history.add(time.Now(), all[:2])
+	h.server.history.add(time.Now(), &Route{}, all[:1])
+	h.server.history.add(time.Now(), &Route{}, all[:2])
 	code, _, body := h.do(t, http.MethodGet, "/api/v1/topics?trend=lag_records&limit=2")
 	require.Equal(t, http.StatusOK, code)
 	var got List[Topic]
@@ -250,8 +251,8 @@ func TestTopicListIncludesTrend(t *testing.T) {
 func TestRoutesDivideTheHistory(t *testing.T) {
 	t.Parallel()
 	h := newHistory()
-	h.add(time.Unix(0, 0), namedTopics(0, historyTopics))
+	h.add(time.Unix(0, 0), &Route{}, namedTopics(0, historyTopics))
 	h.share(50)
-	h.add(time.Unix(1, 0), namedTopics(0, historyTopics))
+	h.add(time.Unix(1, 0), &Route{}, namedTopics(0, historyTopics))
 	require.Len(t, h.topics, historyTopics/50)
 }

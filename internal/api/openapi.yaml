@@ -230,7 +230,7 @@ paths:
           in: query
           description: Include the last 15 minutes of this metric for each topic.
           allowEmptyValue: true
-          schema: {type: string, enum: [records_per_second, bytes_per_second, lag_records, lag_seconds]}
+          schema: {type: string, enum: [records_per_second, bytes_per_second, lag_records, lag_seconds, recovery_point_seconds]}
         - {$ref: '#/components/parameters/limit'}
         - {$ref: '#/components/parameters/after'}
         - name: sort
@@ -606,7 +606,7 @@ paths:
       tags: [read]
       x-roles: [worker, controller]
       parameters:
-        - {name: metric, in: query, required: true, schema: {type: string, enum: [records_per_second, bytes_per_second, lag_records, lag_seconds]}}
+        - {name: metric, in: query, required: true, schema: {type: string, enum: [records_per_second, bytes_per_second, lag_records, lag_seconds, recovery_point_seconds]}}
         - {name: topic, in: query, description: The source topic. Defaults to the whole route., schema: {type: string}}
         - {name: since, in: query, description: 'The start of the range: an RFC 3339 time, or a duration before now such as 15m.', schema: {type: string}}
       responses:
@@ -1222,8 +1222,8 @@ components:
         interval_seconds: {type: number}
         items:
           type: array
-          description: Oldest first.
-          items: {type: object, required: [time, value], properties: {time: {type: string, format: date-time}, value: {type: number}}}
+          description: Oldest first. An unknown value is null.
+          items: {type: object, required: [time, value], properties: {time: {type: string, format: date-time}, value: {type: number, nullable: true}}}
     Waited:
       type: object
       required: [topic, lag_records]

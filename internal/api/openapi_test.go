@@ -160,7 +160,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	s.deps.Routes = fakeRoutes{onlyRoute{s}, lead}
-	s.history.add(time.Now(), totalsOfTopics(h.mirror.snapshot.Partitions))
+	s.history.add(time.Now(), &Route{}, totalsOfTopics(h.mirror.snapshot.Partitions))
 	return s
 }
 
