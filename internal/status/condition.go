@@ -41,9 +41,10 @@ type Condition struct {
 	// Message has the details, such as the broker and its error. It may be empty. No code decides on this text.
 	Message string `json:"message"`
 
-	// Summary and Remedy are set by Group. Summary is one line, such as "target unreachable for 2 min".
-	Summary string `json:"summary,omitempty"`
-	Remedy  string `json:"remedy,omitempty"`
+	// Group sets these three fields from the catalogue. Summary is one line, such as "target unreachable for 2 min".
+	Summary  string    `json:"summary,omitempty"`
+	Remedy   string    `json:"remedy,omitempty"`
+	Failover Readiness `json:"failover,omitempty"`
 }
 
 // MaxSubjects is the maximum length of Condition.Subjects.
@@ -107,7 +108,8 @@ func Group(conditions []Condition, now time.Time) []Condition {
 	}
 	slices.SortStableFunc(grouped, func(a, b Condition) int { return cmp.Compare(a.Code.Entry().rank, b.Code.Entry().rank) })
 	for i := range grouped {
-		grouped[i].Summary, grouped[i].Remedy = grouped[i].summary(now), grouped[i].Code.Entry().Remedy
+		c, e := &grouped[i], grouped[i].Code.Entry()
+		c.Summary, c.Remedy, c.Failover = c.summary(now), e.Remedy, e.Failover
 	}
 	return grouped
 }
