@@ -19,10 +19,10 @@ import (
 // Options configures a test cluster. The zero value is a single Kafka4 broker.
 type Options struct {
 	// Version is the Kafka release. Releases before 4.0 run with ZooKeeper. Later releases run with KRaft, and every
-	// node is both broker and controller. Default: Kafka4.
+	// node is both broker and controller, except for the second of two nodes. Default: Kafka4.
 	Version string
-	// Brokers is the number of brokers, 1 or 3. Default: 1. With 3, internal topics and topics created by CreateTopic
-	// have three replicas.
+	// Brokers is the number of brokers, from 1 to 3. Default: 1. Internal topics and topics created by CreateTopic have
+	// a replica on each broker.
 	Brokers int
 	// Config is added to every broker's server.properties and overrides the defaults of this package.
 	Config map[string]string

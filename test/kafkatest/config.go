@@ -48,9 +48,13 @@ func (b *Broker) config() map[string]string {
 			"zookeeper.connection.timeout.ms": "60000",
 		})
 	} else {
-		listeners = append(listeners, "CONTROLLER://"+kafkad.Loopback(b.controllerPort))
 		protocols = append(protocols, "CONTROLLER:PLAINTEXT")
 		maps.Copy(conf, kafkad.KRaft(b.id, c.voters(), c.replicas()))
+		if slices.Contains(c.controllers(), b) {
+			listeners = append(listeners, "CONTROLLER://"+kafkad.Loopback(b.controllerPort))
+		} else {
+			conf["process.roles"] = "broker"
+		}
 		conf["broker.session.timeout.ms"], conf["broker.heartbeat.interval.ms"] = "4000", "500"
 	}
 	conf["listeners"] = strings.Join(listeners, ",")
@@ -60,10 +64,19 @@ func (b *Broker) config() map[string]string {
 	return conf
 }
 
+// controllers returns the KRaft nodes that are also controllers. A quorum of two would not survive the loss of either
+// node, so only broker 0 of two brokers is a controller.
+func (c *Cluster) controllers() []*Broker {
+	if len(c.brokers) == 2 {
+		return c.brokers[:1]
+	}
+	return c.brokers
+}
+
 // voters returns the value of controller.quorum.voters.
 func (c *Cluster) voters() string {
 	var list []string
-	for _, b := range c.brokers {
+	for _, b := range c.controllers() {
 		list = append(list, fmt.Sprintf("%d@%s", b.id, kafkad.Loopback(b.controllerPort)))
 	}
 	return strings.Join(list, ",")

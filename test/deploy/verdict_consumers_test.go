@@ -1,0 +1,400 @@
+package deploy_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// verdicts holds the code that is the headline of each route of a deployment. The empty code means healthy and ready.
+type verdicts map[string]status.Code
+
+func isHealthy(code status.Code) bool { return code == "" || code == status.Retired }
+
+func (v verdicts) healthy() bool {
+	return !slices.ContainsFunc(slices.Collect(maps.Values(v)), func(code status.Code) bool { return !isHealthy(code) })
+}
+
+// readiness returns the failover readiness of a route whose only problem is code. A retired route has none.
+func readiness(code status.Code) status.Readiness {
+	if code == "" {
+		return status.Ready
+	}
+	return code.Entry().Failover
+}
+
+// consumer compares one way of reading the verdict with the expected verdicts.
+type consumer struct {
+	name  string
+	check func() error
+}
+
+// consumers lists every way of reading the verdict, on each process.
+func (d *mirrorDeployment) consumers(t *testing.T, want verdicts) (all []consumer) {
+	t.Helper()
+	for _, p := range d.processes {
+		all = append(all,
+			consumer{p.Name + ": GET /api/v1/status", func() error { return p.checkStatus(t, want) }},
+			consumer{p.Name + ": GET /api/v1/routes", func() error { return p.checkRoutes(t, want) }},
+			consumer{p.Name + ": GET /readyz", func() error { return p.checkReadyz(t, want) }},
+			consumer{p.Name + ": causeway status", func() error { return p.checkStatusCommand(t, want) }},
+			consumer{p.Name + ": causeway wait", func() error { return p.checkWaitCommand(t, want) }},
+			consumer{p.Name + ": metrics", func() error { return d.checkMetrics(t, p, want) }},
+		)
+	}
+	return append(all, consumer{"alerts", func() error { return d.checkAlerts(t, want) }})
+}
+
+// await polls a check until it passes. A check that ends after the deadline fails.
+func await(t *testing.T, deadline time.Time, what string, check func() error) {
+	t.Helper()
+	last := errors.New("the first check ended too late")
+	for {
+		err := check()
+		if err != nil {
+			last = err
+		}
+		require.False(t, time.Now().After(deadline), "%s: not in time: %v", what, last)
+		if err == nil {
+			return
+		}
+		for range 3 { // many deployments poll at the same time
+			require.NoError(t, pause(t.Context()))
+		}
+	}
+}
+
+func (d *mirrorDeployment) expect(first, other status.Code) verdicts {
+	want := verdicts{d.routes[0]: first}
+	for _, name := range d.routes[1:] {
+		want[name] = other
+	}
+	return want
+}
+
+// awaitFault requires that each consumer shows the fault in time, and that all consumers then show it at once.
+func (d *mirrorDeployment) awaitFault(t *testing.T, began time.Time, first, other status.Code) {
+	t.Helper()
+	all := d.consumers(t, d.expect(first, other))
+	for i, c := range all {
+		await(t, began.Add(faultWithin), c.name, func() error {
+			d.requireStarted(t)
+			return c.check()
+		})
+		if i == 0 || i == len(all)-1 {
+			t.Logf("%s: %s after %v", c.name, first, time.Since(began).Round(100*time.Millisecond))
+		}
+	}
+	for _, c := range all {
+		require.NoError(t, c.check(), "%s no longer shows the fault", c.name)
+	}
+}
+
+// awaitHealthy waits until all consumers show at once that all routes are healthy. The first route has the given code.
+func (d *mirrorDeployment) awaitHealthy(t *testing.T, first status.Code) {
+	t.Helper()
+	all := d.consumers(t, d.expect(first, ""))
+	slices.Reverse(all) // Prometheus is the last to agree, and is cheaper to poll than the commands
+	await(t, time.Now().Add(healthyWithin), "healthy", func() error {
+		for _, c := range all {
+			if err := c.check(); err != nil {
+				return fmt.Errorf("%s: %w\nthe status: %w", c.name, err, d.processes[0].checkRoutes(t, d.expect(first, "")))
+			}
+		}
+		return nil
+	})
+	d.requireStarted(t)
+}
+
+// awaitBalance waits until Prometheus is ready, and each process owns a partition of each route. No partition moves
+// after that.
+func (d *mirrorDeployment) awaitBalance(t *testing.T) {
+	t.Helper()
+	eventually(t, "Prometheus is ready", func() bool { code, _ := get(t, d.prometheus.prometheus+"/-/ready"); return code == http.StatusOK })
+	for _, name := range d.routes {
+		await(t, time.Now().Add(healthyWithin), "balance of route "+name, func() error {
+			var list partitionList
+			if err := d.processes[0].read(t, "/api/v1/partitions?route="+name, &list); err != nil {
+				return err
+			}
+			owners := map[string]bool{}
+			for _, p := range list.Items {
+				if p.Copying {
+					owners[p.Worker] = true
+				}
+			}
+			return equal(fmt.Sprintf("the number of owners of %+v", list.Items), len(owners), len(d.processes))
+		})
+	}
+}
+
+// requireStarted checks the readiness probe of pods. If it failed during an outage, no node could be drained.
+func (d *mirrorDeployment) requireStarted(t *testing.T) {
+	t.Helper()
+	for _, p := range d.processes {
+		code, body := get(t, p.api+"/startupz")
+		require.Equal(t, http.StatusOK, code, "%s: /startupz: %s", p.Name, body)
+	}
+}
+
+// requireOtherRouteUnaffected checks every sample that Prometheus has taken of the second route since a time.
+func (d *mirrorDeployment) requireOtherRouteUnaffected(t *testing.T, since time.Time) {
+	t.Helper()
+	for _, name := range d.routes[1:] {
+		samples := fmt.Sprintf("{route=%q}[%dms]", name, time.Since(since).Milliseconds())
+		require.Equal(t, map[string]float64{"": 1}, d.prometheus.query(t, "min(min_over_time(causeway_route_healthy"+samples+"))", "", ""),
+			"route %s had the conditions %v", name, d.prometheus.query(t, "max_over_time(causeway_conditions"+samples+")", "", "code"))
+	}
+}
+
+func equal[T comparable](what string, got, want T) error {
+	if got != want {
+		return fmt.Errorf("%s is %v, not %v", what, got, want)
+	}
+	return nil
+}
+
+// routeStatus is the body of GET /api/v1/status.
+type routeStatus struct {
+	Route status.Route `json:"route"`
+}
+
+// routeList is the body of GET /api/v1/routes, and the output of `causeway status`.
+type routeList struct {
+	Healthy bool `json:"healthy"`
+	Routes  []struct {
+		Name   string      `json:"name"`
+		Status routeStatus `json:"status"`
+	} `json:"routes"`
+}
+
+type partitionList struct {
+	Partial bool               `json:"partial"`
+	Items   []status.Partition `json:"items"`
+}
+
+// read decodes the response to a GET request, which must have the status 200.
+func (p *mirrorProcess) read(t *testing.T, path string, into any) error {
+	t.Helper()
+	code, body := get(t, p.api+path)
+	if code != http.StatusOK {
+		return fmt.Errorf("%s returns %d: %s", path, code, body)
+	}
+	return json.Unmarshal([]byte(body), into)
+}
+
+// checkVerdict requires that code is the headline of a route: the cause of a fault, and not one of its consequences.
+func checkVerdict(r *status.Route, name string, code status.Code) error {
+	var headline status.Code
+	if i := slices.IndexFunc(r.Conditions, func(c status.Condition) bool { return c.Summary == r.Summary }); i >= 0 {
+		headline = r.Conditions[i].Code
+	}
+	err := errors.Join(equal("the name", r.Name, name), equal("the headline", headline, code),
+		equal("healthy", r.Healthy, isHealthy(code)), equal("the failover readiness", r.Failover, readiness(code)))
+	if err != nil {
+		return fmt.Errorf("route %s with the conditions %q: %w", name, r.Conditions, err)
+	}
+	return nil
+}
+
+func (l *routeList) check(want verdicts) error {
+	err := errors.Join(equal("the number of routes", len(l.Routes), len(want)), equal("healthy of the list", l.Healthy, want.healthy()))
+	for i := range l.Routes {
+		r := &l.Routes[i]
+		err = errors.Join(err, checkVerdict(&r.Status.Route, r.Name, want[r.Name]))
+	}
+	return err
+}
+
+func (p *mirrorProcess) checkStatus(t *testing.T, want verdicts) error {
+	t.Helper()
+	for name, code := range want {
+		var s routeStatus
+		if err := p.read(t, "/api/v1/status?route="+name, &s); err != nil {
+			return err
+		}
+		if err := checkVerdict(&s.Route, name, code); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *mirrorProcess) checkRoutes(t *testing.T, want verdicts) error {
+	t.Helper()
+	var list routeList
+	if err := p.read(t, "/api/v1/routes", &list); err != nil {
+		return err
+	}
+	return list.check(want)
+}
+
+// checkReadyz requests the verdict on all routes, and on each route.
+func (p *mirrorProcess) checkReadyz(t *testing.T, want verdicts) error {
+	t.Helper()
+	check := func(path string, want verdicts) error {
+		code, body := get(t, p.api+path)
+		if want.healthy() {
+			return equal(path+" with "+body, code, http.StatusOK)
+		}
+		return errors.Join(equal(path+" with "+body, code, http.StatusServiceUnavailable), checkSummaries(body, want))
+	}
+	err := check("/readyz", want)
+	for name, code := range want {
+		err = errors.Join(err, check("/readyz?route="+name, verdicts{name: code}))
+	}
+	return err
+}
+
+// checkSummaries requires that a text for people names each fault with the words of the catalogue.
+func checkSummaries(text string, want verdicts) error {
+	for _, code := range want {
+		if !isHealthy(code) && !strings.Contains(text, code.Entry().Summary) {
+			return fmt.Errorf("%q does not name %s", text, code)
+		}
+	}
+	return nil
+}
+
+func exitCode(want verdicts) int {
+	if want.healthy() {
+		return 0
+	}
+	return 1
+}
+
+func (p *mirrorProcess) checkStatusCommand(t *testing.T, want verdicts) error {
+	t.Helper()
+	exit, stdout, stderr := p.command(t, "status", "-o", "json")
+	var list routeList
+	if err := json.Unmarshal([]byte(stdout), &list); err != nil {
+		return fmt.Errorf("%w: %s%s", err, stdout, stderr)
+	}
+	return errors.Join(equal("the exit code with "+stderr, exit, exitCode(want)), list.check(want))
+}
+
+func (p *mirrorProcess) checkWaitCommand(t *testing.T, want verdicts) error {
+	t.Helper()
+	exit, stdout, stderr := p.command(t, "wait", "--timeout", "1s")
+	return errors.Join(equal("the exit code with "+stdout+stderr, exit, exitCode(want)), checkSummaries(stdout+stderr, want))
+}
+
+// checkMetrics checks the series that Prometheus has scraped from a process.
+func (d *mirrorDeployment) checkMetrics(t *testing.T, p *mirrorProcess, want verdicts) (err error) {
+	t.Helper()
+	for name, code := range want {
+		labels := fmt.Sprintf("route=%q, instance=%q", name, strings.TrimPrefix(p.api, "http://"))
+		verdict := map[string]float64{"causeway_route_healthy": gauge(isHealthy(code))}
+		if readiness(code) != "" {
+			verdict["causeway_route_failover_ready"] = gauge(readiness(code) == status.Ready)
+		}
+		got := d.prometheus.query(t, `{__name__=~"causeway_route_(healthy|failover_ready)", `+labels+"}", "", "__name__")
+		err = errors.Join(err, equal("the verdict on route "+name, fmt.Sprint(got), fmt.Sprint(verdict)))
+		problems := d.prometheus.query(t, `causeway_conditions{severity!="info", `+labels+"}", "", "code")
+		if isHealthy(code) && len(problems) > 0 || !isHealthy(code) && problems[string(code)] < 1 {
+			err = errors.Join(err, fmt.Errorf("route %s has the conditions %v, and should have %q", name, problems, code))
+		}
+	}
+	return err
+}
+
+func gauge(on bool) float64 {
+	if on {
+		return 1
+	}
+	return 0
+}
+
+// checkAlerts requires a firing alert with the code of each fault. No alert may be firing or pending for a healthy route.
+func (d *mirrorDeployment) checkAlerts(t *testing.T, want verdicts) (err error) {
+	t.Helper()
+	active := func(labels string) map[string]float64 { return d.prometheus.query(t, "ALERTS{"+labels+"}", "", "alertname") }
+	if all := active(""); want.healthy() && len(all) > 0 {
+		return fmt.Errorf("the alerts %v are active", all)
+	}
+	for name, code := range want {
+		all, firing := active(fmt.Sprintf("route=%q", name)), active(fmt.Sprintf(`route=%q, code=%q, alertstate="firing"`, name, code))
+		if isHealthy(code) && len(all) > 0 || !isHealthy(code) && len(firing) == 0 {
+			err = errors.Join(err, fmt.Errorf("route %s has the pending or firing alerts %v, and should fire %q", name, all, code))
+		}
+	}
+	return err
+}
+
+// checkFailoverPossible requires that the first route reports the outage of its source, and that a failover would succeed.
+func (d *mirrorDeployment) checkFailoverPossible(t *testing.T) error {
+	t.Helper()
+	var s routeStatus
+	if err := d.processes[0].read(t, "/api/v1/status?route="+d.routes[0], &s); err != nil {
+		return err
+	}
+	return errors.Join(checkVerdict(&s.Route, d.routes[0], status.SourceUnreachable), equal("failover_possible", s.Route.FailoverPossible, true))
+}
+
+// requirePartialView checks that each process serves what it sees while there is no leader, and says that this is partial.
+func requirePartialView(t *testing.T, d *mirrorDeployment) {
+	t.Helper()
+	query := "?" + url.Values{"route": d.routes[:1]}.Encode()
+	for _, p := range d.processes {
+		var partitions partitionList
+		require.NoError(t, p.read(t, "/api/v1/partitions"+query, &partitions))
+		require.True(t, partitions.Partial)
+		require.Len(t, partitions.Items, topicPartitions/len(d.processes))
+		var events struct {
+			Partial bool              `json:"partial"`
+			Items   []json.RawMessage `json:"items"`
+		}
+		require.NoError(t, p.read(t, "/api/v1/events"+query, &events))
+		require.True(t, events.Partial)
+		require.NotEmpty(t, events.Items)
+		p.requirePartialBundle(t, d.routes[0])
+
+		requireGrowth(t, p.Name+": the recovery point in the status", func() float64 {
+			var s routeStatus
+			require.NoError(t, p.read(t, "/api/v1/status"+query, &s))
+			require.True(t, s.Route.Partial)
+			require.False(t, s.Route.FailoverPossible)
+			return s.Route.RecoveryPointSeconds
+		})
+		requireGrowth(t, p.Name+": causeway_recovery_point_seconds", func() float64 {
+			labels := fmt.Sprintf("{route=%q, instance=%q}", d.routes[0], strings.TrimPrefix(p.api, "http://"))
+			return d.prometheus.query(t, "max(causeway_recovery_point_seconds"+labels+")", "", "")[""]
+		})
+	}
+}
+
+func requireGrowth(t *testing.T, what string, value func() float64) {
+	t.Helper()
+	first := value()
+	require.Positive(t, first, what)
+	eventually(t, what+" grows", func() bool { return value() > first })
+}
+
+func (p *mirrorProcess) requirePartialBundle(t *testing.T, name string) {
+	t.Helper()
+	bundle := filepath.Join(t.TempDir(), "bundle.tar.gz")
+	p.succeed(t, "support-bundle", "--output", bundle)
+	names, err := exec.CommandContext(t.Context(), "tar", "-tzf", bundle).Output()
+	require.NoError(t, err)
+	for _, file := range []string{"status.json", "partitions.json", "events.json"} {
+		all := strings.Fields(string(names))
+		at := slices.IndexFunc(all, func(path string) bool { return strings.HasSuffix(path, "route-"+name+"/"+file) })
+		require.GreaterOrEqual(t, at, 0, "the bundle has %s, but no %s", all, file)
+		text, err := exec.CommandContext(t.Context(), "tar", "-xzOf", bundle, all[at]).Output()
+		require.NoError(t, err)
+		require.Regexp(t, `"partial": *true`, string(text), file)
+	}
+}
