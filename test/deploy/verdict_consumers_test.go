@@ -318,10 +318,13 @@ func gauge(on bool) float64 {
 	return 0
 }
 
-// checkAlerts requires a firing alert with the code of each fault. No alert may be firing or pending for a healthy route.
+// checkAlerts requires a firing alert with the code of each fault. A healthy route has no firing alert, and no pending
+// alert with a code. Other alerts may be pending, because they average over minutes.
 func (d *mirrorDeployment) checkAlerts(t *testing.T, want verdicts) (err error) {
 	t.Helper()
-	active := func(labels string) map[string]float64 { return d.prometheus.query(t, "ALERTS{"+labels+"}", "", "alertname") }
+	active := func(labels string) map[string]float64 {
+		return d.prometheus.query(t, fmt.Sprintf(`ALERTS{alertstate="firing", %s} or ALERTS{code!="", %[1]s}`, labels), "", "alertname")
+	}
 	if all := active(""); want.healthy() && len(all) > 0 {
 		return fmt.Errorf("the alerts %v are active", all)
 	}

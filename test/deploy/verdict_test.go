@@ -40,7 +40,10 @@ type fault struct {
 
 func faults() []fault {
 	killSource := func(t *testing.T, in *incident) { t.Helper(); require.NoError(t, lastBroker(in.source).Kill()) }
-	startSource := func(t *testing.T, in *incident) { t.Helper(); require.NoError(t, lastBroker(in.source).Start(t.Context())) }
+	startSource := func(t *testing.T, in *incident) {
+		t.Helper()
+		require.NoError(t, lastBroker(in.source).Start(t.Context()))
+	}
 	return []fault{
 		{name: "source down", sourceBrokers: 1, provoke: killSource, want: status.SourceUnreachable, repair: startSource},
 		{name: "source hanging", sourceBrokers: 1, provoke: freezeSource, want: status.SourceUnreachable, repair: resumeSource},
