@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -245,13 +246,18 @@ func (c *deployment) call(ctx context.Context, m *member, r request, into any) (
 	return resp.StatusCode, json.Unmarshal(text, into)
 }
 
-// query tries each controller until one responds. Standby controllers forward the request to the leader.
+// query tries each controller until one has the leader's response. Standby controllers forward the request to the leader,
+// and respond with a partial view if that fails.
 func (c *deployment) query(ctx context.Context, path string, into any) error {
 	errs := []error{errors.New("no controller responded")}
 	for _, m := range c.running(kindController) {
-		_, err := c.call(ctx, m, get(path), into)
+		var body json.RawMessage
+		_, err := c.call(ctx, m, get(path), &body)
+		if err == nil && bytes.Contains(body, []byte(`"partial":true`)) {
+			err = fmt.Errorf("%s has only a partial view", m.id)
+		}
 		if err == nil {
-			return nil
+			return json.Unmarshal(body, into)
 		}
 		errs = append(errs, err)
 	}

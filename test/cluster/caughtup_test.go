@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -22,11 +23,11 @@ func TestControllerIsNotCaughtUpWithAHangingTransactionOrAMistypedTopic(t *testi
 	w.start(t)
 	b.post(t, "/api/v1/topics", `{"topic":"`+topic+`"}`, http.StatusCreated)
 	b.caughtUp(t, topic)
-	await := func(path string, status int, text string) {
+	await := func(path string, want int, text string) {
 		t.Helper()
 		require.Eventually(t, func() bool {
 			code, body := get(t, b.base+path)
-			return code == status && strings.Contains(body, text)
+			return code == want && strings.Contains(body, text)
 		}, catchUpTimeout, poll, "%s: %s", path, text)
 	}
 
@@ -37,7 +38,8 @@ func TestControllerIsNotCaughtUpWithAHangingTransactionOrAMistypedTopic(t *testi
 	code, body := get(t, b.base+"/api/v1/wait?timeout=1s")
 	require.Equal(t, http.StatusRequestTimeout, code, body)
 	await("/api/v1/status", http.StatusOK, `"held_back_records":51`)
-	await("/readyz", http.StatusServiceUnavailable, `"at_risk":["`+topic+`-0"]`)
+	await("/api/v1/status", http.StatusOK, `"code":"`+string(status.TransactionStalled))
+	await("/readyz", http.StatusServiceUnavailable, topic+"-0")
 	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
 	b.caughtUp(t, "")
 

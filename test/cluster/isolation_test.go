@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -165,8 +166,9 @@ func TestOtherRoutesContinueWhileTheCoordinatingClusterIsDown(t *testing.T) {
 	t.Parallel()
 	s := startIsolation(t, "healthy", "dead")
 	s.links["state"].Refuse()
-	s.links["dead"].Refuse()                                  // by default, the coordinating cluster is also a target
-	s.await(t, "/api/v1/status?route=healthy", `"no_leader"`) // the session has expired
+	s.links["dead"].Refuse()                                     // by default, the coordinating cluster is also a target
+	s.await(t, "/api/v1/status?route=healthy", `"partial":true`) // the session has expired
+	s.await(t, "/api/v1/status?route=healthy", string(status.StateUnavailable))
 	s.write(t, 5)
 	s.requireCopy(t, "healthy")
 

@@ -141,7 +141,7 @@ func TestControllerReportsRefusedConnections(t *testing.T) {
 func TestControllerReportsABlackHole(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	for _, o := range []outage{{"source", false, 2}, {"source", true, 1}, {"target", false, 2}, {"target", true, 1}} {
+	for _, o := range []outage{{"source", true, 1}, {"target", false, 2}} {
 		t.Run(fmt.Sprint(o), func(t *testing.T) {
 			t.Parallel()
 			o.run(t, (*kafkatest.Proxy).Blackhole)

@@ -70,8 +70,9 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 
 	c.leader.kill(t) // the killed leader's ZooKeeper session remains until it expires
 	code, body := get(t, standby.base+"/api/v1/status")
-	require.Equal(t, http.StatusServiceUnavailable, code, body)
-	require.Contains(t, body, `"code":"no_leader"`)
+	require.Equal(t, http.StatusOK, code, body)
+	require.Contains(t, body, `"partial":true`)
+	require.Contains(t, body, `"healthy":false`)
 	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == standby.id }, startTimeout, 50*time.Millisecond)
 }
 

@@ -2,7 +2,6 @@ package faults_test
 
 import (
 	"context"
-	"net/http"
 	"regexp"
 	"strconv"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -62,8 +62,7 @@ func TestC18ReplicationLoopIsRejected(t *testing.T) {
 	forward.caughtUp(t, same)
 	back.caughtUp(t, pair) // if there were a replication loop, it would copy records during this wait
 	require.Equal(t, "halted", back.partitions(t, same)[0].State)
-	code, body := back.health(t)
-	require.Equal(t, http.StatusOK, code, body)
+	back.awaitCondition(t, status.ReplicationLoop)
 	_, excluded := get(t, forward.api(t)+"/api/v1/excluded-topics?filter=ways")
 	require.NotContains(t, excluded, "@dca@sjc@1", "the first route must keep mirroring")
 	forward.stop(t)

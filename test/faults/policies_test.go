@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -186,7 +187,7 @@ func TestC7RejectedRecordsByPolicy(t *testing.T) {
 	requireCopy(t, k.Bootstrap(), k.Bootstrap(), raised, raised+".copy", 10)
 }
 
-// TestDeletedTopicStopsByPolicy tests the setting "deleted: stop". Deleting a source topic must not cause an error. If
+// TestDeletedTopicStopsByPolicy tests the setting "deleted: stop". Deleting a source topic must not halt it. If
 // the topic is recreated, it must be mirrored from its first record.
 func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	t.Parallel()
@@ -210,11 +211,7 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	require.Len(t, p, 1)
 	require.Equal(t, []any{"stopped", int64(-1)}, []any{p[0].State, p[0].LagRecords})
 	require.NotEmpty(t, p[0].Reason)
-	code, ready := m.health(t)
-	require.Equal(t, http.StatusOK, code, ready)
-	require.JSONEq(t, `{"ready":true,"reason":"","halted":[]}`, ready)
-	_, status := get(t, m.api(t)+"/api/v1/status")
-	require.Contains(t, status, `"state":"mirroring"`)
+	m.awaitCondition(t, status.SourceTopicDeleted)
 	_, halts := get(t, m.api(t)+"/api/v1/events?type=partition_halted")
 	require.Contains(t, halts, `"items":[]`)
 	load(t, k, other, 100, 100)

@@ -3,7 +3,6 @@ package faults_test
 import (
 	"fmt"
 	"math"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -138,22 +138,6 @@ func (g *securedCluster) config(t *testing.T, topics string) string {
 	return path
 }
 
-// awaitHealth waits until /readyz returns the given status and its body contains all of the words.
-func (m *mirrorProcess) awaitHealth(t *testing.T, within time.Duration, status int, words ...string) {
-	t.Helper()
-	code, body, started := 0, "", time.Now()
-	require.Eventually(t, func() bool {
-		code, body = m.health(t)
-		for _, word := range words {
-			if !strings.Contains(body, word) {
-				return false
-			}
-		}
-		return code == status
-	}, within, 50*time.Millisecond, "/readyz did not return status %d with %q", status, words)
-	t.Logf("after %v: %d %s", time.Since(started).Round(10*time.Millisecond), code, strings.TrimSpace(body))
-}
-
 // longestPause runs the given function. It returns the longest period without new records in the topic while the
 // function ran.
 func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (longest time.Duration) {
@@ -245,40 +229,33 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 	t.Run("C8 C28 ACLs are revoked and granted again", func(t *testing.T) {
 		g.deny(t, writer, "copy.payments", kadm.OpWrite)
 		g.deny(t, reader, "orders", kadm.OpRead)
-		m.awaitHealth(t, 30*time.Second, http.StatusOK, `"orders-0"`, `"orders-1"`, `"payments-0"`, `"payments-1"`)
+		m.awaitCondition(t, status.ACLMissing, "orders-0", "orders-1", "payments-0", "payments-1")
 		_, body := get(t, m.api(t)+"/api/v1/partitions?limit=100")
 		require.Len(t, regexp.MustCompile(`"reason":"[^"]*TOPIC_AUTHORIZATION_FAILED`).FindAllString(body, -1), 4)
 		awaitGrowth(t, g.Cluster, "copy.clicks")
 		require.Regexp(t, deniedWrite(writer), g.Broker(0).Log(), "the broker does not log denied writes, so the check of the source principal proves nothing")
 		g.grant(t, writer, "copy.payments", kadm.OpWrite)
 		g.grant(t, reader, "orders", kadm.OpRead)
-		m.awaitHealth(t, 15*time.Second, http.StatusOK, `"halted":[]`)
+		m.awaitHealthy(t, 15*time.Second)
 	})
 	t.Run("killed without READ permission on the target topic", func(t *testing.T) {
 		g.deny(t, writer, "copy.clicks", kadm.OpRead)
 		m.kill(t)
 		m.start(t)
-		m.awaitHealth(t, 30*time.Second, http.StatusOK, `"clicks-0"`, `"clicks-1"`)
+		m.awaitCondition(t, status.ACLMissing, "clicks-0", "clicks-1")
 		_, body := get(t, m.api(t)+"/api/v1/partitions?limit=100")
 		require.Len(t, regexp.MustCompile(`"reason":"[^"]*READ`).FindAllString(body, -1), 2)
 		awaitGrowth(t, g.Cluster, "copy.orders")
 		g.grant(t, writer, "copy.clicks", kadm.OpRead)
-		m.awaitHealth(t, 15*time.Second, http.StatusOK, `"halted":[]`)
+		m.awaitHealthy(t, 15*time.Second)
 		_, body = get(t, m.api(t)+"/api/v1/events")
 		require.NotContains(t, body, "duplicates_possible")
 	})
 	t.Run("C28 target with a certificate of an unknown authority", func(t *testing.T) {
 		g.switchBrokerCert(t, "stranger")
-		m.awaitHealth(t, 30*time.Second, http.StatusServiceUnavailable, "degraded", "certificate")
+		require.Contains(t, m.awaitCondition(t, status.TargetUnreachable).Message, "certificate")
 		g.switchBrokerCert(t, "next")
-		m.awaitHealth(t, 30*time.Second, http.StatusOK)
-	})
-	t.Run("C28 packets to the source are dropped", func(t *testing.T) {
-		g.Broker(0).Proxy().Blackhole()
-		// The source and the target are the same broker, so the error may name either cluster.
-		m.awaitHealth(t, 30*time.Second, http.StatusServiceUnavailable, "degraded", "broker 0")
-		require.NoError(t, g.Broker(0).Proxy().Heal())
-		m.awaitHealth(t, 30*time.Second, http.StatusOK)
+		m.awaitHealthy(t, 30*time.Second)
 	})
 	written := map[string]int64{}
 	for topic, f := range feeds {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -96,8 +97,7 @@ func TestC7RecordTooLargeForTheTarget(t *testing.T) {
 	e := m.awaitEvent(t, "partition_halted", topic, 30*time.Second)
 	require.EqualValues(t, 1, *e.FirstOffset)
 	require.Contains(t, e.Reason, "MESSAGE_TOO_LARGE")
-	_, body := m.health(t)
-	require.Contains(t, body, `"halted":["bulky-0"]`)
+	m.awaitCondition(t, status.RecordTooLarge, "bulky-0")
 	sleep(t, 3*time.Second) // the halted partition is retried every 2 s; sleep, because a retry cannot be observed
 	_, metrics := get(t, m.api(t)+"/metrics")
 	require.Regexp(t, `causeway_produce_errors_total\{error="MESSAGE_TOO_LARGE"[^}]*\} 1\n`, metrics, "the record was resent although the limit had not changed")

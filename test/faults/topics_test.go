@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -131,10 +132,33 @@ func (m *mirrorProcess) partitions(t *testing.T, topic string) []partitionStatus
 	return list.Items
 }
 
-// health returns the response of /readyz.
-func (m *mirrorProcess) health(t *testing.T) (code int, body string) {
+// awaitCondition waits until the route has a condition that names the subjects, and requires that /readyz fails.
+func (m *mirrorProcess) awaitCondition(t *testing.T, code status.Code, subjects ...string) status.Condition {
 	t.Helper()
-	return get(t, m.api(t)+"/readyz")
+	for deadline := time.Now().Add(30 * time.Second); ; sleep(t, 50*time.Millisecond) {
+		var response struct{ Route status.Route }
+		_, body := get(t, m.api(t)+"/api/v1/status")
+		_ = json.Unmarshal([]byte(body), &response) // the process may still be starting
+		c, found := status.Find(response.Route.Conditions, code)
+		if found && !slices.ContainsFunc(subjects, func(s string) bool { return !slices.Contains(c.Subjects, s) }) {
+			ready, text := get(t, m.api(t)+"/readyz")
+			require.Equal(t, http.StatusServiceUnavailable, ready, text)
+			return c
+		}
+		require.True(t, time.Now().Before(deadline), "no condition %s of %q: %s", code, subjects, body)
+	}
+}
+
+// awaitHealthy waits until /readyz returns 200.
+func (m *mirrorProcess) awaitHealthy(t *testing.T, within time.Duration) {
+	t.Helper()
+	for deadline := time.Now().Add(within); ; sleep(t, 50*time.Millisecond) {
+		code, body := get(t, m.api(t)+"/readyz")
+		if code == http.StatusOK {
+			return
+		}
+		require.True(t, time.Now().Before(deadline), "not healthy within %v: %s", within, body)
+	}
 }
 
 // logEndOffsets returns a topic's log end offsets, indexed by partition. An unknown offset is 0.

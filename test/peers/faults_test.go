@@ -208,18 +208,18 @@ func stalled(t *testing.T, s *caseRun) {
 	require.True(t, s.grows(t, "u", copyTimeout))
 
 	denied := kadm.NewACLs().Topics(s.topic("t")).Deny("User:CN=reader").Operations(kadm.OpRead)
-	s.injectFault(t, fault{"READ revoked", []string{s.topic("t")}, `(?i)not authorized|AUTHORIZATION`, func() { s.acl(t, s.source, denied) }, func() {
+	s.injectFault(t, fault{"READ revoked", `(?i)not authorized|AUTHORIZATION`, func() { s.acl(t, s.source, denied) }, func() {
 		gone, err := kadm.NewClient(s.source.Client(t)).DeleteACLs(t.Context(),
 			kadm.NewACLs().Topics(s.topic("t")).ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:CN=reader").DenyHosts().Operations(kadm.OpRead))
 		require.NoError(t, err)
 		require.Len(t, gone[0].Deleted, 1)
 	}})
 	s.injectFault(t, fault{
-		"unknown CA", nil, `(?i)certificate|SSL handshake failed|PKIX`, func() { s.switchCertificate(t, "stranger") }, func() { s.switchCertificate(t, "broker") },
+		"unknown CA", `(?i)certificate|SSL handshake failed|PKIX`, func() { s.switchCertificate(t, "stranger") }, func() { s.switchCertificate(t, "broker") },
 	})
 	source := s.source.Broker(0).Proxy()
 	s.injectFault(t, fault{
-		"packets dropped", nil, `(?i)timed? ?out|disconnect|unreachable|no answer|broker 0`, source.Blackhole, func() { require.NoError(t, source.Heal()) },
+		"packets dropped", `(?i)timed? ?out|disconnect|unreachable|no answer|broker 0`, source.Blackhole, func() { require.NoError(t, source.Heal()) },
 	})
 	ft.end()
 	fu.end()
@@ -232,8 +232,7 @@ func stalled(t *testing.T, s *caseRun) {
 // fault is a temporary failure that a test injects.
 type fault struct {
 	name          string
-	halted        []string // topics that the mirror is allowed to halt during the fault
-	reason        string   // pattern that matches the cause in the log
+	reason        string // pattern that matches the cause in the log
 	begin, finish func()
 }
 
@@ -244,12 +243,12 @@ func (s *caseRun) injectFault(t *testing.T, f fault) {
 	s.mark = len(s.run.Log())
 	f.begin()
 	began := time.Now()
-	flagged := within(t, 30*time.Second, func() bool { return s.unhealthy(t, f.halted) })
+	flagged := within(t, 30*time.Second, func() bool { return s.unhealthy(t) })
 	took := time.Since(began)
 	logLine := s.findLog(f.reason)
 	sleep(t, time.Until(began.Add(40*time.Second)))
 	f.finish()
-	recovered := within(t, 60*time.Second, func() bool { return !s.unhealthy(t, f.halted) }) && s.grows(t, "t", 60*time.Second)
+	recovered := within(t, 60*time.Second, func() bool { return !s.unhealthy(t) }) && s.grows(t, "t", 60*time.Second)
 	s.must(flagged, "%s: not shown in the status within 30 s", f.name)
 	if flagged {
 		s.note("%s: shown in the status after %.0f s", f.name, took.Seconds())
@@ -267,19 +266,14 @@ func (s *caseRun) injectFault(t *testing.T, f fault) {
 	}
 }
 
-// unhealthy reports whether the mirror's status shows a problem. Causeway is unhealthy if it is not ready, or if a
-// partition of the given topics has halted. MirrorMaker 2 is unhealthy if a task has failed or the process has exited.
-func (s *caseRun) unhealthy(t *testing.T, halted []string) bool {
+// unhealthy reports whether the mirror's status shows a problem. Causeway is unhealthy if /readyz fails. MirrorMaker 2
+// is unhealthy if a task has failed or the process has exited.
+func (s *caseRun) unhealthy(t *testing.T) bool {
 	t.Helper()
 	if s.kind == mirrorMaker {
 		return !s.run.Running() || strings.Contains(s.tasks(t), "failed")
 	}
-	code, body := s.api(t, "/readyz")
-	for _, topic := range halted {
-		if bytes.Contains([]byte(body), []byte(`"`+topic+`-0"`)) {
-			return true
-		}
-	}
+	code, _ := s.api(t, "/readyz")
 	return code != http.StatusOK
 }
 
