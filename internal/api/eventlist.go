@@ -19,8 +19,8 @@ import (
 const heartbeat = 15 * time.Second
 
 // events handles GET /api/v1/events. It lists the events whose ID is greater than `since`, oldest first (newest first
-// with sort=-id). If there are none, it waits up to `wait` for the first one. A client that accepts text/event-stream
-// gets a stream instead.
+// with sort=-id). Repeated events are counted. If there are no events, it waits up to `wait` for the first one. A
+// client that accepts text/event-stream gets a stream instead.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	query, err := parsePage(q)
@@ -80,29 +80,26 @@ func (f eventFilter) matches(e *events.Event) bool {
 }
 
 // await returns the matching events whose ID is greater than since. If there are none, it blocks for up to wait.
-func (s *Server) await(ctx context.Context, since int64, wait time.Duration, query eventFilter) (found []events.Event) {
+func (s *Server) await(ctx context.Context, since int64, wait time.Duration, query eventFilter) []events.Counted {
 	ready := func() bool {
-		found = slices.DeleteFunc(s.deps.Events.Since(since), func(e events.Event) bool { return !query.matches(&e) })
-		return len(found) > 0
+		return slices.ContainsFunc(s.deps.Events.Since(since), func(e events.Event) bool { return query.matches(&e) })
 	}
 	if wait > 0 {
 		s.deps.Events.Await(ctx, wait, query.kind, ready)
-	} else {
-		ready()
 	}
-	return found
+	// The earlier events are counted too, so that an entry is the same for every value of since.
+	return slices.DeleteFunc(events.Count(s.deps.Events.Since(0)), func(e events.Counted) bool {
+		return e.ID <= since || !query.matches(&e.Event)
+	})
 }
 
-func pageOfEvents(found []events.Event, query page) List[events.Event] {
+func pageOfEvents(found []events.Counted, query page) List[events.Counted] {
 	if query.descending {
 		slices.Reverse(found)
 	}
-	out := List[events.Event]{Items: found[:min(query.limit, len(found))]}
+	out := List[events.Counted]{Items: found[:min(query.limit, len(found))]}
 	if len(found) > query.limit && !query.descending {
 		out.Next = strconv.FormatInt(out.Items[query.limit-1].ID, 10)
-	}
-	if out.Items == nil {
-		out.Items = []events.Event{}
 	}
 	return out
 }
@@ -113,32 +110,28 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request, since int64, wan
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusOK)
 	control := http.NewResponseController(w)
-	var found []events.Event
-	more := func() bool {
-		found = s.deps.Events.Since(since)
-		return len(found) > 0
-	}
 	// The stream ends if this controller loses leadership, because it then no longer receives all events.
 	for r.Context().Err() == nil && s.leads() {
 		s.extendDeadline(w, heartbeat) // with HTTP/2 the write deadline also closes an idle stream
 		if control.Flush() != nil {
 			return
 		}
-		if !s.deps.Events.Await(r.Context(), heartbeat, wanted.kind, more) {
+		found := s.await(r.Context(), since, heartbeat, wanted)
+		if len(found) == 0 {
 			if _, err := w.Write([]byte(": still here\n\n")); err != nil {
 				return
 			}
 		}
 		for i := range found {
 			since = found[i].ID
-			if wanted.matches(&found[i]) && writeEvent(w, &found[i]) != nil {
+			if writeEvent(w, &found[i]) != nil {
 				return
 			}
 		}
 	}
 }
 
-func writeEvent(w http.ResponseWriter, e *events.Event) error {
+func writeEvent(w http.ResponseWriter, e *events.Counted) error {
 	data, err := json.Marshal(e)
 	if err != nil {
 		return err

@@ -1188,7 +1188,10 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Event:
       type: object
-      required: [id, time, type, severity, route, message]
+      description: >-
+        The last occurrence of an event. An event that is repeated is listed again with a new id and a higher count.
+        The new entry replaces the entry that has the same first_id.
+      required: [id, time, type, severity, route, message, count, first_id, first_time]
       properties:
         id: {type: integer, format: int64, description: 'Always increases, even across restarts.'}
         time: {type: string, format: date-time}
@@ -1202,6 +1205,11 @@ components:
         first_offset: {$ref: '#/components/schemas/Offset'}
         last_offset: {$ref: '#/components/schemas/Offset'}
         reason: {type: string}
+        count: {type: integer, description: The number of occurrences.}
+        first_id: {type: integer, format: int64, description: The ID of the first occurrence.}
+        first_time: {type: string, format: date-time}
+        partitions: {type: array, items: {type: integer, format: int32}, description: The partitions of all occurrences.}
+        workers: {type: array, items: {type: string}, description: The workers that have reported the occurrences.}
     EventType:
       type: string
       enum:

@@ -359,6 +359,11 @@ func TestEventList(t *testing.T) {
 	_, _, body := h.do(t, "GET", "/api/v1/events?limit=1")
 	require.Contains(t, body, `"next":"`+id10(first.ID)+`"`)
 	require.Equal(t, []int64{second.ID}, ids("?limit=1&after="+id10(first.ID)))
+
+	again := h.log.Emit(first)
+	require.Equal(t, []int64{second.ID, third.ID, again.ID}, ids(""), "a repeated event is listed once")
+	_, _, body = h.do(t, "GET", "/api/v1/events?since="+id10(third.ID))
+	require.Contains(t, body, `"count":2,"first_id":`+id10(first.ID))
 }
 
 func TestEventLongPollWakes(t *testing.T) {

@@ -237,11 +237,14 @@ func (p *process) awaitStatus(state string, promoted int) {
 	})
 }
 
-func (p *process) count(kind events.Type) int {
+func (p *process) count(kind events.Type) (n int) {
 	p.t.Helper()
-	found, err := client.All[events.Event](p.t.Context(), p.Client, "/api/v1/events", nil)
+	found, err := client.All[events.Counted](p.t.Context(), p.Client, "/api/v1/events", url.Values{"type": {string(kind)}})
 	require.NoError(p.t, err)
-	return len(slices.DeleteFunc(found, func(e events.Event) bool { return e.Type != kind }))
+	for i := range found {
+		n += found[i].Count
+	}
+	return n
 }
 
 func (p *process) awaitEvent(kind events.Type) {
