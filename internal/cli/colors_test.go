@@ -34,12 +34,12 @@ func TestColorsKeepColumnsAligned(t *testing.T) {
 		var out bytes.Buffer
 		tab := newTable(&out)
 		tab.colors = colors
-		partitionRows(tab, parts)
+		partitionRows(tab, withRoute("default", false, parts))
 		require.NoError(t, tab.flush())
 		return out.String()
 	}
 	coloured := show(true)
-	require.Regexp(t, `0 +- +unknown +0/s`, coloured, "an unknown lag and recovery point are not shown as 0")
+	require.Regexp(t, `0 +unknown +unknown +0/s`, coloured, "an unknown lag and recovery point are not shown as 0")
 	require.Contains(t, coloured, "\x1b[31mhalted\x1b[0m")
 	signs := strings.NewReplacer("\x1b[31m", "", "\x1b[32m", "", "\x1b[39m", "", "\x1b[0m", "")
 	require.Equal(t, show(false), signs.Replace(coloured))

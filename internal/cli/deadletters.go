@@ -25,7 +25,7 @@ func newDeadLetters(stdout io.Writer) *cobra.Command {
 
 func newDeadLettersList(stdout io.Writer) *cobra.Command {
 	var filter string
-	return query[[]api.DeadLetter]{
+	return routeQuery[api.DeadLetter]{
 		use: "list TOPIC", short: "List the dead letters of a topic that have not been replayed",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only dead letters whose reason or target topic contains this text")
@@ -34,11 +34,11 @@ func newDeadLettersList(stdout io.Writer) *cobra.Command {
 			letters, err := client.All[api.DeadLetter](ctx, c, "/api/v1/dead-letters/"+url.PathEscape(args[0]), filterQuery(filter))
 			return letters, c.ExplainRole(ctx, err)
 		},
-		table: func(t *table, letters []api.DeadLetter) {
-			t.row("TIME", "SOURCE", "OFFSET", "TARGET", "BYTES", "REASON")
+		table: func(t *table, letters []routed[api.DeadLetter]) {
+			t.row("ROUTE", "TIME", "SOURCE", "OFFSET", "TARGET", "BYTES", "REASON")
 			for i := range letters {
-				l := &letters[i]
-				t.row(l.Time.UTC().Format(time.RFC3339), fmt.Sprintf("%s-%d", l.Topic, l.Partition), human.Count(l.Offset),
+				l := &letters[i].item
+				t.row(letters[i].route, l.Time.UTC().Format(time.RFC3339), fmt.Sprintf("%s-%d", l.Topic, l.Partition), countText(l.Offset),
 					fmt.Sprintf("%s-%d", l.TargetTopic, l.TargetPartition), human.Count(l.Bytes), l.Reason)
 			}
 		},

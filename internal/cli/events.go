@@ -1,126 +1,154 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// followWait is the duration of one long poll of --follow.
-const followWait = 30 * time.Second
+const eventsPath = "/api/v1/events"
 
 type eventsCommand struct {
+	cmd    *cobra.Command
 	out    output
 	follow bool
 	since  string
 	kind   string
-	stdout io.Writer
+
+	// The events after firstID and from are listed. lastID holds the ID of the last listed event of each route.
+	firstID int64
+	from    time.Time
+	lastID  map[string]int64
 }
 
-func newEvents(stdout io.Writer) *cobra.Command {
-	e := &eventsCommand{stdout: stdout}
+func newEvents() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "events", Short: "List events, such as halted partitions, skipped offsets and truncated logs", Args: argsFromUsage,
 	}
+	e := &eventsCommand{cmd: cmd, lastID: map[string]int64{}}
 	withClient(cmd, e.run)
 	e.out.flag(cmd)
 	cmd.Flags().BoolVar(&e.follow, "follow", false, "keep printing new events until interrupted")
 	cmd.Flags().StringVar(&e.since, "since", "", "show only events since a duration ago (1h), a time (RFC 3339) or an event ID")
 	cmd.Flags().StringVar(&e.kind, "type", "", "show only events of this type (see docs/events.md)")
-	return cmd
+	return coversAllRoutes(cmd)
 }
 
-func (e *eventsCommand) run(ctx context.Context, c *client.Client, _ []string) error {
-	id, from, err := parseSince(e.since, time.Now())
-	if err != nil {
+func (e *eventsCommand) run(ctx context.Context, c *client.Client, _ []string) (err error) {
+	if e.firstID, e.from, err = parseSince(e.since, time.Now()); err != nil {
 		return err
 	}
-	q := url.Values{"since": {strconv.FormatInt(id, 10)}}
-	if e.kind != "" {
-		q.Set("type", e.kind)
-	}
-	found, err := client.All[events.Event](ctx, c, "/api/v1/events", q)
-	if err != nil {
+	found, err := e.next(ctx, c)
+	switch {
+	case err != nil:
 		return err
+	case e.follow:
+		return e.tail(ctx, c, found)
 	}
-	for len(found) > 0 && found[0].Time.Before(from) {
-		id, found = found[0].ID, found[1:]
-	}
-	if !e.follow {
-		return e.out.print(e.stdout, found, func(t *table) {
-			t.row("ID", "TIME", "SEVERITY", "TYPE", "WHERE", "MESSAGE")
-			for i := range found {
-				t.row(eventCells(&found[i])...)
-			}
-		})
-	}
-	return e.tail(ctx, c.Waiting(followWait), id, found)
+	return found.print(e.cmd, e.out, func(t *table, list []routed[events.Counted]) {
+		t.row("ID", "TIME", "ROUTE", "SEVERITY", "TYPE", "WHERE", "MESSAGE")
+		for i := range list {
+			ev := &list[i].item
+			t.row(strconv.FormatInt(ev.ID, 10), ev.Time.Format(time.RFC3339), list[i].route, string(ev.Severity), string(ev.Type),
+				eventSubject(ev), eventText(ev))
+		}
+	})
 }
 
-// tail prints events as they arrive. In the table and JSON formats, each event is one line.
-func (e *eventsCommand) tail(ctx context.Context, c *client.Client, id int64, found []events.Event) error {
-	for {
-		for i := range found {
-			if err := e.line(&found[i]); err != nil {
+// next returns the events that no earlier call has returned, in time order.
+func (e *eventsCommand) next(ctx context.Context, c *client.Client) (routeResults[events.Counted], error) {
+	found, err := readRoutes(ctx, c, func(c *client.Client) ([]events.Counted, error) {
+		since := max(e.firstID, e.lastID[c.Route])
+		return client.All[events.Counted](ctx, c, eventsPath, url.Values{"since": {strconv.FormatInt(since, 10)}, "type": {e.kind}})
+	})
+	for i := range found.items {
+		e.lastID[found.items[i].route] = max(e.lastID[found.items[i].route], found.items[i].item.ID)
+	}
+	found.items = slices.DeleteFunc(found.items, func(ev routed[events.Counted]) bool { return ev.item.Time.Before(e.from) })
+	sortEvents(found.items)
+	return found, err
+}
+
+// sortEvents sorts by time. The API sorts by ID, and a leader gives the events of other processes their IDs late.
+func sortEvents(list []routed[events.Counted]) {
+	slices.SortStableFunc(list, func(a, b routed[events.Counted]) int { return a.item.Time.Compare(b.item.Time) })
+}
+
+// tail prints events as they arrive, also those of routes that are added later. It continues while the mirror restarts,
+// because event IDs keep increasing across restarts. It prints a problem only when the problem changes.
+func (e *eventsCommand) tail(ctx context.Context, c *client.Client, found routeResults[events.Counted]) (err error) {
+	for reported := ""; ctx.Err() == nil; found, err = e.next(ctx, c) {
+		if err != nil && !client.Retriable(err) {
+			return err
+		}
+		for i := range found.items {
+			if err := e.line(&found.items[i], found.several); err != nil {
 				return err
 			}
-			id = found[i].ID
 		}
-		q := url.Values{"since": {strconv.FormatInt(id, 10)}, "wait": {followWait.String()}}
-		if e.kind != "" {
-			q.Set("type", e.kind)
+		var problems strings.Builder
+		if failed := cmp.Or(err, found.finish(&problems)); failed != nil {
+			fmt.Fprintln(&problems, "warning:", redact.Text(failed.Error()))
 		}
-		var page api.List[events.Event]
-		if err := c.Get(ctx, "/api/v1/events", q, &page); err != nil {
-			if ctx.Err() != nil {
-				return nil //nolint:nilerr // an interrupt is the normal way to end --follow
-			}
-			if !client.Retriable(err) {
-				return err
-			}
-			backoff.Sleep(ctx, time.Second) // the mirror may be restarting; event IDs keep increasing across restarts
+		if problems.String() != reported {
+			reported = problems.String()
+			fmt.Fprint(e.cmd.ErrOrStderr(), reported)
 		}
-		found = page.Items
+		backoff.Sleep(ctx, watchInterval/2)
 	}
+	return nil // an interrupt is the normal way to end --follow
 }
 
-func (e *eventsCommand) line(ev *events.Event) error {
-	if e.out == "table" {
-		cells := eventCells(ev)
-		_, err := fmt.Fprintf(e.stdout, "%s  %-7s  %-20s  %s  %s\n", cells[1], cells[2], cells[3], cells[4], cells[5])
-		return err
-	}
-	text, err := json.Marshal(ev)
-	if err == nil && e.out == "yaml" {
+// line prints one event of --follow. In the table and JSON formats, each event is one line.
+func (e *eventsCommand) line(r *routed[events.Counted], severalRoutes bool) error {
+	text, err := encodeJSON(r, "")
+	switch ev := &r.item; {
+	case err != nil:
+	case e.out == "table":
+		text = ev.Time.AppendFormat(nil, time.RFC3339)
+		if severalRoutes {
+			text = append(text, "  "+r.route...)
+		}
+		text = fmt.Appendf(text, "  %-7s  %-20s  %s  %s", ev.Severity, ev.Type, eventSubject(ev), eventText(ev))
+	case e.out == "yaml":
 		text, err = jsonToYAML(text)
 		text = append([]byte("---\n"), text...)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = fmt.Fprintf(e.cmd.OutOrStdout(), "%s\n", text)
 	}
-	_, err = fmt.Fprintf(e.stdout, "%s\n", text)
 	return err
 }
 
-func eventCells(e *events.Event) []string {
-	return []string{
-		strconv.FormatInt(e.ID, 10), e.Time.Format(time.RFC3339), string(e.Severity), string(e.Type), eventSubject(e), eventText(e),
+// eventSubject returns the route, the topic or the partitions that an event refers to.
+func eventSubject(e *events.Counted) string {
+	switch {
+	case e.Topic == "":
+		return e.Route
+	case e.Partition == nil:
+		return e.Topic
+	case len(e.Partitions) > 1:
+		return fmt.Sprintf("%s-%d and %d more", e.Topic, *e.Partition, len(e.Partitions)-1)
+	default:
+		return fmt.Sprintf("%s-%d", e.Topic, *e.Partition)
 	}
 }
 
-// eventText returns the message of an event with its offsets and its reason.
-func eventText(e *events.Event) string {
+// eventText returns the message of an event with its offsets, its reason and its count.
+func eventText(e *events.Counted) string {
 	text := e.Message
 	switch first, last := e.FirstOffset, e.LastOffset; {
 	case first == nil || last == nil:
@@ -131,6 +159,9 @@ func eventText(e *events.Event) string {
 	}
 	if e.Reason != "" {
 		text += ": " + e.Reason
+	}
+	if e.Count > 1 {
+		text += fmt.Sprintf(" (%s times since %s)", human.Count(e.Count), e.FirstTime.Format(time.RFC3339))
 	}
 	return text
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,8 @@ func newGroups(stdout, stderr io.Writer) *cobra.Command {
 
 func newGroupsList(stdout, stderr io.Writer) *cobra.Command {
 	var filter string
-	return query[[]groupsync.Group]{
+	var printing sync.Mutex
+	return routeQuery[groupsync.Group]{
 		use: "list", short: "List the selected consumer groups with their sync state",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only groups whose name, state, problem or topics contain this text")
@@ -37,18 +39,20 @@ func newGroupsList(stdout, stderr io.Writer) *cobra.Command {
 				return nil, c.ExplainRole(ctx, err)
 			}
 			if !first.Sync.Enabled {
-				return nil, errors.New(api.GroupSyncOff)
+				return nil, &client.Error{Status: http.StatusNotFound, ErrorResponse: api.ErrorResponse{Code: "not_found", Message: api.GroupSyncOff}}
 			}
 			for _, problem := range first.Sync.Problems {
-				fmt.Fprintln(stderr, "warning:", problem)
+				printing.Lock()
+				fmt.Fprintf(stderr, "warning: route %s: %s\n", c.Route, problem)
+				printing.Unlock()
 			}
 			return client.All[groupsync.Group](ctx, c, "/api/v1/groups", filterQuery(filter))
 		},
-		table: func(t *table, groups []groupsync.Group) {
-			t.row("GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "LAST-SYNC", "REASON")
+		table: func(t *table, groups []routed[groupsync.Group]) {
+			t.row("ROUTE", "GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "LAST-SYNC", "REASON")
 			for i := range groups {
-				g := &groups[i]
-				t.row(g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","), human.Count(g.PartitionCount), human.Count(g.ExactCount),
+				g := &groups[i].item
+				t.row(groups[i].route, g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","), human.Count(g.PartitionCount), human.Count(g.ExactCount),
 					sinceSync(g.LastSync), g.Reason)
 			}
 		},
@@ -56,28 +60,30 @@ func newGroupsList(stdout, stderr io.Writer) *cobra.Command {
 }
 
 func newGroupsDescribe(stdout io.Writer) *cobra.Command {
-	return query[groupsync.Group]{
+	return routeQuery[groupsync.Group]{
 		use: "describe GROUP", short: "Show the source and target offsets of a consumer group in each partition",
-		get: func(ctx context.Context, c *client.Client, args []string) (g groupsync.Group, err error) {
-			err = c.Get(ctx, groupPath(args[0]), nil, &g)
-			return g, c.ExplainRole(ctx, err)
+		get: func(ctx context.Context, c *client.Client, args []string) ([]groupsync.Group, error) {
+			found, err := getOne[groupsync.Group](ctx, c, groupPath(args[0]))
+			return found, c.ExplainRole(ctx, err)
 		},
-		table: func(t *table, g groupsync.Group) {
-			t.row("Group:", g.Group)
-			t.row("State:", groupState(&g))
-			t.row("")
-			t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "LAST-SYNC", "REASON")
-			for i := range g.Partitions {
-				p := &g.Partitions[i]
-				target := "-"
-				if p.TargetPartition >= 0 {
-					target = fmt.Sprintf("%s-%d", p.TargetTopic, p.TargetPartition)
-				}
-				t.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target, human.Count(p.TargetOffset),
-					t.colorize(string(p.State)), sinceSync(p.LastSync), p.Reason)
-			}
-		},
+		object: groupRows,
 	}.command(stdout)
+}
+
+func groupRows(t *table, g *groupsync.Group) {
+	t.row("Group:", g.Group)
+	t.row("State:", groupState(g))
+	t.row("")
+	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "LAST-SYNC", "REASON")
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
+		target := "-"
+		if p.TargetPartition >= 0 {
+			target = fmt.Sprintf("%s-%d", p.TargetTopic, p.TargetPartition)
+		}
+		t.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target, human.Count(p.TargetOffset),
+			t.colorize(string(p.State)), sinceSync(p.LastSync), p.Reason)
+	}
 }
 
 func newGroupsSync(stdout io.Writer) *cobra.Command {

@@ -378,7 +378,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	base := serve(t, apiOf(t, "controller", &single))
 	code, stdout, stderr := command(t.Context(), "offsets", "show", "--topic", "orders", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
-	require.Regexp(t, `(?m)^PARTITION +COMMITTED +LOG-END\norders-0 +120 +5,000\norders-1 +0 +5,000\norders-2 +- +5,000$`, stdout)
+	require.Regexp(t, `(?m)^PARTITION +COMMITTED +LOG-END\norders-0 +120 +5,000\norders-1 +0 +5,000\norders-2 +unknown +5,000$`, stdout)
 	code, stdout, stderr = command(t.Context(), "offsets", "show", "-o", "yaml", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, "- topic: orders\n  partition: 0\n  offset: 120\n")

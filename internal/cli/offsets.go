@@ -9,8 +9,10 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,12 +53,12 @@ func (p committedOffset) id() route.Partition {
 }
 
 func newOffsets(stdout io.Writer) *cobra.Command {
-	return group("offsets", "Show, export, import and translate committed offsets", newOffsetsShow(stdout), newOffsetsExport(stdout), newOffsetsImport(stdout), newOffsetsTranslate(stdout))
+	return group("offsets", "Show, export, import and translate committed offsets", newOffsetsShow(stdout), newOffsetsExport(stdout), newOffsetsImport(stdout), newOffsetsTranslate())
 }
 
 func newOffsetsShow(stdout io.Writer) *cobra.Command {
 	var topic string
-	return query[[]committedOffset]{
+	return routeQuery[committedOffset]{
 		use: "show", short: "Show the committed offset and the source's log end offset of each partition",
 		flags: func(set *pflag.FlagSet) { set.StringVar(&topic, "topic", "", "show only the partitions of this topic") },
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]committedOffset, error) {
@@ -68,10 +70,10 @@ func newOffsetsShow(stdout io.Writer) *cobra.Command {
 			}
 			return shown, err
 		},
-		table: func(t *table, shown []committedOffset) {
-			t.row("PARTITION", "COMMITTED", "LOG-END")
+		table: func(t *table, shown []routed[committedOffset]) {
+			t.row("ROUTE", "PARTITION", "COMMITTED", "LOG-END")
 			for _, p := range shown {
-				t.row(p.id().String(), human.Count(p.Offset), human.Count(p.end))
+				t.row(p.route, p.item.id().String(), countText(p.item.Offset), countText(p.item.end))
 			}
 		},
 	}.command(stdout)
@@ -263,13 +265,13 @@ type translation struct {
 	group  string
 }
 
-func newOffsetsTranslate(stdout io.Writer) *cobra.Command {
+func newOffsetsTranslate() *cobra.Command {
 	var t translation
 	cmd := &cobra.Command{
 		Use: "translate", Short: "Translate a source offset or a consumer group's offsets to target offsets", Args: groupOrOffset,
 	}
-	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error { return t.run(ctx, c, stdout) })
-	t.out.flag(cmd)
+	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error { return t.run(ctx, c, cmd) })
+	t.out.flag(coversAllRoutes(cmd))
 	cmd.Flags().StringVar(&t.topic, "topic", "", "source topic; use with --partition and --offset")
 	cmd.Flags().Int32Var(&t.part, "partition", 0, "source partition")
 	cmd.Flags().Int64Var(&t.offset, "offset", 0, "source `OFFSET` that the consumer would read next")
@@ -298,7 +300,7 @@ func groupOrOffset(cmd *cobra.Command, args []string) error {
 	return errors.Join(errs...)
 }
 
-func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Writer) error {
+func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Command) error {
 	q := url.Values{}
 	if t.group != "" {
 		q.Set("group", t.group)
@@ -307,36 +309,38 @@ func (t *translation) run(ctx context.Context, c *client.Client, stdout io.Write
 		q.Set("partition", strconv.Itoa(int(t.part)))
 		q.Set("offset", strconv.FormatInt(t.offset, 10))
 	}
-	all, partial := []api.Translation{}, false
-	err := client.Pages(ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q, func(page *api.Translations) string {
-		all, partial = append(all, page.Items...), page.Partial
-		return page.Next
+	var partial atomic.Bool
+	found, err := readRoutes(ctx, c, func(c *client.Client) (all []api.Translation, err error) {
+		err = client.Pages(ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q, func(page *api.Translations) string {
+			all = append(all, page.Items...)
+			partial.CompareAndSwap(false, page.Partial)
+			return page.Next
+		})
+		return all, err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		err = found.print(cmd, t.out, translationRows)
 	}
-	if err := t.out.print(stdout, all, func(table *table) {
-		table.row("SOURCE", "OFFSET", "TARGET", "OFFSET", "RESULT")
-		for i := range all {
-			one := &all[i]
-			table.row(fmt.Sprintf("%s-%d", one.Topic, one.Partition), human.Count(one.Offset), fmt.Sprintf("%s-%d", one.TargetTopic, one.TargetPartition),
-				human.Count(one.TargetOffset), accuracy(one))
-		}
-	}); err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if partial {
+	case partial.Load():
 		return errors.New("the result is partial, because a worker translates only its own partitions; set --api to a controller")
-	}
-	if len(all) == 0 { // Kafka returns the same response for an unknown group and a group without offsets
+	case len(found.items) == 0: // Kafka returns the same response for an unknown group and a group without offsets
 		return config.InvalidValue("--group", t.group, "has no committed offsets in any mirrored partition")
-	}
-	for i := range all {
-		if all[i].TargetOffset < 0 {
-			return &exitError{exitFailure, nil} // the table already shows the reason
-		}
+	case slices.ContainsFunc(found.items, func(one routed[api.Translation]) bool { return one.item.TargetOffset < 0 }):
+		return &exitError{exitFailure, nil} // the table already shows the reason
 	}
 	return nil
+}
+
+func translationRows(t *table, all []routed[api.Translation]) {
+	t.row("ROUTE", "SOURCE", "OFFSET", "TARGET", "OFFSET", "RESULT")
+	for i := range all {
+		one := &all[i].item
+		t.row(all[i].route, fmt.Sprintf("%s-%d", one.Topic, one.Partition), countText(one.Offset),
+			fmt.Sprintf("%s-%d", one.TargetTopic, one.TargetPartition), countText(one.TargetOffset), accuracy(one))
+	}
 }
 
 // accuracy describes how exact a translation is, or why it failed.

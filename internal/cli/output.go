@@ -100,22 +100,36 @@ func (o *output) print(w io.Writer, v any, rows func(*table)) error {
 		rows(t)
 		return t.flush()
 	}
-	var plain bytes.Buffer
-	encoder := json.NewEncoder(&plain)
-	encoder.SetEscapeHTML(false) // keep "->" readable
-	encoder.SetIndent("", "  ")
-	err := encoder.Encode(v)
-	if err != nil {
-		return fmt.Errorf("failed to encode the output as JSON: %w", err)
+	documents := []any{v}
+	if several, ok := v.(interface{ documents() []any }); ok {
+		documents = several.documents()
 	}
-	text := plain.Bytes()
-	if *o == "yaml" {
-		if text, err = jsonToYAML(text); err != nil {
-			return fmt.Errorf("failed to encode the output as YAML: %w", err)
+	for i, document := range documents {
+		text, err := encodeJSON(document, "  ")
+		if err == nil && *o == "yaml" {
+			text, err = jsonToYAML(text)
+			if i > 0 {
+				text = append([]byte("---\n"), text...)
+			}
+		}
+		if err == nil {
+			_, err = fmt.Fprintf(w, "%s\n", bytes.TrimSpace(text))
+		}
+		if err != nil {
+			return fmt.Errorf("failed to print the output as %s: %w", *o, err)
 		}
 	}
-	_, err = fmt.Fprintln(w, strings.TrimRight(string(text), "\n"))
-	return err
+	return nil
+}
+
+// encodeJSON is like json.MarshalIndent, but it keeps "->" readable.
+func encodeJSON(v any, indent string) ([]byte, error) {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", indent)
+	err := encoder.Encode(v)
+	return bytes.TrimSpace(text.Bytes()), err
 }
 
 // jsonToYAML converts JSON to block-style YAML. It parses the JSON as YAML, which preserves key order and exact
@@ -148,6 +162,14 @@ func compactNumber(n float64) string {
 	}
 }
 
+// countText formats an offset or a number of records. -1 means unknown.
+func countText[N ~int64](n N) string {
+	if n < 0 {
+		return "unknown"
+	}
+	return human.Count(n)
+}
+
 // rate formats records per second.
 func rate(perSecond float64) string { return compactNumber(perSecond) + "/s" }
 
@@ -170,15 +192,6 @@ func seconds(s float64) string {
 		return fmt.Sprintf("%.1fs", s)
 	}
 	return d.Round(time.Second).String()
-}
-
-// lagDuration formats the lag of a partition or topic as a duration. If the lag is unknown (-1), it returns "-" instead
-// of a misleading zero.
-func lagDuration(lag int64, s float64) string {
-	if lag < 0 && s == 0 {
-		return "-"
-	}
-	return seconds(s)
 }
 
 // states formats partition counts by state, sorted by state name.
@@ -218,6 +231,7 @@ type table struct {
 	width    int // terminal width; 0 if the output is not a terminal
 	colors   bool
 	optional []string // headings of the columns that are dropped, in this order, if the terminal is too narrow
+	oneRoute bool     // the column ROUTE is dropped
 	blocks   []block
 }
 
@@ -227,6 +241,9 @@ type block [][]string
 func newTable(w io.Writer) *table {
 	return &table{w: w, width: terminalWidth(w), colors: isTerminal(w) && os.Getenv("NO_COLOR") == ""}
 }
+
+// drop removes a column from the rows that were added last.
+func (t *table) drop(heading string) { t.blocks[len(t.blocks)-1].drop(heading) }
 
 // row adds one line.
 func (t *table) row(cells ...string) {
@@ -246,6 +263,9 @@ func (t *table) row(cells ...string) {
 func (t *table) flush() error {
 	w := tabwriter.NewWriter(t.w, 0, 4, columnGap, ' ', 0)
 	for _, b := range t.blocks {
+		if t.oneRoute {
+			b.drop("ROUTE")
+		}
 		limit := cellWidth
 		if t.width > 0 {
 			limit = b.fit(t.width, t.optional)
@@ -262,13 +282,20 @@ func (t *table) flush() error {
 	return w.Flush()
 }
 
+// drop removes the column that has a heading, if there is one.
+func (b block) drop(heading string) {
+	if at := slices.Index(b[0], heading); at >= 0 {
+		for i := range b {
+			b[i] = slices.Delete(b[i], at, at+1)
+		}
+	}
+}
+
 // fit drops optional columns if shortening the cells is not enough, and returns the maximum cell width that fits.
 func (b block) fit(width int, optional []string) int {
-	for _, head := range optional {
-		if at := slices.Index(b[0], head); at >= 0 && b.width(narrowCell) > width {
-			for i := range b {
-				b[i] = slices.Delete(b[i], at, at+1)
-			}
+	for _, heading := range optional {
+		if b.width(narrowCell) > width {
+			b.drop(heading)
 		}
 	}
 	return narrowCell + sort.Search(width, func(more int) bool { return b.width(narrowCell+more+1) > width })

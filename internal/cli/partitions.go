@@ -35,7 +35,7 @@ func newPartitions(stdout io.Writer) *cobra.Command {
 
 func newPartitionsList(stdout io.Writer) *cobra.Command {
 	var topic, filter string
-	return query[[]api.Partition]{
+	return routeQuery[api.Partition]{
 		use: "list", short: "List partitions with their state, offsets and lag",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&topic, "topic", "", "show only the partitions of this topic")
@@ -61,24 +61,20 @@ func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Val
 	return parts, err
 }
 
-func partitionRows(t *table, parts []api.Partition) {
+func partitionRows(t *table, parts []routed[api.Partition]) {
 	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE", "SPILLED"}
-	preserved := slices.ContainsFunc(parts, func(p api.Partition) bool { return p.Offsets != "" })
-	row := func(cells ...string) {
-		if !preserved { // the column OFFSETS is shown only for a route that preserves offsets
-			cells = slices.Delete(cells, len(cells)-2, len(cells)-1)
-		}
-		t.row(cells...)
-	}
-	row("PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "RECOVERY-POINT",
+	t.row("ROUTE", "PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "RECOVERY-POINT",
 		"RECORD-RATE", "SPILLED", "PATH", "OFFSETS", "REASON")
 	for i := range parts {
-		p := &parts[i]
+		p := &parts[i].item
 		source := route.Partition{Topic: p.Topic, Partition: p.Partition}
 		target := route.Partition{Topic: p.TargetTopic, Partition: p.TargetPartition}
-		row(source.String(), target.String(), p.Worker, t.colorize(p.State), human.Count(p.Acked), human.Count(p.Committed), human.Count(p.SourceEnd),
-			human.Count(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond), formatBytes(p.SpilledBytes), p.Path,
-			p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
+		t.row(parts[i].route, source.String(), target.String(), p.Worker, t.colorize(p.State), countText(p.Acked), countText(p.Committed),
+			countText(p.SourceEnd), countText(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond),
+			formatBytes(p.SpilledBytes), p.Path, p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
+	}
+	if !slices.ContainsFunc(parts, func(p routed[api.Partition]) bool { return p.item.Offsets != "" }) {
+		t.drop("OFFSETS") // no route preserves offsets
 	}
 }
 
@@ -219,7 +215,7 @@ func resetTopic(ctx context.Context, c *client.Client, topic string, to resetTar
 func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTarget) (done string, err error) {
 	var before api.List[events.Event]
 	newest := url.Values{"sort": {"-id"}, "limit": {"1"}}
-	if err = c.Get(ctx, "/api/v1/events", newest, &before); err != nil {
+	if err = c.Get(ctx, eventsPath, newest, &before); err != nil {
 		return "", err
 	}
 	if err = c.Send(ctx, http.MethodPost, partitionPath(p, "reset"), map[string]any{"to": to.json()}, nil); err != nil {
@@ -231,7 +227,7 @@ func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTar
 	for i := range before.Items {
 		since.Set("since", strconv.FormatInt(before.Items[i].ID, 10))
 	}
-	emitted, err := client.All[events.Event](ctx, c, "/api/v1/events", since)
+	emitted, err := client.All[events.Event](ctx, c, eventsPath, since)
 	if err != nil {
 		return done, nil //nolint:nilerr // the reset was accepted; only its result is unknown
 	}

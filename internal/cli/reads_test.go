@@ -209,9 +209,9 @@ func TestInterruptIsReportedAsInterrupted(t *testing.T) {
 func TestEventTextFormatsOffsetAndRange(t *testing.T) {
 	t.Parallel()
 	e := events.Of(route.Partition{Topic: "orders"}, events.PartitionHalted, events.Error, "partition halted").Range(7, 7).Because("why")
-	require.Equal(t, "partition halted (at offset 7): why", eventText(&e))
+	require.Equal(t, "partition halted (at offset 7): why", eventText(&events.Counted{Event: e}))
 	e = e.Range(7, 9)
-	require.Equal(t, "partition halted (offsets 7 to 9): why", eventText(&e))
+	require.Equal(t, "partition halted (offsets 7 to 9): why", eventText(&events.Counted{Event: e}))
 }
 
 // safeBuffer is a buffer that the program writes to while the test reads it.

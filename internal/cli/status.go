@@ -28,7 +28,7 @@ var problemStates = []string{api.StateHalted, api.StateDegraded, api.StateUnassi
 type statusView struct {
 	api.Status
 
-	RecentEvents []events.Event `json:"recent_events"`
+	RecentEvents []events.Counted `json:"recent_events"`
 
 	problems []api.Partition // one example partition for each problem state; shown only in table output
 }
@@ -50,7 +50,7 @@ func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusVi
 	if view.problems, err = sampleProblems(ctx, c, view.Route.Partitions); err != nil {
 		return view, err
 	}
-	var newest api.List[events.Event]
+	var newest api.List[events.Counted]
 	err = c.Get(ctx, "/api/v1/events", url.Values{"sort": {"-id"}, "limit": {recentEvents}}, &newest)
 	view.RecentEvents = newest.Items
 	return view, err
@@ -104,7 +104,7 @@ func healthRows(t *table, r *api.Route, problems []api.Partition) {
 		t.row("warning", warning)
 	}
 	offsetRows(t, r)
-	t.row("lag", lagText(r.LagRecords))
+	t.row("lag", lagText(r.LagRecords, 0))
 	t.row("recovery point", recoveryPointText(r.RecoveryPointSeconds))
 	if r.Throttled != "" {
 		t.row("quota", r.Throttled)
@@ -171,10 +171,13 @@ func routeState(state, reason string, partitions map[string]int) string {
 	return state + ", but " + states(stopped)
 }
 
-// lagText formats a lag in records. -1 means unknown.
-func lagText(records int64) string {
-	if records < 0 {
+// lagText formats a lag in records, and its age if it has one. -1 means unknown.
+func lagText(records int64, age float64) string {
+	switch {
+	case records < 0:
 		return "unknown"
+	case age > 0:
+		return human.Plural(records, "record") + ", " + seconds(age)
 	}
 	return human.Plural(records, "record")
 }
@@ -199,18 +202,6 @@ func routeText(name string) string {
 		return name
 	}
 	return fmt.Sprintf("%s -> %s (%s)", parts[1], parts[2], name)
-}
-
-// eventSubject returns the route, topic or partition that an event refers to.
-func eventSubject(e *events.Event) string {
-	switch {
-	case e.Topic == "":
-		return e.Route
-	case e.Partition == nil:
-		return e.Topic
-	default:
-		return fmt.Sprintf("%s-%d", e.Topic, *e.Partition)
-	}
 }
 
 // statusReport is the output of `status`, for one route or for all routes.

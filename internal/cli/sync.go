@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,11 +19,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-func newSync(stdout io.Writer) *cobra.Command {
-	return group("sync", "Show what topic config sync and ACL sync change", newSyncPlan(stdout))
+func newSync() *cobra.Command {
+	return group("sync", "Show what topic config sync and ACL sync change", newSyncPlan())
 }
 
-func newSyncPlan(stdout io.Writer) *cobra.Command {
+func newSyncPlan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan", Short: "List the config and ACL changes that sync would make (read-only; works even if sync is disabled)", Args: argsFromUsage,
 		Example: "  causeway sync plan\n  causeway sync plan --offline --config causeway.yaml",
@@ -32,61 +32,66 @@ func newSyncPlan(stdout io.Writer) *cobra.Command {
 	out.flag(cmd)
 	offline := cmd.Flags().Bool("offline", false, "plan for a mirror that has not run yet: read the clusters in --config instead of calling the API")
 	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) (err error) {
-		var plan metasync.Plan
+		var plans routeResults[metasync.Plan]
 		if *offline {
-			plan, err = planOffline(ctx, cmd.Flag("config").Value.String(), c.Route)
+			plans, err = planOffline(ctx, c, cmd.Flag("config").Value.String())
 		} else {
-			plan, err = fetchSyncPlan(ctx, c)
+			plans, err = readRoutes(ctx, c, func(c *client.Client) ([]metasync.Plan, error) { return fetchSyncPlan(ctx, c) })
 		}
-		if err != nil {
-			return err
+		if plans.objects = true; err == nil {
+			err = plans.print(cmd, out, sections(syncPlanTable))
 		}
-		if err = out.print(stdout, plan, func(t *table) { syncPlanTable(t, plan) }); err != nil {
-			return err
-		}
-		if plan.Configs.Enabled && plan.Configs.Error != "" || plan.ACLs.Enabled && plan.ACLs.Error != "" {
+		if err == nil && slices.ContainsFunc(plans.items, func(p routed[metasync.Plan]) bool {
+			return p.item.Configs.Enabled && p.item.Configs.Error != "" || p.item.ACLs.Enabled && p.item.ACLs.Error != ""
+		}) {
 			return &exitError{exitFailure, nil} // a script must not take an incomplete plan for an empty one
 		}
-		return nil
+		return err
 	})
-	return cmd
+	return coversAllRoutes(cmd)
 }
 
-func planOffline(ctx context.Context, path, route string) (metasync.Plan, error) {
+// planOffline plans the selected routes of a configuration file. It sends no request to the API.
+func planOffline(ctx context.Context, c *client.Client, path string) (none routeResults[metasync.Plan], err error) {
 	if path == "" {
-		return metasync.Plan{}, &exitError{exitUsage, errors.New("--offline needs the mirror's configuration file; set --config")}
+		return none, &exitError{exitUsage, errors.New("--offline needs the mirror's configuration file; set --config")}
 	}
 	f, err := loadFile(path)
 	if err != nil {
-		return metasync.Plan{}, err
+		return none, err
 	}
-	specs := f.RouteSpecs()
-	if route == "" && len(specs) == 1 {
-		route = specs[0].Name
+	var selected api.RouteList
+	for _, spec := range f.RouteSpecs() {
+		if c.Route == "" || c.Route == spec.Name {
+			selected.Routes = append(selected.Routes, api.RouteInfo{RouteEntry: control.RouteEntry{RouteSpec: spec}})
+		}
 	}
-	if !f.HasRoute(route) {
-		return metasync.Plan{}, config.InvalidValue("--route", route, "must be one of the routes of the file: "+specNames(specs))
-	}
-	one, err := f.ForRoute(&control.RouteSpec{Name: route})
-	if err != nil {
-		return metasync.Plan{}, err
+	if len(selected.Routes) == 0 {
+		return none, config.InvalidValue("--route", c.Route, "must be one of the routes of the file: "+specNames(f.RouteSpecs()))
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.SyncPlanTimeout)
 	defer cancel()
-	return fleet.PlanSync(ctx, one)
+	return readEach(c, &selected, func(c *client.Client) ([]metasync.Plan, error) {
+		one, err := f.ForRoute(&control.RouteSpec{Name: c.Route})
+		if err != nil {
+			return nil, err
+		}
+		plan, err := fleet.PlanSync(ctx, one)
+		return []metasync.Plan{plan}, err
+	})
 }
 
 // fetchSyncPlan requests the largest page size, because the server reads both clusters again for every page.
-func fetchSyncPlan(ctx context.Context, c *client.Client) (metasync.Plan, error) {
+func fetchSyncPlan(ctx context.Context, c *client.Client) ([]metasync.Plan, error) {
 	plan := metasync.Plan{Changes: []metasync.Change{}}
 	err := client.Pages(ctx, c.Waiting(api.SyncPlanTimeout), "/api/v1/sync/plan", url.Values{"limit": {"100000"}}, func(page *api.SyncPlan) string {
 		plan.Configs, plan.ACLs, plan.Changes = page.Configs, page.ACLs, append(plan.Changes, page.Items...)
 		return page.Next
 	})
-	return plan, c.ExplainRole(ctx, err)
+	return []metasync.Plan{plan}, c.ExplainRole(ctx, err)
 }
 
-func syncPlanTable(t *table, plan metasync.Plan) {
+func syncPlanTable(t *table, plan *metasync.Plan) {
 	var configs, acls []*metasync.Change
 	for i := range plan.Changes {
 		if c := &plan.Changes[i]; c.Kind == metasync.Configs {

@@ -15,8 +15,8 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	name := strings.Repeat("long.", 20)
 	for _, width := range []int{80, 120, 200, 400} {
 		var out bytes.Buffer
-		tab := &table{w: &out, width: width, colors: true}
-		partitionRows(tab, []api.Partition{{Topic: name, Partition: 7, TargetTopic: name, State: api.StateMirroring, LagRecords: 1234567}})
+		tab := &table{w: &out, width: width, colors: true, oneRoute: true}
+		partitionRows(tab, withRoute("", false, []api.Partition{{Topic: name, Partition: 7, TargetTopic: name, State: api.StateMirroring, LagRecords: 1234567}}))
 		require.NoError(t, tab.flush())
 		text := out.String()
 		for line := range strings.SplitSeq(text, "\n") {

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -32,56 +31,65 @@ func newTopicsList(stdout io.Writer) *cobra.Command {
 		filter   string
 		excluded bool
 	)
-	return query[any]{
+	return routeQuery[any]{
 		use: "list", short: "List mirrored topics with their lag and throughput",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only topics whose name or state contains this text")
 			set.BoolVar(&excluded, "excluded", false, "list the topics that are not mirrored, with the reason")
 		},
-		get: func(ctx context.Context, c *client.Client, _ []string) (any, error) {
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]any, error) {
 			if excluded {
-				return client.All[api.Excluded](ctx, c, "/api/v1/excluded-topics", filterQuery(filter))
+				return asAny(client.All[api.Excluded](ctx, c, "/api/v1/excluded-topics", filterQuery(filter)))
 			}
-			return client.All[api.Topic](ctx, c, "/api/v1/topics", filterQuery(filter))
+			return asAny(client.All[api.Topic](ctx, c, "/api/v1/topics", filterQuery(filter)))
 		},
-		table: topicRows,
+		table: func(t *table, topics []routed[any]) { topicRows(t, topics, excluded) },
 	}.command(stdout)
 }
 
-func topicRows(t *table, list any) {
-	switch topics := list.(type) {
-	case []api.Excluded:
-		t.row("TOPIC", "REASON")
-		for _, e := range topics {
-			t.row(e.Topic, e.Reason)
-		}
-	case []api.Topic:
+// asAny converts a list for a command whose items have one of several types.
+func asAny[T any](items []T, err error) ([]any, error) {
+	converted := make([]any, len(items))
+	for i := range items {
+		converted[i] = items[i]
+	}
+	return converted, err
+}
+
+func topicRows(t *table, topics []routed[any], excluded bool) {
+	if excluded {
+		t.row("ROUTE", "TOPIC", "REASON")
+	} else {
 		t.optional = []string{"TARGET", "PARTITIONS", "ORIGIN"}
-		t.row("TOPIC", "TARGET", "PARTITIONS", t.colorize("STATES"), "LAG", "RECOVERY-POINT", "RECORD-RATE", "BYTE-RATE", "ORIGIN")
-		for i := range topics {
-			p := &topics[i]
-			t.row(p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)), human.Count(p.LagRecords),
+		t.row("ROUTE", "TOPIC", "TARGET", "PARTITIONS", t.colorize("STATES"), "LAG", "RECOVERY-POINT", "RECORD-RATE", "BYTE-RATE", "ORIGIN")
+	}
+	for _, r := range topics {
+		switch p := r.item.(type) {
+		case api.Excluded:
+			t.row(r.route, p.Topic, p.Reason)
+		case api.Topic:
+			t.row(r.route, p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)), countText(p.LagRecords),
 				recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond), human.Throughput(p.BytesPerSecond), cmp.Or(p.Origin, "-"))
 		}
 	}
 }
 
 func newTopicsDescribe(stdout io.Writer) *cobra.Command {
-	return query[api.Topic]{
+	return routeQuery[api.Topic]{
 		use: "describe TOPIC", short: "Show one topic and its partitions",
-		get: func(ctx context.Context, c *client.Client, args []string) (topic api.Topic, err error) {
-			err = c.Get(ctx, topicPath(args[0]), nil, &topic)
-			return topic, err
+		get: func(ctx context.Context, c *client.Client, args []string) ([]api.Topic, error) {
+			return getOne[api.Topic](ctx, c, topicPath(args[0]))
 		},
-		table: func(t *table, topic api.Topic) {
+		object: func(t *table, topic *api.Topic) {
 			t.row("topic", topic.Topic+" -> "+topic.TargetTopic)
 			t.row("origin", cmp.Or(topic.Origin, "-"))
 			t.row("partitions", t.colorize(states(topic.States)))
-			t.row("lag", fmt.Sprintf("%s, %s", lagText(topic.LagRecords), lagDuration(topic.LagRecords, topic.LagSeconds)))
+			t.row("lag", lagText(topic.LagRecords, topic.LagSeconds))
 			t.row("recovery point", recoveryPointText(topic.RecoveryPointSeconds))
 			t.row("throughput", rate(topic.RecordsPerSecond)+", "+human.Throughput(topic.BytesPerSecond))
 			t.row("")
-			partitionRows(t, topic.Partitions)
+			partitionRows(t, withRoute("", false, topic.Partitions))
+			t.drop("ROUTE") // the section names the route
 		},
 	}.command(stdout)
 }

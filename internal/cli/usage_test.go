@@ -2,9 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,11 +38,8 @@ func TestUsageErrorsAreReported(t *testing.T) {
 // that a script does not continue.
 func TestAGroupWithoutOffsetsIsAFailure(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"items":[],"next":""}`)
-	}))
-	t.Cleanup(server.Close)
-	code, stdout, stderr := command(t.Context(), "offsets", "translate", "--group", "biling", "-o", "json", "--api", server.URL)
+	at := serveRoutes(t, map[string]string{"routes": twoRoutes, "offsets/translate a": `{"items":[]}`, "offsets/translate b": `{"items":[]}`})
+	code, stdout, stderr := command(t.Context(), "offsets", "translate", "--group", "biling", "-o", "json", at)
 	require.Equal(t, exitFailure, code)
 	require.Equal(t, "[]\n", stdout)
 	require.Equal(t, "causeway: --group \"biling\": has no committed offsets in any mirrored partition\n", stderr)

@@ -106,11 +106,6 @@ func caughtUp(lag int64, requested time.Time) string {
 	return "caught up with " + then
 }
 
-// maxConcurrentWaits stays below the server's default limit of 100 connections from one address.
-const maxConcurrentWaits = 64
-
-var errNoRoutes = errors.New("there are no routes, so nothing is mirrored; add one with `causeway routes add`")
-
 // routeWait is the result of `wait` for one of several routes.
 type routeWait struct {
 	Route string `json:"route"`
@@ -133,7 +128,7 @@ func (w *waitCommand) waitForAll(ctx context.Context, c *client.Client, deadline
 	}
 	results, errs := make([]routeWait, len(routes)), make([]error, len(routes))
 	var waits errgroup.Group
-	waits.SetLimit(maxConcurrentWaits)
+	waits.SetLimit(maxConcurrentRoutes)
 	for i := range routes {
 		waits.Go(func() error {
 			name := routes[i].Name

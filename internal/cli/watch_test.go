@@ -20,7 +20,11 @@ func TestListsCanBeWatched(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 			var calls atomic.Int32
-			web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == routesPath {
+					_, _ = io.WriteString(w, `{"routes":[{"name":"default"}]}`)
+					return
+				}
 				if calls.Add(1) == 2 {
 					interrupt()
 				}

@@ -37,8 +37,16 @@ func And(names []string) string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
-// Throughput returns bytes per second as MB/s (10^6).
-func Throughput(bytesPerSecond float64) string { return fmt.Sprintf("%.2f MB/s", bytesPerSecond/1e6) }
+// Throughput returns bytes per second as MB/s (10^6). A low rate has a smaller unit, so that it is not rounded to zero.
+func Throughput(bytesPerSecond float64) string {
+	switch {
+	case bytesPerSecond >= 1e5:
+		return fmt.Sprintf("%.2f MB/s", bytesPerSecond/1e6)
+	case bytesPerSecond >= 1e3:
+		return fmt.Sprintf("%.1f kB/s", bytesPerSecond/1e3)
+	}
+	return fmt.Sprintf("%.0f B/s", bytesPerSecond)
+}
 
 // Duration returns d in its largest useful unit, rounded down, such as "26 s", "2 min" or "5 h".
 func Duration(d time.Duration) string {

@@ -1,0 +1,227 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+)
+
+// maxConcurrentRoutes stays below the server's default limit of 100 connections from one address.
+const maxConcurrentRoutes = 64
+
+var errNoRoutes = errors.New("there are no routes, so nothing is mirrored; add one with `causeway routes add`")
+
+// selectedRoutes returns the route that --route names, or else all routes.
+func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, err error) {
+	if c.Route == "" {
+		err = c.Get(ctx, routesPath, nil, &list)
+		return list, err
+	}
+	list = api.RouteList{Clusters: []api.ClusterInfo{}, Routes: make([]api.RouteInfo, 1)}
+	err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &list.Routes[0])
+	return list, err
+}
+
+// incomplete returns an error if the deployment may have routes that the list lacks.
+func incomplete(list *api.RouteList) error {
+	if list.Problem == "" {
+		return nil
+	}
+	return fmt.Errorf("the list of routes may be incomplete: %s", list.Problem)
+}
+
+// routed is an item that a route has returned. Its JSON is that of the item, with the fields route and partial added.
+type routed[T any] struct {
+	route   string // empty if the item belongs to all routes
+	partial bool   // the list may lack other items
+	item    T
+}
+
+func withRoute[T any](route string, partial bool, items []T) []routed[T] {
+	all := make([]routed[T], len(items))
+	for i := range items {
+		all[i] = routed[T]{route, partial, items[i]}
+	}
+	return all
+}
+
+// MarshalJSON implements json.Marshaler. It keeps the order of the item's fields.
+func (r routed[T]) MarshalJSON() ([]byte, error) {
+	text, err := encodeJSON(r.item, "")
+	if err != nil {
+		return nil, err
+	}
+	var own struct{ Route *string }
+	if err = json.Unmarshal(text, &own); err != nil {
+		return nil, err
+	}
+	text = text[:len(text)-1] // removes the closing brace
+	if r.route != "" && own.Route == nil {
+		text = fmt.Appendf(text, `,"route":%q`, r.route) // a route name needs no escaping
+	}
+	if r.partial {
+		text = append(text, `,"partial":true`...)
+	}
+	return append(text, '}'), nil
+}
+
+// routeResults holds the responses of the selected routes to one request.
+type routeResults[T any] struct {
+	items    []routed[T]
+	objects  bool     // each item is a whole response, and not an element of a list
+	several  bool     // more than one route was selected
+	warnings []string // why the items may be incomplete, although no request has failed
+	err      error    // the errors of the routes whose items are missing
+}
+
+// documents returns the output for JSON and YAML: one array for a list, or else one object for each route. A script that
+// uses jq is then the same for any number of routes.
+func (r routeResults[T]) documents() []any {
+	if !r.objects {
+		return []any{r.items}
+	}
+	objects, _ := asAny(r.items, nil)
+	return objects
+}
+
+// finish prints the warnings, and returns the error with which the command exits after it has printed the items.
+func (r routeResults[T]) finish(stderr io.Writer) error {
+	for _, warning := range r.warnings {
+		fmt.Fprintln(stderr, "warning:", warning)
+	}
+	return r.err
+}
+
+// readRoutes calls get for each selected route. It returns an error only if no route has responded.
+func readRoutes[T any](ctx context.Context, c *client.Client, get func(*client.Client) ([]T, error)) (routeResults[T], error) {
+	list, err := selectedRoutes(ctx, c)
+	if err != nil {
+		return routeResults[T]{}, err
+	}
+	return readEach(c, &list, get)
+}
+
+// readEach calls get for all routes of a list at the same time, so that a route that hangs does not delay the others.
+//
+// A topic or a group usually belongs to one route, and the other routes respond with 404. That status is therefore an
+// error only if no route has the object.
+func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Client) ([]T, error)) (routeResults[T], error) {
+	out := routeResults[T]{items: []routed[T]{}, several: len(list.Routes) > 1}
+	if err := incomplete(list); len(list.Routes) == 0 {
+		return out, errors.Join(errNoRoutes, err)
+	} else if err != nil {
+		out.warnings = append(out.warnings, err.Error())
+	}
+	items, errs := make([][]T, len(list.Routes)), make([]error, len(list.Routes))
+	var requests errgroup.Group
+	requests.SetLimit(maxConcurrentRoutes)
+	for i := range list.Routes {
+		requests.Go(func() error { items[i], errs[i] = get(c.ForRoute(list.Routes[i].Name)); return nil })
+	}
+	_ = requests.Wait() // the errors are in errs
+	responded := slices.Contains(errs, nil)
+	for i, err := range errs {
+		name := list.Routes[i].Name
+		switch {
+		case err == nil:
+			out.items = append(out.items, withRoute(name, list.Problem != "", items[i])...)
+		case responded && notFound(err):
+		case out.several:
+			out.err = errors.Join(out.err, fmt.Errorf("route %s: %w", name, err))
+		default:
+			out.err = err
+		}
+	}
+	if !responded {
+		return out, out.err
+	}
+	return out, nil
+}
+
+func notFound(err error) bool {
+	failed, ok := errors.AsType[*client.Error](err)
+	return ok && failed.Status == http.StatusNotFound
+}
+
+// routeQuery is a query that covers all routes, unless --route selects one. A route that fails does not hide the items
+// of the others, but the command exits with 1.
+type routeQuery[T any] struct {
+	use, short string
+	flags      func(set *pflag.FlagSet) // registers additional flags; may be nil
+	// get returns the items of the client's route. It is called concurrently.
+	get func(ctx context.Context, c *client.Client, args []string) ([]T, error)
+	// merge combines the items of all routes. It may be nil.
+	merge func(items []routed[T]) []routed[T]
+	// table prints the items. A column with the heading ROUTE is omitted unless there are several routes.
+	table func(t *table, items []routed[T])
+	// object replaces table in a command that describes one object, such as a topic.
+	object func(t *table, item *T)
+}
+
+func (q routeQuery[T]) command(stdout io.Writer) (cmd *cobra.Command) {
+	if q.object != nil {
+		q.table = sections(q.object)
+	}
+	cmd = query[routeResults[T]]{
+		use: q.use, short: q.short, flags: q.flags,
+		get: func(ctx context.Context, c *client.Client, args []string) (routeResults[T], error) {
+			found, err := readRoutes(ctx, c, func(c *client.Client) ([]T, error) { return q.get(ctx, c, args) })
+			if found.objects = q.object != nil; q.merge != nil {
+				found.items = q.merge(found.items)
+			}
+			return found, err
+		},
+		table:   func(t *table, found routeResults[T]) { found.rows(t, q.table) },
+		verdict: func(found routeResults[T]) error { return found.finish(cmd.ErrOrStderr()) },
+	}.command(stdout)
+	return coversAllRoutes(cmd)
+}
+
+// rows fills a table, without the column ROUTE if there is only one route.
+func (r routeResults[T]) rows(t *table, fill func(t *table, items []routed[T])) {
+	t.oneRoute = !r.several
+	fill(t, r.items)
+}
+
+// print writes the items and the warnings, and returns the errors of the routes.
+func (r routeResults[T]) print(cmd *cobra.Command, out output, fill func(t *table, items []routed[T])) error {
+	return errors.Join(out.print(cmd.OutOrStdout(), r, func(t *table) { r.rows(t, fill) }), r.finish(cmd.ErrOrStderr()))
+}
+
+// coversAllRoutes corrects the help of --route for a command that uses selectedRoutes.
+func coversAllRoutes(cmd *cobra.Command) *cobra.Command {
+	cmd.Flag("route").Usage = "`NAME` of one route (default: all routes)"
+	return cmd
+}
+
+// getOne reads one object, for a routeQuery that describes it.
+func getOne[T any](ctx context.Context, c *client.Client, path string) ([]T, error) {
+	found := make([]T, 1)
+	return found, c.Get(ctx, path, nil, &found[0])
+}
+
+// sections prints objects that need several lines each. With several routes, a line with the route precedes each object.
+func sections[T any](rows func(t *table, item *T)) func(t *table, items []routed[T]) {
+	return func(t *table, items []routed[T]) {
+		for i := range items {
+			if i > 0 {
+				t.row("")
+			}
+			if !t.oneRoute {
+				t.row("Route " + items[i].route)
+			}
+			rows(t, &items[i].item)
+		}
+	}
+}
