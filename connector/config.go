@@ -186,10 +186,11 @@ func (c Config) topics() topics.Config {
 	}
 }
 
-func (c Config) recovery(worker, sourceCluster string) recovery.Config {
+func (c Config) recovery(deps Deps) recovery.Config {
 	startAt, _ := ParseStart(c.Start) // the configuration file has been validated
 	return recovery.Config{
-		Worker: worker, SourceCluster: sourceCluster, StartAt: startAt, StartAtTarget: c.Start == StartTarget,
+		Route: deps.Route.Key(), Worker: deps.Worker, SourceCluster: deps.Source.Config.Name,
+		StartAt: startAt, StartAtTarget: c.Start == StartTarget,
 		ReadCommitted: c.readCommitted(), AtLeastOnce: c.AtLeastOnce, DropLoops: c.DropLoops, On: c.On, DeadLetter: c.DeadLetter,
 		SearchValidity: c.LoopInterval, SearchRetry: c.Timers.RetryBackoffMax, PreserveOffsets: c.PreserveOffsets,
 	}

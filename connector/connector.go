@@ -148,7 +148,7 @@ func (c *Connector) buildComponents() {
 		Log: deps.Log.Named("padding"), Source: c.source, Target: c.target, Policies: c.topics, Codecs: cfg.TargetCodecs,
 		Held: c.held, Wake: c.requestStart,
 	})
-	c.recovery = recovery.New(cfg.recovery(deps.Worker, deps.Source.Config.Name), recovery.Deps{
+	c.recovery = recovery.New(cfg.recovery(deps), recovery.Deps{
 		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,
 		MarkedProducers: c.loops.Producers, DiscardSource: c.discardSource, Padder: c.padder, Wake: c.requestStart,
 	})
@@ -157,7 +157,7 @@ func (c *Connector) buildComponents() {
 		Assigned: c.sourceTopics, StopRejected: c.stopLooping, Wake: c.requestStart,
 	})
 	c.targetLoss = recovery.LossChecker{
-		Source: c.source, Target: c.target, Store: deps.Store, Handler: deps.Handler, Topics: c.topics,
+		Route: deps.Route.Key(), Source: c.source, Target: c.target, Store: deps.Store, Handler: deps.Handler, Topics: c.topics,
 		Replaced: c.recovery.Replaced, ReadCommitted: cfg.readCommitted(), DropLoops: cfg.DropLoops,
 	}
 	c.transactions = &transactionMonitor{stallTimeout: cfg.TransactionStallTimeout, events: deps.Events}

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -169,7 +170,7 @@ func (a *startAttempt) mapTopics(source *wire.Metadata) {
 		t.Mapping, t.Source = mapping, source.Topics[name]
 		switch {
 		case err != nil:
-			a.exclude(name, route.Halt(err))
+			a.exclude(name, status.ConfigurationInvalid.Halt(err))
 		case t.Source.Err != nil || len(t.Source.Partitions) == 0:
 			a.c.markSourceMissing(t.parts, t.Source.Err, time.Now())
 			delete(a.topics, name)
@@ -212,7 +213,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	oneCluster := wire.SameCluster(source, target)
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
-			a.exclude(name, route.Haltf("topic %s would be copied onto itself, because the source and the target are the same cluster; check the bootstrap servers or rename the topic", name))
+			a.exclude(name, status.ReplicationLoop.Haltf("topic %s would be copied onto itself, because the source and the target are the same cluster; check the bootstrap servers or rename the topic", name))
 		} else if err := target.Topics[t.Mapping.Target].Err; cluster.Classify(err) == cluster.Authorization {
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}
@@ -253,7 +254,7 @@ func (a *startAttempt) admit(ctx context.Context, ends loops.Identity) error {
 		return err
 	}
 	for name, reason := range rejected {
-		a.exclude(name, route.Halt(reason))
+		a.exclude(name, status.RouteConflict.Halt(reason))
 	}
 	return nil
 }
@@ -279,7 +280,7 @@ func (a *startAttempt) checkLoops(ctx context.Context, step loops.Step, ends loo
 	exempt := a.c.loopCheck.Exempt(ctx, waiting)
 	for name, err := range a.c.loops.Rejected() {
 		if a.topics[name] != nil {
-			a.exclude(name, route.Halt(err))
+			a.exclude(name, status.ReplicationLoop.Halt(err))
 			delete(waiting, name)
 		}
 	}
@@ -340,7 +341,7 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	}
 	for _, at := range result.Checkpoints {
 		if at.ProducerID < 0 && c.cfg.DropLoops {
-			return route.Haltf("the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
+			return status.ConfigurationInvalid.Haltf("the setting \"loops: drop\" needs a producer ID: %s is written without a producer ID, so other routes cannot recognize its records", at.Partition)
 		}
 	}
 	if err := c.loopCheck.Announce(ctx, t.Mapping.Source, result.ProducerIDs, result.NewProducerID); err != nil {
@@ -362,7 +363,7 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 // line. Each is reported only once, even if the start is retried.
 func (c *Connector) markFailed(parts []*partition, err error) {
 	shutdown, next := errors.Is(err, context.Canceled), starting
-	if !shutdown && (route.IsHalt(err) || cluster.Classify(err) == cluster.Authorization) {
+	if !shutdown && (status.IsHalt(err) || cluster.Classify(err) == cluster.Authorization) {
 		next = halted
 	}
 	var newlyHalted []*partition
@@ -416,7 +417,7 @@ func (c *Connector) markSourceMissing(parts []*partition, cause error, now time.
 	case !deleted:
 		c.markFailed(parts, err)
 	case c.cfg.On.Deleted != mirror.Stop:
-		c.markFailed(parts, route.Halt(err))
+		c.markFailed(parts, status.SourceTopicRecreated.Halt(err))
 	default:
 		for _, p := range parts {
 			c.mu.Lock()

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -26,7 +27,7 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	pair, part := assignOne(t, c, nil)
 	require.Equal(t, map[mirror.State]int{mirror.Starting: 1}, c.countWaiting())
 	c.setTargets(pair, pair.TargetOf)
-	c.markFailed(pair.parts, route.Haltf("no such target"))
+	c.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("no such target"))
 	require.Equal(t, map[mirror.State]int{mirror.Halted: 1}, c.countWaiting())
 	s := c.Status().Partitions[0]
 	require.Equal(t, "halted", s.State)
@@ -34,7 +35,7 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	require.EqualValues(t, -1, s.LagRecords)
 
 	c.markFailed(pair.parts, io.EOF)
-	c.markFailed(pair.parts, route.Haltf("again"))
+	c.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("again"))
 	require.NoError(t, c.startTopic(t.Context(), pair))
 	require.Empty(t, c.countWaiting())
 	require.NotNil(t, part.lane)
@@ -70,7 +71,7 @@ func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	require.Equal(t, leaderless.reason, fresh.reason)
 
 	logged.Reset()
-	c.markFailed([]*partition{fresh}, route.Haltf("no such target"))
+	c.markFailed([]*partition{fresh}, status.TargetTopicUnusable.Haltf("no such target"))
 	require.NotContains(t, logged.String(), "[WARN]", "the event of a halt is logged, so a warning would repeat it")
 }
 

@@ -224,7 +224,8 @@ func (l *Lane) applyDivergedPolicyLocked(f *route.PartitionError) *route.Partiti
 		at, known := l.in.divergedAt(f.Err)
 		if !known {
 			unknown := *f
-			unknown.Err = fmt.Errorf("%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with `causeway partitions reset`", f.Err)
+			unknown.Err = fmt.Errorf("%w; cannot continue because the offset where the logs diverge is unknown; choose an offset with %s",
+				f.Err, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "OFFSET"))
 			return &unknown
 		}
 		l.pos.requestBump(EpochBump{Cause: Diverged, At: at, Reason: f.Error()})

@@ -22,8 +22,8 @@ func (l *Lane) truncatedLocked(x route.LogOffsets) {
 	l.in.extent = x
 	if l.plan.On.Truncated == Halt {
 		f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
-			"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; "+
-				"to skip them, run `causeway partitions reset --to earliest` for this partition", gap.from, gap.to-1, Halt)}
+			"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; to skip them, run %s",
+			gap.from, gap.to-1, Halt, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "earliest"))}
 		if !r.has(condHalted) {
 			r.truncated(gap)
 		}

@@ -54,7 +54,7 @@ type sendSide struct {
 func newSendSide(mem *laneMemory, s *Stream, plan *Plan, at *offsets.Checkpoint) sendSide {
 	o := sendSide{mem: mem, now: s.now, ready: at.Sequence}
 	cfg := takeover.Config{
-		Target: plan.Target, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration, RecheckAfter: plan.RecheckAfter,
+		Route: s.deps.Route, Target: plan.Target, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration, RecheckAfter: plan.RecheckAfter,
 		HoldFor: s.cfg.HoldFor, RetryInterval: s.cfg.RetryInterval, DataLossGracePeriod: s.cfg.DataLossGracePeriod,
 		LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter,
 	}

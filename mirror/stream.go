@@ -32,7 +32,7 @@ type Deps struct {
 	Pool       *slab.Pool // rewritten batches are charged to its budget
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
-	Route      string // label of all metrics
+	Route      string // the name of the route in metrics and commands
 	// Waiting returns the number of partitions that have not started copying yet, for each state. It is used for
 	// metrics and may be nil.
 	Waiting func() map[State]int

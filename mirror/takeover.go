@@ -105,7 +105,7 @@ func (l *Lane) applyTargetLostPolicyLocked(err route.PartitionError, reason stri
 	if l.plan.On.TargetLost == Continue {
 		l.pos.requestBump(EpochBump{Cause: Lost, Reason: reason})
 	} else {
-		err.Err = fmt.Errorf("%w; %s", err.Err, route.CopyAgainHint(l.plan.Source.Topic))
+		err.Err = fmt.Errorf("%w; %s", err.Err, route.CopyAgainHint(l.stream.deps.Route, l.plan.Source.Topic))
 	}
 	return &err
 }

@@ -68,7 +68,7 @@ func TestLostTargetByPolicy(t *testing.T) {
 		require.Equal(t, 1, r.countEvents(events.TargetChanged))
 		r.requireBump(cause)
 		if policy == Halt {
-			require.Contains(t, r.lane.Status().Reason, route.CopyAgainHint(r.lane.plan.Source.Topic))
+			require.Contains(t, r.lane.Status().Reason, route.CopyAgainHint(r.lane.stream.deps.Route, r.lane.plan.Source.Topic))
 			r.lane.Retry()
 			r.respond(lastSequence(4))
 			require.Equal(t, Halted, r.lane.Status().State, "a retry must not start another grace period")

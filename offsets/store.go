@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Store persists checkpoints, the route state and events. Its methods are safe for concurrent use.
@@ -86,7 +87,10 @@ func WrapError(operation string, err error) error {
 	if errors.Is(err, ErrUnavailable) {
 		return err
 	}
-	return route.Halt(err)
+	if errors.Is(err, ErrMissing) {
+		return status.CheckpointMissing.Halt(err)
+	}
+	return status.CheckpointUnusable.Halt(err)
 }
 
 // Rejection is a checkpoint that Save or BeginAll did not store, and the reason.

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -189,7 +190,7 @@ func (j *job) extend(ctx context.Context, log targetLog) error {
 	// This request deletes nothing. It shows whether the fillers can be deleted, before any of them is written.
 	err := j.deleteRecords(ctx, log, log.Start)
 	switch {
-	case route.IsHalt(err) && log.Start == log.End:
+	case status.IsHalt(err) && log.Start == log.End:
 		j.ending.Reason = "the target partition was not padded, because the filler records could not be deleted: " + err.Error()
 		return nil
 	case err != nil:
@@ -205,7 +206,7 @@ func (j *job) extend(ctx context.Context, log targetLog) error {
 	return err
 }
 
-// deleteRecords returns a *route.HaltError if the target does not allow DeleteRecords.
+// deleteRecords returns a *status.HaltError if the target does not allow DeleteRecords.
 func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Offset) error {
 	err := j.deps.Target.DeleteRecords(ctx, log.Leader(), j.Target, before)
 	switch {
@@ -219,9 +220,9 @@ func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Off
 			return errWait // the broker applies the change a little later
 		}
 	case cluster.Classify(err) == cluster.Authorization:
-		return route.Halt(j.deps.Target.Denied(cluster.TopicACL("Delete", j.Target.Topic), kerr.TopicAuthorizationFailed))
+		return status.ACLMissing.Halt(j.deps.Target.Denied(cluster.TopicACL("Delete", j.Target.Topic), kerr.TopicAuthorizationFailed))
 	case errors.Is(err, wire.ErrUnsupported), permanent(err):
-		return route.Haltf("the target does not allow DeleteRecords: %w", err)
+		return status.TargetTopicUnusable.Haltf("the target does not allow DeleteRecords: %w", err)
 	case err == nil:
 		j.policyChanges = 0
 	}

@@ -42,7 +42,7 @@ func DefaultConfig() Config {
 
 // CleanupPolicies changes the cleanup.policy of a compacted target topic, which otherwise rejects DeleteRecords.
 type CleanupPolicies interface {
-	// AllowDeleteRecords changes the policy without changing which records the topic retains. It returns a *route.HaltError
+	// AllowDeleteRecords changes the policy without changing which records the topic retains. It returns a *status.HaltError
 	// if a retry cannot help.
 	AllowDeleteRecords(ctx context.Context, source, target string) error
 	// RestoreCleanupPolicy undoes the change that any worker has made. changed is set if the caller has made one.

@@ -107,10 +107,10 @@ func (d *decision) flushEvents(ctx context.Context) error {
 	return nil
 }
 
-// haltWithEvent returns a *route.HaltError for a cause, and emits an error event once for each key.
-func (d *decision) haltWithEvent(key string, kind events.Type, message string, cause error) error {
-	d.emitOnce(key, d.event(kind, events.Error, message+"; the partition is halted", cause.Error()))
-	return route.Halt(cause)
+// haltWithEvent returns halt, which is a *status.HaltError, and emits an error event once for each key.
+func (d *decision) haltWithEvent(key string, kind events.Type, message string, halt error) error {
+	d.emitOnce(key, d.event(kind, events.Error, message+"; the partition is halted", halt.Error()))
+	return halt
 }
 
 // epochKey returns the stored producer ID and epoch as a string, for use in the keys that deduplicate events. The same

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -48,9 +49,9 @@ func (d *decision) bumpEpoch(ctx context.Context) error {
 	if !stored[d.source].Equal(d.at) { // another worker has just started that epoch
 		return fmt.Errorf("start a new producer epoch for %s: %w", d.source, offsets.ErrConflict)
 	}
-	return route.Haltf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
-		"is probably from an old backup: restore the newest checkpoints, or run `causeway partitions reset --to target`",
-		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1)
+	return status.CheckpointUnusable.Haltf("the checkpoint of %s has epoch %d of producer ID %d, but the target has records of epoch %d, so it "+
+		"is probably from an old backup: restore the newest checkpoints, or run %s",
+		d.source, d.at.ProducerEpoch, d.at.ProducerID, d.next.ProducerEpoch-1, route.ResetCommand(d.cfg.Route, d.source, "target"))
 }
 
 // overrideEpoch is like bumpEpoch, but does not halt if the stored checkpoint is out of date. It is used when the new

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -190,11 +191,11 @@ func (a *attempt) allocateProducerID(ctx context.Context) (int64, error) {
 	return a.initProducerID(ctx)
 }
 
-// initProducerID requests a producer ID. It returns a *route.HaltError if the target does not allow idempotent producers.
+// initProducerID requests a producer ID. It returns a *status.HaltError if the target does not allow idempotent producers.
 func (r *Resolver) initProducerID(ctx context.Context) (int64, error) {
 	id, _, err := r.deps.Target.InitProducerID(ctx)
 	if errors.Is(err, wire.ErrUnsupported) || denied(err) || cluster.Classify(err) == cluster.Invalid {
-		return id, route.Haltf("target: exactly-once delivery needs an idempotent producer: %w; %s", err, route.AtLeastOnceHint)
+		return id, status.ConfigurationInvalid.Haltf("target: exactly-once delivery needs an idempotent producer: %w; %s", err, route.AtLeastOnceHint)
 	}
 	return id, wrap("target: allocate a producer ID", err)
 }

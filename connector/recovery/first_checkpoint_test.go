@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // A record that is appended between the two ListOffsets requests is newer than the start time, and must not be skipped.
@@ -60,6 +61,6 @@ func TestResponseWithoutAClusterIDKeepsTheStoredID(t *testing.T) {
 	require.Equal(t, int64(2), r.Version, "the route is written only when an ID is new")
 	for _, ids := range [][2]string{{"A", "C"}, {"C", "B"}} {
 		_, err = f.CheckClusters(t.Context(), ids[0], ids[1])
-		require.True(t, route.IsHalt(err), err)
+		require.True(t, status.IsHalt(err), err)
 	}
 }

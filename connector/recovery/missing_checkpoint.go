@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -87,14 +88,14 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 // resumeMissing halts a partition whose checkpoint is lost, unless the route may resume after the target's last record.
 func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 	if !d.cfg.StartAtTarget {
-		return route.Haltf("%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
+		return status.CheckpointMissing.Haltf("%w. Restore the state directory, the state topic or the ZooKeeper nodes, or copy the state of another "+
 			"backend with `causeway state migrate`, or start with `--start target` to resume after "+
-			"the target's last record, or run `causeway partitions reset --topic %s --partition %d --to target|earliest|latest|OFFSET`",
-			evidence, d.source.Topic, d.source.Partition)
+			"the target's last record, or run %s",
+			evidence, route.ResetCommand(d.cfg.Route, d.source, "target|earliest|latest|OFFSET"))
 	}
 	_, err := d.seekAfterTarget(ctx)
 	if unmatched, ok := errors.AsType[*NoMatchError](err); ok {
-		return route.Haltf("%w, and `--start target` failed: %w", evidence, unmatched)
+		return status.CheckpointMissing.Haltf("%w, and `--start target` failed: %w", evidence, unmatched)
 	}
 	if err != nil {
 		return err
@@ -141,6 +142,7 @@ func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerI
 // NoMatchError reports that the last record of a target partition cannot be matched to exactly one position in the
 // source partition.
 type NoMatchError struct {
+	Route          string
 	Source, Target route.Partition
 	Reason         string
 }
@@ -148,6 +150,5 @@ type NoMatchError struct {
 // Error names both partitions, the reason and what to do.
 func (e *NoMatchError) Error() string {
 	return fmt.Sprintf("cannot find the last record of target partition %s in source partition %s: %s. Restore the state, or choose "+
-		"an offset with `causeway partitions reset --topic %s --partition %d --to OFFSET`",
-		e.Target, e.Source, e.Reason, e.Source.Topic, e.Source.Partition)
+		"an offset with %s", e.Target, e.Source, e.Reason, route.ResetCommand(e.Route, e.Source, "OFFSET"))
 }

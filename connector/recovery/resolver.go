@@ -17,12 +17,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Config is the part of a route's configuration that decides where partitions resume.
 type Config struct {
+	Route         string // the name of the route, for the commands that errors suggest
 	Worker        string
 	SourceCluster string // the cluster name, for the headers of dead letters
 	// StartAt is the start position, as a ListOffsets timestamp. It applies to the partitions that exist when the route
@@ -82,7 +84,7 @@ type Partition struct {
 type Result struct {
 	// Checkpoints has the checkpoints of the partitions that can start.
 	Checkpoints map[route.Partition]offsets.Checkpoint
-	// Failures has the partitions that cannot start, with their errors. A *route.HaltError means that an operator must act.
+	// Failures has the partitions that cannot start, with their errors. A *status.HaltError means that an operator must act.
 	Failures []Failure
 	// ProducerIDs are the producer IDs of the checkpoints, before and after Resolve.
 	ProducerIDs []int64
@@ -164,7 +166,7 @@ func (r *Resolver) Resolve(ctx context.Context, pair *topics.Pair, parts []*Part
 
 func (a *attempt) resolve(ctx context.Context) error {
 	a.excludeFailed(func(p *Partition) error {
-		if _, err := topics.Leader(a.pair.Source, p.Source); route.IsHalt(err) { // the source has no such partition
+		if _, err := topics.Leader(a.pair.Source, p.Source); status.IsHalt(err) { // the source has no such partition
 			return fmt.Errorf("source: %w", err)
 		}
 		return nil
@@ -296,7 +298,7 @@ func (a *attempt) confirmTopicIDs(ctx context.Context) error {
 	return nil
 }
 
-// CheckClusters returns a *route.HaltError if the checkpoints belong to other clusters. That happens when a bootstrap
+// CheckClusters returns a *status.HaltError if the checkpoints belong to other clusters. That happens when a bootstrap
 // address is changed to another cluster, where the stored offsets are meaningless. CheckClusters also stores any
 // cluster ID that is not stored yet, and returns the route. An empty cluster ID means unknown.
 func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (offsets.Route, error) {
@@ -309,9 +311,9 @@ func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (of
 	const mismatch = "%s: the checkpoints belong to cluster %s, but the brokers belong to cluster %s; check the bootstrap servers"
 	switch {
 	case stored.SourceCluster != "" && stored.SourceCluster != next.SourceCluster:
-		return stored, route.Haltf(mismatch, "source", stored.SourceCluster, source)
+		return stored, status.CheckpointUnusable.Haltf(mismatch, "source", stored.SourceCluster, source)
 	case stored.TargetCluster != "" && stored.TargetCluster != next.TargetCluster:
-		return stored, route.Haltf(mismatch, "target", stored.TargetCluster, target)
+		return stored, status.CheckpointUnusable.Haltf(mismatch, "target", stored.TargetCluster, target)
 	case stored.SourceCluster == next.SourceCluster && stored.TargetCluster == next.TargetCluster:
 		return stored, nil
 	}

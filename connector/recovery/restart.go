@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -93,7 +94,7 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 // already written the record; key identifies the record across attempts.
 func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump, topic, key, reason string) error {
 	if topic == d.target.Topic {
-		return route.Haltf("dead_letter.topic: %s is the target topic; choose another name", topic)
+		return status.ConfigurationInvalid.Haltf("dead_letter.topic: %s is the target topic; choose another name", topic)
 	}
 	h := d.history()
 	if h.deadLetter == key {

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -72,8 +73,8 @@ func (d *decision) resume(ctx context.Context) error {
 // stores no topic IDs, so they are compared only if Causeway has mirrored the partition before.
 func (d *decision) adoptForeign(ctx context.Context) (err error) {
 	if d.at.TargetTopicID.Differs(d.pair.Target.ID) {
-		return route.Haltf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
-			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID, route.CopyAgainHint(d.source.Topic))
+		return status.TargetLostRecords.Haltf("target topic %s was recreated: its topic ID is %s, and the checkpoint has %s; %s",
+			d.target.Topic, d.pair.Target.ID, d.at.TargetTopicID, route.CopyAgainHint(d.cfg.Route, d.source.Topic))
 	}
 	if err := d.moveToTargetEnd(ctx); err != nil {
 		return err
@@ -107,9 +108,9 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	id := d.pair.Target.ID
 	if d.cfg.On.TargetLost == mirror.Halt {
 		return d.haltWithEvent("target topic ID "+id.String(), events.TargetChanged, "the target topic's ID differs from the ID in the checkpoint",
-			fmt.Errorf("target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
+			status.TargetLostRecords.Haltf("target topic %s has the ID %s, but the checkpoint has %s: it was recreated, or the mapping was changed "+
 				"and %s was copied to another topic before; undo the mapping change, or, %s",
-				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic, route.CopyAgainHint(d.source.Topic)))
+				d.target.Topic, id, d.at.TargetTopicID, d.source.Topic, route.CopyAgainHint(d.cfg.Route, d.source.Topic)))
 	}
 	if d.Replaced(id) {
 		return staleTopicIDError("target", d.target.Topic, id)
@@ -149,8 +150,8 @@ func (d *decision) sourceRecreated(ctx context.Context) error {
 func (d *decision) restartSource(ctx context.Context, key, reason string) error {
 	if d.cfg.On.Recreated == mirror.Halt {
 		return d.haltWithEvent(key, events.TopicRecreated, "the source topic was recreated",
-			fmt.Errorf("source topic %s was recreated, and route.on.recreated is %s; run `causeway partitions reset` to continue: %s",
-				d.source.Topic, mirror.Halt, reason))
+			status.SourceTopicRecreated.Haltf("source topic %s was recreated, and route.on.recreated is %s; run %s to continue: %s",
+				d.source.Topic, mirror.Halt, route.ResetCommand(d.cfg.Route, d.source, "earliest"), reason))
 	}
 	first, err := d.sourceOffset(ctx, wire.AtStart)
 	d.seek(first)

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -20,7 +21,7 @@ func TestRecreatedSourceHaltsByPolicyWithOneEvent(t *testing.T) {
 	at := f.store(func(at *offsets.Checkpoint) { at.SourceTopicID = route.TopicID{1} })
 	for range 3 {
 		_, err := f.resume(at, mirror.EpochBump{})
-		require.True(t, route.IsHalt(err), err)
+		require.True(t, status.IsHalt(err), err)
 		require.Equal(t, at, f.load())
 	}
 	emitted := f.emitted()
@@ -41,7 +42,7 @@ func TestStaleSourceTopicIDIsRetried(t *testing.T) {
 	f.pair.Source.ID = old
 	_, err = f.resume(at, mirror.EpochBump{})
 	require.Error(t, err)
-	require.False(t, route.IsHalt(err))
+	require.False(t, status.IsHalt(err))
 	require.Equal(t, at, f.load())
 	require.Len(t, f.emitted(), 1)
 }
@@ -65,7 +66,7 @@ func TestRecreatedTargetContinuesByPolicy(t *testing.T) {
 	f.pair.Target.ID = old // a broker with stale metadata
 	_, err = f.resume(at, mirror.EpochBump{})
 	require.Error(t, err)
-	require.False(t, route.IsHalt(err))
+	require.False(t, status.IsHalt(err))
 	require.Len(t, f.emitted(), 1)
 	require.Equal(t, events.TargetChanged, f.emitted()[0].Type)
 }
@@ -77,7 +78,7 @@ func TestOtherTargetTopicIDNamesBothCauses(t *testing.T) {
 	f := newFixture(t)
 	f.at.TargetTopicID = route.TopicID{1}
 	_, err := f.resume(f.at, mirror.EpochBump{})
-	require.True(t, route.IsHalt(err), err)
+	require.True(t, status.IsHalt(err), err)
 	require.ErrorContains(t, err, f.pair.Target.ID.String())
 	require.ErrorContains(t, err, "it was recreated, or the mapping was changed")
 }
@@ -248,7 +249,7 @@ func TestTopicIDThatIsOlderThanTheCheckpointIsRetried(t *testing.T) {
 			require.Empty(t, f.emitted())
 			require.Equal(t, at, f.load())
 			require.Error(t, err)
-			require.False(t, route.IsHalt(err))
+			require.False(t, status.IsHalt(err))
 		})
 	}
 }

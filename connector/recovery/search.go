@@ -152,6 +152,7 @@ const (
 
 // targetSearcher compares the end of one target partition with its source partition.
 type targetSearcher struct {
+	route    string // the name of the route, for error messages
 	from, to route.Partition
 	source   *logscan.Source
 	// target and committed are two views of the target log. target includes the records after an open transaction.
@@ -185,7 +186,7 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 		return nil, err
 	}
 	s := &targetSearcher{
-		from: p, to: a.pair.TargetOf(p), ours: map[int64]bool{}, producerLimit: producerSearchBytes, twoWay: a.cfg.DropLoops,
+		route: a.cfg.Route, from: p, to: a.pair.TargetOf(p), ours: map[int64]bool{}, producerLimit: producerSearchBytes, twoWay: a.cfg.DropLoops,
 	}
 	if a.pair.SharesTarget(p) {
 		s.others = producers.stored
@@ -297,7 +298,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		return result, err
 	}
 	noMatch := func(format string, args ...any) error {
-		return &NoMatchError{Source: s.from, Target: s.to, Reason: fmt.Sprintf(format, args...)}
+		return &NoMatchError{Route: s.route, Source: s.from, Target: s.to, Reason: fmt.Sprintf(format, args...)}
 	}
 	// If retention has emptied both logs of an idle partition, there is nothing to match and only one place to resume.
 	if s.target.End == 0 || s.target.Start == s.target.End && s.source.Start == s.source.End {

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -36,6 +37,7 @@ type AckedPosition struct {
 // LossChecker checks that the target still has the records that it acknowledged. An idle partition sends no request that
 // could show a deleted, recreated or truncated target topic. A LossChecker keeps no state.
 type LossChecker struct {
+	Route          string // the name of the route, for the commands that errors suggest
 	Source, Target *wire.Client
 	Store          offsets.Store
 	Handler        *handler.Handler
@@ -85,7 +87,7 @@ func (c LossChecker) leader(topic wire.TopicMetadata, p AckedPosition) (int32, e
 		return 0, fmt.Errorf("target topic %s %w", p.Target.Topic, ErrTargetRecreated)
 	}
 	broker, err := topics.Leader(topic, p.Target)
-	if route.IsHalt(err) && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound) {
+	if status.IsHalt(err) && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound) {
 		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, cmp.Or(topic.Err, err), ErrTargetLost)
 	}
 	if err = cmp.Or(topic.Err, err); err != nil {
@@ -209,5 +211,5 @@ func (c LossChecker) confirmNotCopied(ctx context.Context, p AckedPosition, from
 		return nil
 	}
 	return fmt.Errorf("target partition %s has deleted all copied records, but the source retains %s from offset %d "+
-		"(check the target's retention, then run `causeway partitions reset`): %w", p.Target, p.Source, first, ErrTargetLost)
+		"(check the target's retention, then run %s): %w", p.Target, p.Source, first, route.ResetCommand(c.Route, p.Source, "earliest"), ErrTargetLost)
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
 // WriteDeadLetter writes a batch to a dead-letter topic, in the partition that corresponds to source. It creates the
-// topic and raises its size limit if necessary. The error is a *route.HaltError if the target rejects the batch.
+// topic and raises its size limit if necessary. The error is a *status.HaltError if the target rejects the batch.
 func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
 	err := m.writeDeadLetter(ctx, pair, topic, source, b)
 	if errors.Is(err, wire.ErrTooLarge) { // raise the limit, because the dead-letter topic must accept oversized records
@@ -22,7 +23,7 @@ func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string,
 		}
 	}
 	if errors.Is(err, wire.ErrRejected) || errors.Is(err, wire.ErrTooLarge) || cluster.Classify(err) == cluster.Authorization {
-		return route.Halt(err)
+		return status.TargetTopicUnusable.Halt(err)
 	}
 	return err
 }

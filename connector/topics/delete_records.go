@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -15,18 +15,18 @@ func compactWithDeleteRecords() map[string]string {
 	return map[string]string{topicconfig.CleanupPolicy: "compact,delete", topicconfig.RetentionMs: "-1", topicconfig.RetentionBytes: "-1"}
 }
 
-// AllowDeleteRecords makes a target topic with cleanup.policy=compact accept DeleteRecords. It returns a *route.HaltError if
+// AllowDeleteRecords makes a target topic with cleanup.policy=compact accept DeleteRecords. It returns a *status.HaltError if
 // a retry cannot help.
 func (m *Manager) AllowDeleteRecords(ctx context.Context, source, target string) error {
 	original, err := m.compactedConfigs(ctx, source, target)
 	if err == nil && original == nil {
-		return route.Haltf("the cleanup.policy of target topic %s rejects DeleteRecords (POLICY_VIOLATION) and differs from the source's; add delete to it", target)
+		return status.TargetTopicUnusable.Haltf("the cleanup.policy of target topic %s rejects DeleteRecords (POLICY_VIOLATION) and differs from the source's; add delete to it", target)
 	}
 	if err == nil {
 		err = m.setConfigs(ctx, target, compactWithDeleteRecords())
 	}
 	if rejected(err) {
-		return route.Haltf("compacted target topic %s rejects DeleteRecords, and its cleanup.policy cannot be changed: %w", target, err)
+		return status.TargetTopicUnusable.Haltf("compacted target topic %s rejects DeleteRecords, and its cleanup.policy cannot be changed: %w", target, err)
 	}
 	return err
 }

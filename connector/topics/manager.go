@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -73,7 +74,7 @@ func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Met
 		switch have := int32(len(target.Topics[name].Partitions)); {
 		case have >= want:
 		case have == 0 && !m.cfg.Create:
-			failed[p.Mapping.Source] = route.Haltf("target topic %s: does not exist, and create-topics is false", name)
+			failed[p.Mapping.Source] = status.TargetTopicUnusable.Haltf("target topic %s: does not exist, and create-topics is false", name)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
 		case m.cfg.Create: // if adding partitions fails, the topic can still start if its partition mapping allows that
@@ -150,7 +151,7 @@ func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, gr
 func creationError(cause error) error {
 	err := fmt.Errorf("create target topic: %w", cause)
 	if rejected(cause) {
-		return route.Halt(err)
+		return status.TargetTopicUnusable.Halt(err)
 	}
 	return err
 }
@@ -213,9 +214,9 @@ func (m *Manager) align(p *Pair) (err error) {
 	case err == nil:
 		return nil
 	case p.growErr != nil:
-		return route.Haltf("%w; adding partitions failed: %w", err, p.growErr)
+		return status.TargetTopicUnusable.Haltf("%w; adding partitions failed: %w", err, p.growErr)
 	}
-	return route.Halt(err)
+	return status.TargetTopicUnusable.Halt(err)
 }
 
 // noZstd reports whether the target's brokers lack Produce v7, the first version that may carry zstd (KIP-110).
@@ -279,7 +280,7 @@ type Groups map[string][]string
 // ErrUnknown means that a metadata response has neither partitions nor an error for a topic.
 var ErrUnknown = errors.New("does not exist, or the principal may not describe it")
 
-// Leader returns the leader of a partition. The error is a *route.HaltError if the topic has no such partition.
+// Leader returns the leader of a partition. The error is a *status.TargetTopicUnusable.HaltError if the topic has no such partition.
 func Leader(topic wire.TopicMetadata, p route.Partition) (int32, error) {
 	for i := range topic.Partitions {
 		if q := &topic.Partitions[i]; q.Partition == p.Partition {
@@ -289,5 +290,5 @@ func Leader(topic wire.TopicMetadata, p route.Partition) (int32, error) {
 			return q.Leader, nil
 		}
 	}
-	return 0, route.Haltf("partition %s does not exist: the topic has %d partitions", p, len(topic.Partitions))
+	return 0, status.PartitionHalted.Haltf("partition %s does not exist: the topic has %d partitions", p, len(topic.Partitions))
 }

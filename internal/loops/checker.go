@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -148,11 +149,14 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 
 // Announce publishes a topic's producer IDs, so that routes that read the target topic can recognize mirrored batches.
 // Call it before anything is sent with these producer IDs. newIDs means that one of the IDs was just allocated. The
-// error is a *route.HaltError if the topic must not start.
+// error is a *status.HaltError if the topic must not start.
 func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newIDs bool) error {
 	err := c.deps.Watch.Announce(ctx, topic, ids...)
-	if _, rejected := errors.AsType[*LoopError](err); rejected || errors.Is(err, ErrUnannounced) {
-		return route.Halt(err)
+	if _, rejected := errors.AsType[*LoopError](err); rejected {
+		return status.ReplicationLoop.Halt(err)
+	}
+	if errors.Is(err, ErrUnannounced) {
+		return status.ConfigurationInvalid.Halt(err)
 	}
 	if newIDs {
 		signal(c.newIDs)

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 )
@@ -71,25 +70,6 @@ type LogOffsets struct {
 type Position struct {
 	Offset      Offset
 	LeaderEpoch int32
-}
-
-// HaltError marks an error that a retry does not fix. A partition that fails to start with such an error is halted: it
-// is still retried, but an operator has to change something.
-type HaltError struct{ error }
-
-// Unwrap returns the cause.
-func (e *HaltError) Unwrap() error { return e.error }
-
-// Halt marks err as a *HaltError.
-func Halt(err error) error { return &HaltError{err} }
-
-// Haltf is fmt.Errorf for a *HaltError.
-func Haltf(format string, args ...any) error { return Halt(fmt.Errorf(format, args...)) }
-
-// IsHalt reports whether err wraps a *HaltError.
-func IsHalt(err error) bool {
-	_, ok := errors.AsType[*HaltError](err)
-	return ok
 }
 
 // TruncatedError means that a checkpoint is past the log end offset of its source partition. Such a partition has no

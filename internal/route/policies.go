@@ -1,5 +1,7 @@
 package route
 
+import "fmt"
+
 // DefaultDeadLetter is the default name of the topic for records that the target rejects. {topic} is replaced with the
 // source topic.
 const DefaultDeadLetter = "{topic}.dead-letter"
@@ -20,8 +22,21 @@ func Policies() map[string][]string {
 }
 
 // CopyAgainHint is the advice for a target topic that was recreated or has lost records. topic is the source topic.
-func CopyAgainHint(topic string) string {
-	return "to copy the missing records again, run `causeway partitions reset --topic " + topic + " --to target`"
+func CopyAgainHint(routeName, topic string) string {
+	return "to copy the missing records again, run " + command(routeName, "partitions reset --topic "+topic+" --to target")
+}
+
+// ResetCommand returns the command that resets a source partition, for an error message. to is the value of --to.
+func ResetCommand(routeName string, p Partition, to string) string {
+	return command(routeName, fmt.Sprintf("partitions reset --topic %s --partition %d --to %s", p.Topic, p.Partition, to))
+}
+
+// command returns a command line in backquotes. It names the route, because a deployment may have several.
+func command(routeName, args string) string {
+	if routeName != "" && routeName != DefaultName {
+		args += " --route " + routeName
+	}
+	return "`causeway " + args + "`"
 }
 
 // The values of route.delivery.

@@ -195,6 +195,12 @@ func (c Code) Halt(err error) error { return &HaltError{err, c} }
 // Haltf is fmt.Errorf for a *HaltError with this code.
 func (c Code) Haltf(format string, args ...any) error { return c.Halt(fmt.Errorf(format, args...)) }
 
+// IsHalt reports whether err wraps a *HaltError.
+func IsHalt(err error) bool {
+	_, halt := HaltCode(err)
+	return halt
+}
+
 // HaltCode returns the code of the *HaltError that err wraps, and false if there is none.
 func HaltCode(err error) (Code, bool) {
 	if halt, ok := errors.AsType[*HaltError](err); ok {

@@ -35,6 +35,7 @@ const (
 
 // Config does not change while a Machine is in use.
 type Config struct {
+	Route  string          // for error messages
 	Target route.Partition // for error messages
 	// CreateTime is true if the target keeps the timestamps of the records, and false for LogAppendTime.
 	CreateTime bool

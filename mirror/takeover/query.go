@@ -140,7 +140,7 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 		return m.sequenceFound(now, v, r)
 	case r.Known && r.Epoch > c.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails
 		d := m.suspectLoss(now, CodeFenced, fmt.Sprintf("another owner began producer epoch %d, and the checkpoint has %d; "+
-			"if the checkpoint is from a backup, run `causeway partitions reset --to target`", r.Epoch, c.ProducerEpoch))
+			"if the checkpoint is from a backup, run %s", r.Epoch, c.ProducerEpoch, route.ResetCommand(m.cfg.Route, c.Partition, "target")))
 		d.ReloadCheckpoint = true
 		return d
 	case fromLog:

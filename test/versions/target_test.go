@@ -22,7 +22,7 @@ func (r *rig) copyAgain() {
 	r.t.Helper()
 	r.poll(pollTick, func() (bool, any) {
 		s := r.status()
-		return s.State == string(mirror.Halted) && strings.Contains(s.Reason, route.CopyAgainHint(r.source)), s
+		return s.State == string(mirror.Halted) && strings.Contains(s.Reason, route.CopyAgainHint(route.DefaultName, r.source)), s
 	})
 	to, err := control.ParseOffsetSpec(control.Target)
 	require.NoError(r.t, err)
