@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -23,9 +24,8 @@ const (
 	// The minimum and maximum delay before a failed topic discovery is retried.
 	minDiscoveryRetry = 500 * time.Millisecond
 	maxDiscoveryRetry = 10 * time.Second
-	// slowResponse is how long the first topic discovery waits for a Kafka cluster. After that time, the route's status
-	// reports the cluster as unresponsive.
-	slowResponse = 5 * time.Second
+	// discoveryGrace is how long after its due time a discovery may finish, before the previous result counts as too old.
+	discoveryGrace = 2 * time.Minute
 )
 
 // discoveryState is the state of topic discovery during one term of leadership.
@@ -36,15 +36,9 @@ type discoveryState struct {
 	problems selection.Reporter
 
 	report     atomic.Pointer[discoveryReport]
-	request    atomic.Pointer[pendingRequest] // nil unless discovery is waiting for a cluster's topic list
-	failure    atomic.Pointer[string]         // the error of the last discovery; nil if it succeeded
-	succeeded  atomic.Bool                    // at least one discovery has succeeded under this leader
-	firstSaved atomic.Bool                    // the result of the route's first discovery is already in the offset store
-}
-
-type pendingRequest struct {
-	cluster Kafka
-	since   time.Time
+	failure    atomic.Pointer[string]    // the error of the last discovery; nil if it succeeded
+	validUntil atomic.Pointer[time.Time] // when the last result expires; nil until a discovery has succeeded
+	firstSaved atomic.Bool               // the result of the route's first discovery is already in the offset store
 }
 
 // discoveryReport is the result of the last discovery that could list the topics of the source cluster.
@@ -76,25 +70,24 @@ func (t *Term) discovers() bool {
 // Excluded returns the topics that are not mirrored, each with the reason, as of the last discovery.
 func (t *Term) Excluded() map[string]string { return t.discovery.report.Load().excluded }
 
-// DiscoveryStatus reports whether discovery has determined which topics to mirror. problem explains why some topics may
-// be missing from the route, or is "" if there is no problem. It does no I/O.
-func (t *Term) DiscoveryStatus() (known bool, problem string) {
-	d := t.discovery.config.Load()
-	known = t.discovery.succeeded.Load() || !t.discovers() || d.First > 0 || t.deps.Source == nil
+// Discovered reports whether discovery has determined which topics to mirror. Call it before State, so that the state
+// includes these topics. It does no I/O.
+func (t *Term) Discovered() bool {
+	return t.discovery.validUntil.Load() != nil || !t.discovers() || t.discovery.config.Load().First > 0 || t.deps.Source == nil
+}
+
+// TopicsObservation returns the result of the latest discovery. Call it before State. It does no I/O.
+func (t *Term) TopicsObservation(now time.Time) status.Observation {
+	o := status.Observation{Conditions: t.discovery.problems.Conditions()}
 	if failure := t.discovery.failure.Load(); failure != nil {
-		return known, *failure
+		o.Conditions = append(o.Conditions, status.DiscoveryFailed.OfRoute(*failure))
 	}
-	if r := t.discovery.request.Load(); !known && r != nil && time.Since(r.since) > slowResponse {
-		return false, fmt.Sprintf("%s: no response for %s: the brokers are overloaded, or the address is not a Kafka listener",
-			r.cluster, time.Since(r.since).Truncate(time.Second))
+	if until := t.discovery.validUntil.Load(); until != nil && t.discovers() {
+		o.ValidUntil = *until
+	} else if t.Discovered() { // the topics come from the operators, or uReplicator's options delay the first discovery
+		o.ValidUntil = now
 	}
-	if !known || len(d.Lists.Include) == 0 || len(t.cluster.State().Topics) > 0 {
-		return known, ""
-	}
-	if problems := t.SelectionProblems(); len(problems) > 0 {
-		return true, "no topic is selected: " + problems[0].String()
-	}
-	return true, "no topic is selected"
+	return o
 }
 
 // runDiscovery runs topic discovery at each interval and after each configuration reload, until ctx ends. A failed
@@ -128,10 +121,11 @@ func (t *Term) discover(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	err := t.reconcileTopics(ctx, t.discovery.config.Load())
+	start, d := time.Now(), t.discovery.config.Load()
+	err := t.reconcileTopics(ctx, d)
 	switch {
 	case err == nil:
-		t.discovery.succeeded.Store(true)
+		t.discovery.validUntil.Store(new(time.Now().Add(max(d.Interval, d.First, backoffFactor*time.Since(start)) + discoveryGrace)))
 		if t.discovery.failure.Swap(nil) != nil {
 			t.deps.Events.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "topic discovery has recovered"})
 		}
@@ -150,10 +144,10 @@ func (t *Term) discover(ctx context.Context) error {
 // have gained partitions on the source. A failure for one topic does not affect the others.
 func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	stopErr := t.stopDeselected(ctx, d)
-	source, err := t.listTopics(ctx, t.deps.Source)
+	source, err := listTopics(ctx, t.deps.Source)
 	var target map[string]int32
 	if err == nil && d.NeedTarget && d.SkipReason != nil {
-		target, err = t.listTopics(ctx, t.deps.Target)
+		target, err = listTopics(ctx, t.deps.Target)
 	}
 	if err != nil {
 		return errors.Join(stopErr, err)
@@ -190,12 +184,10 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 
 // listTopics returns the partition counts of all topics of a cluster. The result is empty if the cluster is not
 // configured.
-func (t *Term) listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
+func listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
 	if cluster == nil {
 		return map[string]int32{}, nil
 	}
-	t.discovery.request.Store(&pendingRequest{cluster, time.Now()})
-	defer t.discovery.request.Store(nil)
 	return cluster.Counts(ctx)
 }
 
@@ -403,7 +395,7 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 		// Only a new route waits for its target cluster, so that a wrong address is noticed before anything is stored.
 		// A route that has run before must start even if its target is down, because the source may delete records
 		// during a long outage.
-		if _, err = t.listTopics(ctx, t.deps.Target); err != nil {
+		if _, err = listTopics(ctx, t.deps.Target); err != nil {
 			return err
 		}
 		first, err := t.firstTopics(ctx, s, source, found)

@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -51,7 +50,7 @@ type Deps struct {
 	// Transport sends the requests to the workers' APIs.
 	Transport http.RoundTripper
 	// Worker is the route's worker in this process, or nil. It has the same ID as the controller.
-	Worker LocalWorker
+	Worker api.LocalWorker
 	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
 	// Routes are all routes of the deployment, including this one.
@@ -67,9 +66,8 @@ type Store interface {
 	Inventory(ctx context.Context) (offsets.Inventory, error)
 }
 
-// Backend reports the health of a coordination backend. Its String method names the backend in messages.
+// Backend reports the health of a coordination backend.
 type Backend interface {
-	fmt.Stringer
 	// Problem returns the reason why the backend is unusable at the moment, or nil. It does no I/O.
 	Problem() error
 }
@@ -99,7 +97,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	cfg := f.ControllerConfig(deps.Handler)
 	cfg.ResetError = deps.ResetError
 	client := &http.Client{Transport: forRoute{f.RouteName().Key(), deps.Transport}}
-	c.workers = newWorkerPool(newHTTPWorkers(deps.Coordinator, client), deps.Log.Named("workers"))
+	c.workers = newWorkerPool(&httpWorkers{directory: deps.Coordinator, client: client}, c.liveWorkers, deps.Log.Named("workers"))
 	if deps.Worker != nil {
 		c.workers.localID, c.workers.local, cfg.LocalWorker = deps.ID, deps.Worker, deps.ID
 	}
@@ -123,7 +121,8 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		return nil, err
 	}
 	c.deadLetters = c.newDeadLetterStore()
-	c.view = &view{controller: c.Controller, workers: c.workers, mapped: c.targetName, backend: deps.Backend, cutovers: c.cutovers}
+	c.view = newView(c.Controller, c.workers, deps, c.targetName)
+	c.view.cutovers, c.view.groups = c.cutovers, c.groups
 	return c, nil
 }
 
@@ -149,12 +148,12 @@ func (c *Controller) buildFeatures() []controller.Job {
 	return jobs
 }
 
-// Monitor polls the workers, measures the recovery point and commits to the progress group, until ctx ends. It is idle
-// while this controller is not the leader.
+// Monitor polls the workers, measures the recovery point and commits to the progress group, until ctx ends. While
+// this controller is not the leader, it only watches whether there is one.
 func (c *Controller) Monitor(ctx context.Context) {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	jobs.Go(func() { c.view.pollWorkers(ctx, pollInterval) })
+	jobs.Go(func() { c.view.watch(ctx) })
 	if c.deps.Source == nil {
 		return
 	}
@@ -206,19 +205,27 @@ func (c *Controller) AwaitLeader(ctx context.Context) {
 	}
 }
 
-// LeadsOneWorker reports whether this controller is the leader, and exactly one worker is live. It does no I/O.
-func (c *Controller) LeadsOneWorker() bool {
-	term, err := c.Term()
-	if err != nil {
-		return false
-	}
-	live := 0
-	for _, w := range term.State().Workers {
-		if w.Live {
-			live++
+func (c *Controller) liveWorkers() (ids []string) {
+	if term, err := c.Term(); err == nil {
+		for id, w := range term.State().Workers {
+			if w.Live {
+				ids = append(ids, id)
+			}
 		}
 	}
-	return live == 1
+	return ids
+}
+
+// Joined reports whether this controller has seen a leader. It does no I/O.
+func (c *Controller) Joined() bool {
+	_, err := c.Term()
+	return err == nil || !c.view.leader.Load().seen.IsZero()
+}
+
+// Follows reports whether another process was the leader at the latest lookup. It does no I/O.
+func (c *Controller) Follows() bool {
+	_, err := c.Term()
+	return err != nil && c.view.leader.Load().found
 }
 
 // SetDraining makes the status show that the process is shutting down.

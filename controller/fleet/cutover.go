@@ -9,12 +9,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // newCutovers builds promote, failover and failback. Call it after group sync and config sync have been built.
@@ -63,7 +63,7 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 	if err != nil {
 		return nil, err
 	}
-	discovered, _ := term.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
+	discovered := term.Discovered()
 	counts := map[string]int32{}
 	for name, topic := range term.State().Topics {
 		counts[name] = topic.Partitions
@@ -81,7 +81,7 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 	}
 	reports, topics := m.controller.workers.current(), make(map[string]failover.Topic, len(counts))
 	for name, n := range counts {
-		target := cmp.Or(reports.partition(route.Partition{Topic: name}, "").TargetTopic, m.controller.targetName(name))
+		target := cmp.Or(reports.targetName(name), m.controller.targetName(name))
 		topics[name] = failover.Topic{Target: target, Partitions: n}
 	}
 	return topics, nil
@@ -102,21 +102,24 @@ func (m *cutoverMirror) Status(ctx context.Context) (map[route.Partition]failove
 	if err != nil {
 		return nil, err
 	}
-	parts := m.controller.view.mirrored(term).Partitions
+	parts := m.controller.view.Status().Partitions
 	all := make(map[route.Partition]failover.Status, len(parts))
 	for i := range parts {
 		p := &parts[i]
+		if p.State == status.StatePromoted {
+			continue
+		}
 		id := route.Partition{Topic: p.Topic, Partition: p.Partition}
 		s := failover.Status{
-			Reason: cmp.Or(p.Risk, p.Reason, p.State), Fetched: p.Position, Acked: p.Acked, SourceEnd: p.SourceEnd,
+			Reason: cmp.Or(p.Risk, p.Reason, string(p.State)), Fetched: p.Position, Acked: p.Acked, SourceEnd: p.SourceEnd,
 			RecoveryPointSeconds: p.RecoveryPointSeconds, Spilled: p.SpilledBytes > 0,
 		}
 		if lag, measured := term.Lags().Latest(id); measured && lag.End >= 0 {
 			s.SourceEnd = max(s.SourceEnd, lag.End+route.Offset(lag.HeldBack))
 		}
-		s.Halted = p.State == api.StateHalted || p.State == api.StateStopped
-		s.Paused = p.State == api.StatePaused
-		s.Running = p.State == api.StateMirroring || p.State == api.StateDegraded && p.Acked >= 0
+		s.Halted = p.State == status.StateHalted || p.State == status.StateStopped
+		s.Paused = p.State == status.StatePaused
+		s.Running = p.State == status.StateMirroring || p.State == status.StateDegraded && p.Acked >= 0
 		s.Risk = p.Risk
 		all[id] = s
 	}
@@ -157,10 +160,10 @@ func (m *cutoverMirror) Stopped(ctx context.Context, topics []string) error {
 		}
 	}
 	for id, r := range m.controller.workers.current().byWorker {
-		if r.silent { // the coordination backend removes the worker when its session expires
+		if r.failed { // the coordination backend removes the worker when its session expires
 			return fmt.Errorf("worker %s does not respond, so it may still be writing", id)
 		}
-		if i := slices.IndexFunc(r.Partitions, func(p api.Partition) bool { return stopped[p.Topic] }); i >= 0 {
+		if i := slices.IndexFunc(r.Partitions, func(p status.Partition) bool { return stopped[p.Topic] }); i >= 0 {
 			return fmt.Errorf("worker %s has not stopped topic %s yet", id, r.Partitions[i].Topic)
 		}
 	}

@@ -10,23 +10,21 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // progress converts the report of a partition's owner. Without a recent report, the result has no offsets.
 func (r *reports) progress(p route.Partition, owner string, now time.Time) lag.Progress {
 	out := lag.Progress{Partition: p, Acked: route.NoOffset, End: route.NoOffset, At: now}
-	w := r.byWorker[owner]
-	if w == nil || w.index[p] == nil || now.Sub(w.at) > maxReportAge {
+	w, one := r.byWorker[owner], r.of(owner, p)
+	if one == nil || now.After(w.ValidUntil) {
 		return out
 	}
-	one := w.index[p]
-	out.Acked, out.End, out.Halted = one.Acked, one.SourceEnd, one.State == api.StateHalted
-	out.SourceUnreachable = w.Unreachable == "source"
-	out.CaughtUp = one.State == api.StateMirroring && one.LagRecords == 0
+	mirroring := one.Copying && !w.outage() && !one.Troubled()
+	out.Acked, out.End, out.Halted = one.Acked, one.SourceEnd, one.Halt() != nil
+	out.SourceUnreachable, out.CaughtUp = w.sourceOutage(), mirroring && one.LagRecords == 0
 	out.Oldest, out.LaggingSince = secondsBefore(w.at, one.RecoveryPointSeconds), secondsBefore(w.at, one.LagSeconds)
-	if one.State == api.StateMirroring { // the worker has probably copied more records since its report
+	if mirroring { // the worker has probably copied more records since its report
 		out.At = w.at
 	}
 	return out
@@ -40,11 +38,8 @@ func secondsBefore(t time.Time, age float64) time.Time {
 	return t.Add(-time.Duration(age * float64(time.Second)))
 }
 
-// recoveryPointSeconds returns the recovery point of a partition in the given state, or -1 if it is unknown.
-func (v *view) recoveryPointSeconds(state string, p lag.Progress) float64 {
-	if state == api.StateStopped { // the source topic was deleted
-		return 0
-	}
+// recoveryPointSeconds returns the recovery point of a partition, or -1 if it is unknown.
+func (v *view) recoveryPointSeconds(p lag.Progress) float64 {
 	if age := v.recovery.Age(p); age != lag.Unknown {
 		return age.Round(time.Millisecond).Seconds()
 	}
@@ -60,10 +55,12 @@ type routeProgress struct {
 
 // PartitionCount implements lag.Route.
 func (r routeProgress) PartitionCount() (n int) {
-	if t, err := r.view.controller.Term(); err == nil {
-		for _, topic := range t.State().Topics {
-			n += int(topic.Partitions)
-		}
+	t, err := r.view.controller.Term()
+	if err != nil {
+		return len(r.ofOwnWorker())
+	}
+	for _, topic := range t.State().Topics {
+		n += int(topic.Partitions)
 	}
 	return n
 }
@@ -72,9 +69,21 @@ func (r routeProgress) PartitionCount() (n int) {
 func (r routeProgress) Progress(ctx context.Context) []lag.Progress {
 	t, err := r.view.controller.Term()
 	if err != nil {
-		return nil
+		return r.ofOwnWorker()
 	}
 	return r.of(ctx, t)
+}
+
+// ofOwnWorker returns the progress of the partitions in this process while the route has no leader to measure them.
+func (r routeProgress) ofOwnWorker() (all []lag.Progress) {
+	if r.view.workers.local == nil || r.view.leader.Load().found {
+		return nil
+	}
+	known, id, now := r.view.workers.current(), r.view.workers.localID, time.Now()
+	for i, own := 0, known.byWorker[id].Partitions; i < len(own); i++ {
+		all = append(all, known.progress(own[i].Source(), id, now))
+	}
+	return all
 }
 
 // of returns the progress of all partitions. It reads only the checkpoints of partitions that no worker reports.
@@ -113,7 +122,7 @@ func (r routeProgress) published(ctx context.Context, name route.Route) (lag.Gro
 	if err != nil {
 		return lag.GroupState{}, false
 	}
-	if discovered, _ := t.DiscoveryStatus(); !discovered {
+	if !t.Discovered() {
 		return lag.GroupState{}, false
 	}
 	stored, err := r.checkpoints.Route(ctx)

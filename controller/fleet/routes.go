@@ -20,6 +20,8 @@ import (
 // Routes gives the controller of one route access to the other routes of its deployment. The wiring implements it.
 type Routes interface {
 	Entries() []control.RouteEntry
+	// Problem returns the reason why Entries may be incomplete, or nil.
+	Problem() error
 	Check(ctx context.Context, spec control.RouteSpec) error
 	Add(ctx context.Context, spec control.RouteSpec) error
 	Update(ctx context.Context, name string, change func(*control.RouteSpec)) error

@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -14,11 +13,11 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -47,7 +46,7 @@ func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
 	if err != nil {
 		return nil
 	}
-	discovered, _ := term.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
+	discovered := term.Discovered()
 	state, reports := term.State(), m.controller.workers.current()
 	topics := make(map[string]groupsync.Topic, len(names))
 	for _, name := range names {
@@ -57,14 +56,11 @@ func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
 			continue
 		}
 		topic := groupsync.Topic{
-			Target: m.controller.targetName(name), Partitions: assigned.Partitions, Suspended: map[int32]string{},
+			Target: cmp.Or(reports.targetName(name), m.controller.targetName(name)), Partitions: assigned.Partitions, Suspended: map[int32]string{},
 		}
 		for n := range assigned.Partitions {
-			status := reports.partition(route.Partition{Topic: name, Partition: n}, assigned.Owner(n))
-			topic.Target = cmp.Or(status.TargetTopic, topic.Target) // the controller may lack the mapping file
-			if status.State == api.StateHalted || status.State == api.StateStopped {
-				// The cause may be a diverged log, for which the offset map is wrong.
-				topic.Suspended[n] = fmt.Sprintf("the partition is %s: %s", status.State, status.Reason)
+			if p := reports.of(assigned.Owner(n), route.Partition{Topic: name, Partition: n}); p != nil && p.Halt() != nil {
+				topic.Suspended[n] = p.Halt().String() // the cause may be a diverged log, for which the offset map is wrong
 			}
 		}
 		topics[name] = topic
@@ -112,8 +108,8 @@ func (c *Controller) syncedTopics() (topics []metasync.Topic) {
 	state, reports, excluded := term.State(), c.workers.current(), c.view.Excluded()
 	for _, name := range state.TopicNames() {
 		t := syncedTopic(c.deps.Handler, name, state.Topics[name].Partitions)
-		t.Target = cmp.Or(t.Target, reports.partition(route.Partition{Topic: name}, "").TargetTopic)
-		_, skipped := slices.BinarySearchFunc(excluded, name, func(e api.Excluded, name string) int { return cmp.Compare(e.Topic, name) })
+		t.Target = cmp.Or(t.Target, reports.targetName(name))
+		_, skipped := slices.BinarySearchFunc(excluded, name, func(e status.Excluded, name string) int { return cmp.Compare(e.Topic, name) })
 		if t.Target != "" && !skipped {
 			topics = append(topics, t)
 		}

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,8 +49,8 @@ func (t translator) undiscovered() error {
 	if err != nil {
 		return err
 	}
-	if done, problem := term.DiscoveryStatus(); !done {
-		return fmt.Errorf("cannot translate offsets before the topics are discovered: %s", cmp.Or(problem, "retry later"))
+	if !term.Discovered() {
+		return errors.New("cannot translate offsets before the topics are discovered; `causeway status` shows the reason")
 	}
 	return nil
 }
@@ -116,7 +115,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, wor
 			var err error
 			for _, i := range indexes {
 				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
-				if r := t.view.workers.last.Load().byWorker[worker]; err == nil || r != nil && !r.silent && r.Unreachable == "" {
+				if r := t.view.workers.last.Load().byWorker[worker]; err == nil || r != nil && !r.failed && !r.outage() {
 					all[i], err = translateAt(ctx, workers, worker, parts[i], committed[parts[i]].Offset)
 				}
 				if err != nil {

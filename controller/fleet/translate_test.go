@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
@@ -27,7 +28,7 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	var requests atomic.Int32
 	cutOff := serving(t, func(r *http.Request) (int, any) {
 		if !strings.HasSuffix(r.URL.Path, "/translate") {
-			return http.StatusOK, api.Status{Route: api.Route{State: api.StateDegraded, Unreachable: "target"}}
+			return http.StatusOK, api.Status{Route: status.Route{State: status.StateDegraded, Unreachable: "target"}}
 		}
 		requests.Add(1)
 		return http.StatusServiceUnavailable, api.ErrorResponse{Message: "timeout"}

@@ -12,219 +12,262 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// leaderLookupTimeout is the timeout for looking up the current leader.
-const leaderLookupTimeout = 2 * time.Second
+const (
+	// watchInterval is the time between two lookups of the leader, and between two polls while partitions are starting.
+	watchInterval = time.Second
+	// leaderLookupTimeout is the timeout for looking up the current leader.
+	leaderLookupTimeout = 2 * time.Second
+	// joinGrace is how long a starting process may take to find a leader, before the cause is reported as a problem.
+	joinGrace = 10 * time.Second
+	// maxStall is how long the checkpoint of a lagging partition may stay unchanged while the partition counts as being
+	// copied. It applies only to workers that serve no API, and is twice uReplicator's commit interval.
+	maxStall = 2 * time.Minute
+)
 
-// view implements api.Mirror for the whole route. It combines the assignment and the measured lag with the reports of
-// the workers.
+// view implements api.Mirror for the whole route. It collects the facts, and leaves the verdict to status.Evaluate.
 type view struct {
 	controller *controller.Controller
+	deps       Deps
 	mapped     func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
 	workers    *workerPool
-	recovery   lag.Monitor
-	backend    Backend           // may be nil
 	cutovers   *failover.Manager // may be nil
-	draining   atomic.Bool
-	joined     atomic.Bool // this controller has seen a leader at least once
+	groups     *groupsync.Syncer // may be nil
+	created    time.Time
+
+	recovery  lag.Monitor
+	since     status.Tracker
+	leader    atomic.Pointer[leaderLookup] // never nil
+	draining  atomic.Bool
+	unsettled atomic.Bool // a status has had partitions that their workers had not started at the latest poll
 }
 
-// pollWorkers polls the workers while this controller is the leader, until ctx ends.
-func (v *view) pollWorkers(ctx context.Context, every time.Duration) {
-	backoff.Every(ctx, every, func() {
-		if _, err := v.controller.Term(); err == nil {
-			_ = v.workers.poll(ctx) // the worker pool itself logs the workers that stop responding
+// leaderLookup is the result of looking up the leader.
+type leaderLookup struct {
+	found bool
+	err   error
+	seen  time.Time // when the route last had a leader; zero if this process has never seen one
+}
+
+func newView(c *controller.Controller, workers *workerPool, deps Deps, mapped func(string) string) *view {
+	v := &view{controller: c, deps: deps, mapped: mapped, workers: workers, created: time.Now()}
+	v.leader.Store(&leaderLookup{})
+	return v
+}
+
+// watch looks up the leader, and polls the workers while this controller is the leader, until ctx ends.
+func (v *view) watch(ctx context.Context) {
+	backoff.Every(ctx, watchInterval, func() {
+		next := leaderLookup{found: true, seen: time.Now()}
+		_, notLeading := v.controller.Term()
+		if notLeading != nil {
+			lookup, cancel := context.WithTimeout(ctx, leaderLookupTimeout)
+			defer cancel()
+			leader, err := v.controller.Leader(lookup)
+			if next.found, next.err = err == nil && leader.ID != "", err; !next.found {
+				next.seen = v.leader.Load().seen
+			}
+		}
+		v.leader.Store(&next)
+		if notLeading == nil && (v.unsettled.Swap(false) || time.Since(v.workers.last.Load().at) >= pollInterval-watchInterval/2) {
+			_ = v.workers.poll(ctx) // the reports show which workers do not respond
 		}
 	})
 }
 
-// Snapshot implements api.Mirror.
-func (v *view) Snapshot() api.Snapshot {
-	out := v.snapshot()
-	if v.backend != nil {
-		// This reason takes priority, because the problem also causes failures of the workers and of the discovery.
-		if err := v.backend.Problem(); err != nil {
-			if out.Reason = err.Error(); out.State == api.StateMirroring || out.State == api.StateStandby {
-				out.State = api.StateDegraded
-			}
-		}
-	}
-	if v.draining.Load() {
-		out.State, out.Reason = api.StateDraining, "shutting down"
-	}
-	return out
-}
-
-func (v *view) snapshot() api.Snapshot {
-	t, err := v.controller.Term()
-	if err != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), leaderLookupTimeout) //nolint:forbidigo // api.Mirror.Snapshot has no context
-		defer cancel()
-		return v.standbySnapshot(v.controller.Leader(ctx))
-	}
-	v.joined.Store(true)
-	return v.withPromoted(t, v.mirrored(t))
-}
-
-// mirrored returns the status of the route without its promoted topics.
-func (v *view) mirrored(t *controller.Term) api.Snapshot {
-	discovered, problem := t.DiscoveryStatus() // call this before State, so that the state includes the discovered topics
-	s := t.State()
+// Status implements api.Mirror.
+func (v *view) Status() *status.Status {
 	known, now := v.workers.current(), time.Now()
-	out := api.Snapshot{State: api.StateMirroring, Selection: t.SelectionProblems()}
-	if out.Reason, out.Unreachable = known.health(); out.Reason != "" {
-		out.State = api.StateDegraded
+	f := status.Facts{
+		Self: v.deps.ID, Process: status.Observed(now, v.processConditions()...), Reports: map[string]*status.Report{},
+		Source: reachability(v.deps.Source, now), Target: reachability(v.deps.Target, now),
 	}
-	capacity := 0
-	for _, r := range known.byWorker {
-		out.Selection = slices.Concat(out.Selection, r.Selection)
-		capacity += len(r.Partitions)
+	if t, err := v.controller.Term(); err == nil {
+		v.addLeaderFacts(&f, t, known, now)
+	} else {
+		v.addOwnFacts(&f, known, now)
 	}
-	out.Partitions = make([]api.Partition, 0, capacity)
-	for _, name := range s.TopicNames() {
-		topic := s.Topics[name]
-		for n := range topic.Partitions {
-			p := route.Partition{Topic: name, Partition: n}
-			one, reported := v.partitionStatus(s, topic, p, known)
-			// Use the controller's own lag measurement if the worker reports no lag, which can happen for a paused
-			// partition. During a Kafka outage, the controller's measurement is not used because it may be stale.
-			if (!reported || one.LagRecords < 0 || one.State == api.StatePaused) && out.Unreachable == "" {
-				if sample, ok := t.Lags().Latest(p); ok {
-					addMeasuredLag(sample, &one)
-				}
-			}
-			one.RecoveryPointSeconds = v.recoveryPointSeconds(one.State, known.progress(p, topic.Owner(n), now))
-			one.TopicOrigin = cmp.Or(topic.Origin, "unknown")
-			out.Partitions = append(out.Partitions, one)
-		}
+	stamped, n := slices.Concat(f.Process.Conditions, f.Topics.Conditions), len(f.Process.Conditions)
+	v.since.Stamp(now, stamped, f.Expected)
+	f.Process.Conditions, f.Topics.Conditions = stamped[:n], stamped[n:]
+	s := status.Evaluate(&f, now)
+	if slices.ContainsFunc(s.Route.Conditions, func(c status.Condition) bool {
+		return c.Code == status.PartitionUnknown || c.Code == status.PartitionDraining || c.Code.Entry().State == status.StateStarting
+	}) {
+		v.unsettled.Store(true)
 	}
-	taken := func(p api.Partition) bool { return p.State != api.StateUnassigned }
-	switch n := len(out.Partitions); {
-	case n > 0 && !slices.ContainsFunc(out.Partitions, taken):
-		out.State, out.Reason = api.StateDegraded, fmt.Sprintf("no worker is available; unassigned partitions: %d", n)
-	case n > 0 && out.State != api.StateMirroring: // a problem that the workers report takes priority over a discovery problem
-	case !discovered && (n == 0 || problem == ""):
-		out.State, out.Reason = api.StateStarting, cmp.Or(problem, "listing the topics of both clusters")
-	case problem != "":
-		out.State, out.Reason = api.StateDegraded, problem
-	}
-	out.Paused = s.Paused(control.AllTopics)
-	if out.Paused && out.State == api.StateMirroring {
-		out.State, out.Reason = api.StatePaused, "`causeway routes resume` continues it"
-	}
-	return out
+	return s
 }
 
-// standbySnapshot returns the status of a controller that is not the leader, given the result of the leader lookup.
-func (v *view) standbySnapshot(leader coordination.Leader, err error) api.Snapshot {
-	if err == nil && leader.ID != "" {
-		v.joined.Store(true)
-		return api.Snapshot{State: api.StateStandby, Reason: leader.ID + " is the leader"}
+// reachability returns whether a cluster responds to this process. If only the workers know the cluster, their reports
+// show that.
+func reachability(cluster *clients.Set, now time.Time) status.Observation {
+	if cluster == nil {
+		return status.Observed(now)
 	}
-	backend := "ZooKeeper"
-	if v.backend != nil {
-		backend = v.backend.String()
+	return cluster.Status()
+}
+
+func (v *view) processConditions() (all []status.Condition) {
+	if v.draining.Load() {
+		all = append(all, status.Draining.OfRoute(""))
 	}
-	out := api.Snapshot{State: api.StateStarting, Reason: "no leader has been elected, or " + backend + " is not responding"}
-	if err != nil {
-		out.Reason = "cannot look up the leader in " + backend + ": " + err.Error()
+	if v.deps.Routes != nil {
+		if err := v.deps.Routes.Problem(); err != nil {
+			all = append(all, status.Condition{Code: status.RoutesUnknown, Scope: status.ScopeDeployment, Message: err.Error()})
+		}
 	}
-	if v.joined.Load() {
-		out.State = api.StateSuspended
+	leader := v.leader.Load()
+	problem := leader.err
+	if v.deps.Backend != nil {
+		problem = cmp.Or(v.deps.Backend.Problem(), problem)
 	}
-	return out
+	_, notLeading := v.controller.Term()
+	switch {
+	case notLeading != nil && leader.seen.IsZero() && time.Since(v.created) < joinGrace:
+		all = append(all, status.RouteStarting.OfRoute("waiting for a leader"))
+	case problem != nil:
+		all = append(all, status.StateUnavailable.OfRoute(problem.Error()))
+	case notLeading != nil && !leader.found:
+		all = append(all, status.NoLeader.OfRoute(""))
+	}
+	return all
+}
+
+// addOwnFacts adds what a process that is not the leader knows: the partitions of its own worker.
+func (v *view) addOwnFacts(f *status.Facts, known *reports, now time.Time) {
+	if seen := v.leader.Load().seen; seen.Before(now) {
+		f.CompleteAt = seen
+	}
+	if v.workers.local == nil {
+		return
+	}
+	own := &known.byWorker[f.Self].Report
+	f.Reports[f.Self], f.Expected = own, own.Expected(f.Self)
+	for i := range f.Expected {
+		p := &f.Expected[i]
+		p.RecoveryPointSeconds = v.recoveryPointSeconds(known.progress(p.Source(), f.Self, now))
+	}
+}
+
+// addLeaderFacts adds the assignment, the reports of all live workers, and the results of the leader's jobs.
+func (v *view) addLeaderFacts(f *status.Facts, t *controller.Term, known *reports, now time.Time) {
+	f.CompleteAt, f.Topics = now, t.TopicsObservation(now)
+	f.Groups, f.Inventory = status.Observed(now), status.Observed(now) // a feature that is off has nothing to report
+	if v.groups != nil {
+		f.Groups = v.groups.Observation()
+	}
+	s := t.State()
+	for id, r := range known.byWorker {
+		if s.Workers[id].Live {
+			f.Reports[id] = &r.Report
+		}
+	}
+	for _, id := range known.withoutAPI {
+		if s.Workers[id].Live && f.Reports[id] == nil {
+			f.Reports[id] = &status.Report{Observation: status.Observed(now, status.WorkerWithoutAPI.OfRoute(""))}
+		}
+	}
+	if s.Paused(control.AllTopics) {
+		f.Process.Conditions = append(f.Process.Conditions, status.RoutePaused.OfRoute(""))
+	}
+	f.Expected = make([]status.Partition, 0, len(s.Partitions()))
+	for _, name := range s.TopicNames() {
+		topic, target := s.Topics[name], cmp.Or(v.mapped(name), known.targetName(name))
+		for n := range topic.Partitions {
+			id := route.Partition{Topic: name, Partition: n}
+			p := assigned(s, id, known.of(topic.Owner(n), id) != nil)
+			p.TargetTopic, p.RecoveryPointSeconds = target, v.recoveryPointSeconds(known.progress(id, p.Worker, now))
+			sample, measured := t.Lags().Latest(id)
+			if measured && len(f.Source.Conditions) == 0 { // during an outage, the measurement is old
+				addMeasuredLag(sample, &p)
+			}
+			if r := f.Reports[p.Worker]; r != nil && status.Has(r.Conditions, status.WorkerWithoutAPI) {
+				r.Partitions = append(r.Partitions, fromExternalView(&p, s.Views[name][n][p.Worker], sample.Stalled))
+			}
+			f.Expected = append(f.Expected, p)
+		}
+	}
+	v.addPromoted(f, t)
+}
+
+// assigned returns what the coordination state says about a partition. A pause is shown only when the owner no longer
+// runs the partition or reports the pause itself, so that no record is copied after the status says paused.
+func assigned(s *coordination.State, id route.Partition, reported bool) status.Partition {
+	p, topic := status.UnknownPartition(id), s.Topics[id.Topic]
+	p.TopicOrigin = cmp.Or(topic.Origin, "unknown")
+	switch owner := topic.Owner(id.Partition); {
+	case owner == "":
+		p.Add(status.NoWorker, "no worker is available")
+	case !s.Workers[owner].Live:
+		p.Add(status.NoWorker, "its worker "+owner+" is down")
+	default:
+		p.Worker = owner
+	}
+	switch {
+	case reported:
+	case topic.Blacklisted(id.Partition):
+		p.Add(status.PartitionPaused, "it is blacklisted")
+	case s.Paused(control.AllTopics):
+		p.Add(status.PartitionPaused, "its route is paused")
+	case s.Paused(id.Topic):
+		p.Add(status.PartitionPaused, "its topic is paused")
+	}
+	return p
 }
 
 // addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
-func addMeasuredLag(sample lag.Sample, one *api.Partition) {
-	if one.State == api.StateStopped {
-		return // the source topic was deleted, so the last lag measurement is stale
-	}
-	one.SourceLastStable, one.Committed = sample.End, sample.Committed
-	one.SourceEnd, one.HeldBackRecords = sample.End+route.Offset(sample.HeldBack), sample.HeldBack
-	if one.State == api.StateHalted && sample.Records == 0 {
-		return // the checkpoint may be for another target cluster, or for a deleted source topic
-	}
-	one.LagRecords, one.LagSeconds = sample.Records, sample.Time.Seconds()
-	if one.LagBytes = 0; sample.Records != 0 {
-		one.LagBytes = -1 // only a worker knows the size of the records
+func addMeasuredLag(sample lag.Sample, p *status.Partition) {
+	p.SourceLastStable, p.Committed = sample.End, sample.Committed
+	p.SourceEnd, p.HeldBackRecords = sample.End+route.Offset(sample.HeldBack), sample.HeldBack
+	if sample.Records != 0 {
+		p.LagRecords, p.LagSeconds = sample.Records, sample.Time.Seconds() // only a worker knows the size of the records
+	} else if p.RecoveryPointSeconds <= 0 || sample.HeldBack > 0 { // the recovery point is measured more often than the lag
+		p.LagRecords, p.LagBytes = 0, 0
 	}
 }
 
-// partitionStatus returns the status of a partition. It uses the latest report from the worker that owns the partition,
-// and then returns true as its second result. Without such a report, it derives the status from the coordination state.
-// The target topic name then comes from any other worker's report.
-func (v *view) partitionStatus(s *coordination.State, topic coordination.Topic, p route.Partition, known *reports) (one api.Partition, reported bool) {
-	owner := topic.Owner(p.Partition)
-	last := known.partition(p, owner)
-	if one, reported = last, last.Worker != "" && last.Worker == owner; !reported {
-		one = api.Partition{
-			Topic: p.Topic, Partition: p.Partition, TargetPartition: p.Partition, Worker: owner,
-			LogOffsets: api.LogOffsets{SourceStart: route.NoOffset, SourceEnd: route.NoOffset, SourceLastStable: route.NoOffset},
-			Position:   route.NoOffset, Acked: route.NoOffset, TargetEnd: route.NoOffset, Committed: route.NoOffset,
-			LagRecords: -1, LagBytes: -1,
-		}
-		one.State, one.Reason = assignedState(s, topic, p, owner)
-		if quiet := known.silentFor(owner); quiet > 0 && one.State == api.StateMirroring {
-			one.State, one.Reason = api.StateDegraded, "its worker "+owner+" has not responded for "+quiet.String()
-		}
-		if last.TargetTopic != "" {
-			one.TargetTopic, one.TargetPartition = last.TargetTopic, last.TargetPartition
-		}
-	}
-	if one.TargetTopic == "" {
-		one.TargetTopic = v.mapped(p.Topic)
-	}
-	return one, reported
-}
-
-// assignedState derives the state of a partition from the ideal state and the external view.
-func assignedState(s *coordination.State, topic coordination.Topic, p route.Partition, owner string) (state, reason string) {
+// fromExternalView returns the report of a partition whose worker serves no API, such as a worker of uReplicator.
+func fromExternalView(expected *status.Partition, state string, stalled time.Duration) status.Partition {
+	p := *expected
+	p.Conditions = slices.Clone(p.Conditions)
 	switch {
-	case owner == "":
-		return api.StateUnassigned, "no worker is available"
-	case !s.Workers[owner].Live:
-		return api.StateUnassigned, "its worker " + owner + " is down"
-	case topic.Blacklisted(p.Partition):
-		return api.StatePaused, "it is blacklisted"
-	case s.Paused(control.AllTopics):
-		return api.StatePaused, "its route is paused"
-	case s.Paused(p.Topic):
-		return api.StatePaused, "its topic is paused"
+	case state == coordination.Failed:
+		p.Add(status.PartitionHalted, "its worker reports ERROR")
+	case state != coordination.Online || p.Troubled():
+	case stalled > maxStall:
+		p.Add(status.PartitionUnknown, "its checkpoint does not advance, and its worker serves no API")
+	default:
+		p.Copying = true
 	}
-	switch s.Views[p.Topic][p.Partition][owner] {
-	case coordination.Online:
-		return api.StateMirroring, ""
-	case coordination.Failed:
-		return api.StateHalted, "its worker reports ERROR"
-	}
-	return api.StateStarting, "its worker has not started it yet"
+	return p
 }
 
 // Excluded implements api.Mirror. It lists the topics that discovery skips, and the assigned topics that the workers do
 // not copy.
-func (v *view) Excluded() []api.Excluded {
-	out := []api.Excluded{}
-	if t, err := v.controller.Term(); err == nil {
-		reasons := map[string]string{}
-		for _, r := range v.workers.current().byWorker {
-			for _, e := range r.excluded {
-				reasons[e.Topic] = e.Reason
-			}
-		}
-		maps.Copy(reasons, t.Excluded())
-		for topic, reason := range reasons {
-			out = append(out, api.Excluded{Topic: topic, Reason: reason})
+func (v *view) Excluded() []status.Excluded {
+	reasons := map[string]string{}
+	for _, r := range v.workers.current().byWorker {
+		for _, e := range r.Excluded {
+			reasons[e.Topic] = e.Reason
 		}
 	}
-	slices.SortFunc(out, func(a, b api.Excluded) int { return strings.Compare(a.Topic, b.Topic) })
+	if t, err := v.controller.Term(); err == nil {
+		maps.Copy(reasons, t.Excluded())
+	}
+	out := make([]status.Excluded, 0, len(reasons))
+	for _, topic := range slices.Sorted(maps.Keys(reasons)) {
+		out = append(out, status.Excluded{Topic: topic, Reason: reasons[topic]})
+	}
 	return out
 }
 
@@ -235,22 +278,20 @@ func (v *view) WaitCaughtUp(ctx context.Context, topic string, limit int64) (pre
 		return 0, false, err
 	}
 	if promoted, err := v.onlyPromoted(ctx, topic); promoted || err != nil {
-		return 0, err == nil, err // the API checks the stranded tails in the status
+		return 0, err == nil, err // the status has the stranded records
 	}
 	if present, ok, err = t.CaughtUp(ctx, topic, limit); ok {
-		err = v.refresh(ctx, t, topic)
+		_ = v.workers.poll(ctx) // the reports show which workers do not respond
+		err = cmp.Or(ctx.Err(), t.MeasureLag(ctx))
 	}
 	return present, ok && err == nil, err
 }
 
-// refresh updates the route's status before the API reports the route as caught up. The API can then check for halted
-// partitions and possible data loss. refresh checks the workers that own partitions of the topic ("" means all topics).
-// It fails if one of these workers has stopped responding or finds that the target has lost records.
-func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) error {
-	// The poll error is ignored, because only failures of the partitions' owners matter and those are checked below.
-	// For a worker that serves no API, the partition states in Helix are used.
-	if _ = v.workers.poll(ctx); ctx.Err() != nil {
-		return fmt.Errorf("query the workers: %w", ctx.Err())
+// ConfirmTarget implements api.Mirror. It asks the owners of the topic's partitions.
+func (v *view) ConfirmTarget(ctx context.Context, topic string) error {
+	t, err := v.controller.Term()
+	if err != nil {
+		return err
 	}
 	owners := map[string]bool{}
 	for name, mirrored := range t.State().Topics {
@@ -259,17 +300,6 @@ func (v *view) refresh(ctx context.Context, t *controller.Term, topic string) er
 				owners[mirrored.Owner(p)] = true
 			}
 		}
-	}
-	for id := range v.workers.Silent() {
-		if owners[id] {
-			return fmt.Errorf("worker %s does not respond, so the state of its partitions is unknown", id)
-		}
-	}
-	if err := t.MeasureLag(ctx); err != nil {
-		return err
-	}
-	if reason := api.Obstacle(v.Snapshot(), topic); reason != "" { //nolint:contextcheck // api.Mirror.Snapshot takes no context
-		return &api.ObstacleError{Reason: reason}
 	}
 	return v.workers.confirmTargets(ctx, owners, topic)
 }
@@ -282,41 +312,42 @@ func (v *view) promotions() (all []failover.Promotion) {
 	return all
 }
 
-// withPromoted adds the promoted partitions, which have no worker, to the status of the mirrored ones.
-func (v *view) withPromoted(t *controller.Term, s api.Snapshot) api.Snapshot {
-	all, assigned := v.promotions(), t.State().Topics
-	all = slices.DeleteFunc(all, func(p failover.Promotion) bool { _, stopping := assigned[p.Topic]; return stopping })
-	if len(all) == 0 {
-		return s
-	}
+// addPromoted adds the promoted partitions, which have no worker.
+func (v *view) addPromoted(f *status.Facts, t *controller.Term) {
+	mirrored := t.State().Topics
+	all := slices.DeleteFunc(v.promotions(), func(p failover.Promotion) bool { _, stopping := mirrored[p.Topic]; return stopping })
 	// Before the first discovery, an empty assignment does not show that no other topic is selected.
-	if discovered, _ := t.DiscoveryStatus(); len(s.Partitions) == 0 && (discovered || v.cutovers.AllPromoted()) {
-		s.State, s.Reason, s.Unreachable = api.StatePromoted, "all topics are promoted", ""
+	if len(all) > 0 && len(f.Expected) == 0 && (t.Discovered() || v.cutovers.AllPromoted()) {
+		code := status.FailedBack
+		if slices.ContainsFunc(all, func(p failover.Promotion) bool { return p.ReverseRoute == "" }) {
+			code = status.FailedOver
+		}
+		f.Process.Conditions = append(f.Process.Conditions, code.OfRoute(""))
 	}
 	for i := range all {
 		for _, p := range all[i].Partitions {
-			s.Partitions = append(s.Partitions, promotedStatus(&all[i], p))
+			f.Expected = append(f.Expected, promotedStatus(&all[i], p))
 		}
 	}
-	slices.SortStableFunc(s.Partitions, func(a, b api.Partition) int { return strings.Compare(a.Topic, b.Topic) })
-	return s
+	if len(all) > 0 {
+		slices.SortStableFunc(f.Expected, func(a, b status.Partition) int { return strings.Compare(a.Topic, b.Topic) })
+	}
 }
 
 // promotedStatus returns the status of a promoted partition. Its lag is the stranded tail, until a failback has
 // reported that tail to the operator.
-func promotedStatus(topic *failover.Promotion, p failover.Partition) api.Partition {
-	out := api.Partition{
-		Topic: p.Topic, Partition: p.Partition, TargetTopic: p.TargetTopic, TargetPartition: p.TargetPartition,
-		State: api.StatePromoted, Reason: "cutover " + topic.Plan, Path: "raw", TopicOrigin: "unknown",
-		LogOffsets: api.LogOffsets{SourceStart: route.NoOffset, SourceEnd: p.SourceEnd, SourceLastStable: route.NoOffset},
-		Position:   p.SourceOffset, Acked: p.SourceOffset, Committed: p.SourceOffset, TargetEnd: p.TargetOffset,
+func promotedStatus(topic *failover.Promotion, p failover.Partition) status.Partition {
+	out := status.UnknownPartition(route.Partition{Topic: p.Topic, Partition: p.Partition})
+	out.TargetTopic, out.TargetPartition, out.TopicOrigin = p.TargetTopic, p.TargetPartition, "unknown"
+	out.SourceEnd, out.Position, out.Acked, out.Committed, out.TargetEnd = p.SourceEnd, p.SourceOffset, p.SourceOffset, p.SourceOffset, p.TargetOffset
+	if topic.ReverseRoute != "" {
+		out.LagRecords, out.RecoveryPointSeconds = 0, 0
+		out.Add(status.FailedBack, "cutover "+topic.Plan+"; route "+topic.ReverseRoute+" mirrors the topic back")
+		return out
 	}
-	switch {
-	case topic.ReverseRoute != "":
-		out.Reason += "; route " + topic.ReverseRoute + " mirrors the topic back"
-	case p.Missing > 0:
-		out.LagRecords, out.LagBytes = p.Missing, -1
-		out.Reason += fmt.Sprintf("; source offsets %d to %d are stranded and will not be mirrored", p.SourceOffset, p.SourceEnd-1)
+	out.Add(status.FailedOver, "cutover "+topic.Plan)
+	if out.LagRecords = p.Missing; p.Missing > 0 {
+		out.Add(status.StrandedRecords, fmt.Sprintf("source offsets %d to %d are stranded and will not be mirrored", p.SourceOffset, p.SourceEnd-1))
 	}
 	return out
 }
@@ -330,5 +361,5 @@ func (v *view) onlyPromoted(ctx context.Context, topic string) (bool, error) {
 	if err := v.cutovers.CheckOldSource(ctx); err != nil || topic != "" {
 		return true, err
 	}
-	return v.Snapshot().State == api.StatePromoted, nil //nolint:contextcheck // api.Mirror.Snapshot takes no context
+	return v.Status().Route.State == status.StatePromoted, nil
 }

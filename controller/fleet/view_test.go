@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
@@ -67,11 +68,11 @@ func TestControllerIsSuspendedAfterLosingTheLeader(t *testing.T) {
 		err           error
 		state, reason string
 	}{
-		{coordination.Leader{}, refused, api.StateStarting, "cannot look up the leader in ZooKeeper: connection refused"},
-		{coordination.Leader{}, nil, api.StateStarting, "no leader has been elected"},
+		{coordination.Leader{}, refused, status.StateStarting, "cannot look up the leader in ZooKeeper: connection refused"},
+		{coordination.Leader{}, nil, status.StateStarting, "no leader has been elected"},
 		{coordination.Leader{ID: "c1"}, nil, api.StateStandby, "c1 is the leader"},
-		{coordination.Leader{}, refused, api.StateSuspended, "connection refused"},
-		{coordination.Leader{}, nil, api.StateSuspended, "no leader has been elected"},
+		{coordination.Leader{}, refused, status.StateSuspended, "connection refused"},
+		{coordination.Leader{}, nil, status.StateSuspended, "no leader has been elected"},
 	} {
 		s := v.standbySnapshot(row.leader, row.err)
 		require.Equal(t, row.state, s.State)
@@ -92,11 +93,11 @@ func TestTargetTopicIsShownBeforeAWorkerReportsIt(t *testing.T) {
 	v.mapped = noTargetName
 	one, _ = v.partitionStatus(state, topic, p, &reports{})
 	require.Empty(t, one.TargetTopic, "not known")
-	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w0", TargetTopic: "x", TargetPartition: 7}))
+	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(status.Partition{Topic: p.Topic, Worker: "w0", TargetTopic: "x", TargetPartition: 7}))
 	require.False(t, fromOwner, "the owner is w1")
 	require.Equal(t, "x", one.TargetTopic)
 	require.EqualValues(t, 7, one.TargetPartition)
-	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(api.Partition{Topic: p.Topic, Worker: "w1", State: api.StateMirroring, TargetTopic: "x", LagRecords: 5}))
+	one, fromOwner = v.partitionStatus(state, topic, p, reportsOf(status.Partition{Topic: p.Topic, Worker: "w1", State: status.StateMirroring, TargetTopic: "x", LagRecords: 5}))
 	require.True(t, fromOwner)
 	require.EqualValues(t, 5, one.LagRecords)
 }
@@ -107,7 +108,7 @@ func BenchmarkLocalView(b *testing.B) {
 	w, topic := &fakeWorker{}, coordination.Topic{Name: "orders", Partitions: 10_000, Assigned: coordination.Assignment{}}
 	for p := range topic.Partitions {
 		topic.Assigned[p] = map[string]string{"w1": coordination.Online}
-		w.snapshot.Partitions = append(w.snapshot.Partitions, api.Partition{Topic: topic.Name, Partition: p, TargetTopic: "copy", Worker: "w1"})
+		w.snapshot.Partitions = append(w.snapshot.Partitions, status.Partition{Topic: topic.Name, Partition: p, TargetTopic: "copy", Worker: "w1"})
 	}
 	v := &view{workers: newWorkerPool(httpWorkers{}, hclog.NewNullLogger())}
 	v.workers.localID, v.workers.local = "w1", w

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,29 +16,30 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 const (
 	maxConcurrentWorkers = 16
-	// maxReportAge is the maximum age of the worker reports that are used for load balancing. If the reports are older,
-	// the workers are polled again.
-	maxReportAge = 2 * pollInterval
+	// maxReportAge is how long a report counts. It covers the time until the next poll, and the timeouts of that poll.
+	maxReportAge = pollInterval + 2*workerTimeout
 )
 
-// workerPool tracks the state of the workers. It polls the workers of other processes over HTTP. It reads the worker of
+// workerPool holds the reports of the workers. It polls the workers of other processes over HTTP. It reads the worker of
 // its own process on demand, so the status of that worker is never stale and does not depend on the network.
 type workerPool struct {
-	remote  httpWorkers
+	remote  *httpWorkers
+	live    func() []string // the live workers according to the coordination state
 	localID string
-	local   LocalWorker // nil if the process has no worker
+	local   api.LocalWorker // nil if the process has no worker
 	log     hclog.Logger
 	polling chan struct{}           // a lock that allows one poll at a time
 	last    atomic.Pointer[reports] // never nil
 }
 
-func newWorkerPool(workers httpWorkers, log hclog.Logger) *workerPool {
-	p := &workerPool{remote: workers, log: log, polling: make(chan struct{}, 1)}
+func newWorkerPool(workers *httpWorkers, live func() []string, log hclog.Logger) *workerPool {
+	p := &workerPool{remote: workers, live: live, log: log, polling: make(chan struct{}, 1)}
 	p.last.Store(&reports{})
 	return p
 }
@@ -55,114 +55,87 @@ func (p *workerPool) clients(ctx context.Context) (map[string]workerClient, erro
 
 // reports is the result of polling all workers once. It is immutable.
 type reports struct {
-	at time.Time
-	// byWorker holds the report of each worker that has responded at least once.
-	byWorker map[string]*report
-	// unreached holds the workers that have published an address but have never responded. They do not count as
-	// unresponsive and keep getting partitions, because the likely cause is a wrong token, CA or advertised host. A
-	// worker that serves no API is in neither byWorker nor unreached.
-	unreached map[string]pollFailure
+	at         time.Time
+	byWorker   map[string]*report
+	withoutAPI []string // the live workers that have published no address
 }
 
-// pollFailure describes why a worker has never responded to a poll.
-type pollFailure struct {
-	since time.Time // time of the first poll
-	err   error     // error of the latest poll
-}
-
-func (f pollFailure) String() string {
-	return fmt.Sprintf("the leader has never reached the worker's API; check the token, the CA and the worker's address: %v", f.err)
-}
-
-// report is the state of one worker.
+// report is the latest report of one worker. After a failed poll it has expired and has no partitions, because the worker
+// may have crashed.
 type report struct {
-	api.Snapshot // empty while the worker does not respond, because the worker may have crashed
+	status.Report
 
-	at       time.Time // time of the latest response
-	silent   bool      // the worker did not respond to the latest poll
-	excluded []api.Excluded
-	index    map[route.Partition]*api.Partition
-	spilled  []route.Partition // partitions with records on the worker's disk; kept even while the worker does not respond
+	at      time.Time         // time of the latest response; zero if the worker has never responded
+	failed  bool              // the worker did not respond to the latest poll
+	spilled []route.Partition // partitions with records on the worker's disk; kept even while the worker does not respond
 }
 
-func newReport(s api.Snapshot, excluded []api.Excluded) *report {
-	r := &report{Snapshot: s, at: time.Now(), excluded: excluded, index: make(map[route.Partition]*api.Partition, len(s.Partitions))}
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
-		id := route.Partition{Topic: p.Topic, Partition: p.Partition}
-		if r.index[id] = p; p.SpilledBytes > 0 {
-			r.spilled = append(r.spilled, id)
+func newReport(from status.Report) *report {
+	r := &report{Report: from, at: time.Now()}
+	r.ValidUntil = r.at.Add(maxReportAge)
+	for i := range r.Partitions {
+		if p := &r.Partitions[i]; p.SpilledBytes > 0 {
+			r.spilled = append(r.spilled, p.Source())
 		}
 	}
 	return r
 }
 
-// partition returns the status of a partition as reported by the worker that owns it. During a move, the owner may not
-// report the partition yet. In that case the status comes from the first worker, by name, that does report it. The
-// result is the zero value if no worker reports the partition.
-func (r *reports) partition(p route.Partition, owner string) (found api.Partition) {
-	if own := r.byWorker[owner]; own != nil && own.index[p] != nil {
-		return *own.index[p]
-	}
-	for id, other := range r.byWorker {
-		if other.index[p] != nil && (found.Worker == "" || id < found.Worker) {
-			found = *other.index[p]
+// failedReport returns the report that replaces previous, which may be nil, after a failed poll.
+func failedReport(id string, previous *report, err error) *report {
+	r := &report{failed: true}
+	r.ValidUntil = time.Now()
+	if previous != nil {
+		r.at, r.spilled = previous.at, previous.spilled
+		if previous.failed {
+			r.ValidUntil = previous.ValidUntil
 		}
 	}
-	return found
+	r.Conditions = []status.Condition{status.WorkerUnresponsive.OfRoute("worker " + id + ": " + err.Error())}
+	return r
 }
 
-// silentFor returns for how long a worker has not responded, or 0; see controller.SilentFor.
-func (r *reports) silentFor(id string) time.Duration {
-	if w := r.byWorker[id]; w != nil && w.silent {
-		return controller.SilentFor(w.at)
-	}
-	return 0
+// silent reports whether the worker has stopped responding. A worker that has never responded is not silent and keeps
+// getting partitions, because the likely cause is a wrong token, CA or advertised host.
+func (r *report) silent() bool { return r.failed && !r.at.IsZero() }
+
+// outage reports whether the worker cannot reach a cluster, or a broker of the source.
+func (r *report) outage() bool {
+	return r.sourceOutage() || status.Has(r.Conditions, status.TargetUnreachable)
 }
 
-// health returns two values: why the route is degraded, and which Kafka cluster is unreachable. Each is "" if it does
-// not apply. If a worker cannot reach a cluster, the reason names that worker. Otherwise it names the first degraded
-// worker.
-func (r *reports) health() (reason, unreachable string) {
-	first, affected := "", 0
-	for _, id := range slices.Sorted(maps.Keys(r.byWorker)) {
-		w := r.byWorker[id]
-		problem := w.Reason
-		if silent := r.silentFor(id); silent > 0 {
-			problem = "no response for " + silent.String()
-		} else if w.State != api.StateDegraded && w.State != api.StateSuspended {
-			continue
-		}
-		if affected++; first == "" || unreachable == "" && w.Unreachable != "" {
-			first, reason, unreachable = id, problem, w.Unreachable
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(r.unreached)) {
-		if f := r.unreached[id]; controller.SilentFor(f.since) > 0 { // a worker that has just joined may not be serving its API yet
-			if affected++; first == "" {
-				first, reason = id, f.String()
-			}
-		}
-	}
-	switch affected {
-	case 0:
-		return "", ""
-	case 1:
-		return fmt.Sprintf("%s (worker %s)", reason, first), unreachable
-	}
-	return fmt.Sprintf("%s (worker %s; %d workers are affected)", reason, first, affected), unreachable
+func (r *report) sourceOutage() bool {
+	return status.Has(r.Conditions, status.SourceUnreachable) || status.Has(r.Conditions, status.SourceBrokerUnreachable)
 }
 
-// current returns the newest state of the workers that is available without I/O.
+// of returns the status of a partition according to one worker, or nil.
+func (r *reports) of(worker string, p route.Partition) *status.Partition {
+	if w := r.byWorker[worker]; w != nil {
+		return w.Find(p)
+	}
+	return nil
+}
+
+// targetName returns a topic's name on the target according to any worker, or "". The controller may lack the mapping file.
+func (r *reports) targetName(topic string) string {
+	for id := range r.byWorker {
+		if p := r.of(id, route.Partition{Topic: topic}); p != nil && p.TargetTopic != "" {
+			return p.TargetTopic
+		}
+	}
+	return ""
+}
+
+// current returns the newest reports that are available without I/O.
 func (p *workerPool) current() *reports {
-	last := p.last.Load()
-	if p.local == nil {
-		return last
+	now := *p.last.Load()
+	if p.local != nil {
+		polled := now.byWorker
+		now.byWorker = make(map[string]*report, len(polled)+1)
+		maps.Copy(now.byWorker, polled)
+		now.byWorker[p.localID] = newReport(*p.local.Report())
 	}
-	now := &reports{at: last.at, byWorker: map[string]*report{}, unreached: last.unreached}
-	maps.Copy(now.byWorker, last.byWorker)
-	now.byWorker[p.localID] = newReport(p.local.Snapshot(), p.local.Excluded())
-	return now
+	return &now
 }
 
 // poll queries all workers and stores the result. It fails if the workers cannot be listed, or if none responds.
@@ -173,31 +146,25 @@ func (p *workerPool) poll(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	live := p.live() // read first, because a worker that joins during the poll would seem to have no address
 	clients, err := p.clients(ctx)
 	if err != nil {
 		return err
 	}
 	var (
-		mu        sync.Mutex
-		failures  []error
-		last      = p.last.Load()
-		previous  = last.byWorker
-		next      = map[string]*report{}
-		unreached = map[string]pollFailure{}
+		mu       sync.Mutex
+		failures []error
+		previous = p.last.Load().byWorker
+		next     = map[string]*report{}
 	)
 	_ = eachWorker(clients, func(id string, c workerClient) error {
-		snapshot, excluded, err := c.Report(ctx)
+		response, err := c.Report(ctx)
 		mu.Lock()
 		defer mu.Unlock()
 		if err == nil {
-			next[id] = newReport(snapshot, excluded)
-			return nil
-		}
-		failures = append(failures, fmt.Errorf("worker %s: %w", id, err))
-		if old := previous[id]; old != nil {
-			next[id] = &report{at: old.at, silent: true, spilled: old.spilled}
+			next[id] = newReport(response)
 		} else {
-			unreached[id] = pollFailure{since: cmp.Or(last.unreached[id].since, time.Now()), err: err}
+			next[id], failures = failedReport(id, previous[id], err), append(failures, fmt.Errorf("worker %s: %w", id, err))
 		}
 		return nil
 	})
@@ -205,14 +172,16 @@ func (p *workerPool) poll(ctx context.Context) error {
 		return ctx.Err()
 	}
 	for id, r := range next {
-		switch wasSilent := previous[id] != nil && previous[id].silent; {
-		case r.silent && !wasSilent:
+		switch wasSilent := previous[id] != nil && previous[id].silent(); {
+		case r.silent() && !wasSilent:
 			p.log.Warn("worker is not responding", "worker", id, "last_response", r.at.Format(time.RFC3339))
-		case wasSilent && !r.silent:
+		case wasSilent && !r.silent():
 			p.log.Info("worker is responding again", "worker", id)
 		}
 	}
-	p.last.Store(&reports{at: time.Now(), byWorker: next, unreached: unreached})
+	// A worker that has just left has no address either. It had one at the previous poll.
+	withoutAPI := slices.DeleteFunc(live, func(id string) bool { return clients[id] != nil || previous[id] != nil })
+	p.last.Store(&reports{at: time.Now(), byWorker: next, withoutAPI: withoutAPI})
 	if len(failures) == len(clients) {
 		return errors.Join(failures...)
 	}
@@ -246,7 +215,7 @@ func (p *workerPool) Poll(ctx context.Context) error {
 func (p *workerPool) Silent() map[string]time.Time {
 	silent := map[string]time.Time{}
 	for id, r := range p.last.Load().byWorker {
-		if r.silent {
+		if r.silent() {
 			silent[id] = r.at
 		}
 	}
@@ -257,10 +226,8 @@ func (p *workerPool) Silent() map[string]time.Time {
 func (p *workerPool) Degraded() (some, all bool) {
 	connected := false
 	for _, r := range p.last.Load().byWorker {
-		if !r.silent {
-			some = some || r.Unreachable != ""
-			connected = connected || r.Unreachable == "" && len(r.Partitions) > 0
-		}
+		some = some || r.outage()
+		connected = connected || !r.outage() && len(r.Partitions) > 0
 	}
 	return some, some && !connected
 }
@@ -286,9 +253,9 @@ func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.
 	}
 	rates := map[route.Partition]controller.Rate{}
 	for _, r := range p.current().byWorker {
-		for id, part := range r.index {
-			if part.BytesPerSecond >= rates[id].Bytes {
-				rates[id] = controller.Rate{Bytes: part.BytesPerSecond, Messages: part.RecordsPerSecond}
+		for i := range r.Partitions {
+			if part := &r.Partitions[i]; part.BytesPerSecond >= rates[part.Source()].Bytes {
+				rates[part.Source()] = controller.Rate{Bytes: part.BytesPerSecond, Messages: part.RecordsPerSecond}
 			}
 		}
 	}
@@ -301,24 +268,14 @@ func (p *workerPool) commitCheckpoints(ctx context.Context) {
 	_ = eachWorker(clients, func(_ string, c workerClient) error { c.CommitCheckpoints(ctx); return nil })
 }
 
-// confirmTargets asks each of the given workers to check the target for lost records. It skips workers that serve no
-// API. It fails if a worker has never responded to a poll, because the state of that worker's partitions is unknown.
+// confirmTargets asks each of the given workers to check the target for lost records. It skips workers that serve no API.
 func (p *workerPool) confirmTargets(ctx context.Context, workers map[string]bool, topic string) error {
 	clients, err := p.clients(ctx)
 	if err != nil {
 		return err
 	}
-	known := p.last.Load()
 	maps.DeleteFunc(clients, func(id string, _ workerClient) bool { return !workers[id] })
-	return eachWorker(clients, func(id string, c workerClient) error {
-		if f, ok := known.unreached[id]; ok {
-			return errors.New(f.String())
-		}
-		if known.byWorker[id] == nil {
-			return errors.New("the worker has just joined and has not been polled yet")
-		}
-		return c.ConfirmTarget(ctx, topic)
-	})
+	return eachWorker(clients, func(_ string, c workerClient) error { return c.ConfirmTarget(ctx, topic) })
 }
 
 // withAcked wraps the checkpoint store. For the partitions of this process's worker, the wrapper returns the acknowledged
@@ -333,15 +290,15 @@ func (p *workerPool) withAcked(store controller.Checkpoints) controller.Checkpoi
 type ackedCheckpoints struct {
 	controller.Checkpoints
 
-	worker LocalWorker
+	worker api.LocalWorker
 }
 
 // Load implements controller.Checkpoints.
 func (a ackedCheckpoints) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	stored, err := a.Checkpoints.Load(ctx, parts)
-	live := newReport(a.worker.Snapshot(), nil).index
+	live := a.worker.Report()
 	for p, c := range stored {
-		if one := live[p]; one != nil && one.Acked > max(c.SourceOffset, 0) && one.SourceTopicID == c.SourceTopicID.String() {
+		if one := live.Find(p); one != nil && one.Acked > max(c.SourceOffset, 0) && one.SourceTopicID == c.SourceTopicID {
 			c.SourceOffset = one.Acked
 			stored[p] = c
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -41,7 +42,7 @@ func poolOf(t *testing.T, workers addresses) *workerPool {
 	return newWorkerPool(newHTTPWorkers(workers, client), hclog.NewNullLogger())
 }
 
-func partitionsSeen(p *workerPool) (all []api.Partition) {
+func partitionsSeen(p *workerPool) (all []status.Partition) {
 	for _, r := range p.current().byWorker {
 		all = append(all, r.Partitions...)
 	}
@@ -49,8 +50,8 @@ func partitionsSeen(p *workerPool) (all []api.Partition) {
 }
 
 // reportsOf returns a poll result in which one worker reports one partition.
-func reportsOf(p api.Partition) *reports {
-	return &reports{byWorker: map[string]*report{p.Worker: newReport(api.Snapshot{Partitions: []api.Partition{p}}, nil)}}
+func reportsOf(p status.Partition) *reports {
+	return &reports{byWorker: map[string]*report{p.Worker: newReport(api.Snapshot{Partitions: []status.Partition{p}}, nil)}}
 }
 
 // fakeWorker is a LocalWorker with a fixed state.
@@ -60,8 +61,8 @@ type fakeWorker struct {
 	snapshot api.Snapshot
 }
 
-func (w *fakeWorker) Snapshot() api.Snapshot { return w.snapshot }
-func (*fakeWorker) Excluded() []api.Excluded { return nil }
+func (w *fakeWorker) Snapshot() api.Snapshot    { return w.snapshot }
+func (*fakeWorker) Excluded() []status.Excluded { return nil }
 
 // checkpoints is a store with fixed content.
 type checkpoints struct {
@@ -76,20 +77,20 @@ func (c checkpoints) Load(context.Context, []route.Partition) (map[route.Partiti
 
 func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
 	t.Parallel()
-	healthy, cut := api.Route{State: api.StateMirroring}, api.Route{State: api.StateDegraded, Reason: "refused", Unreachable: "target"}
-	stalled := api.Route{State: api.StateDegraded, Reason: "no progress"}
+	healthy, cut := status.Route{State: status.StateMirroring}, status.Route{State: status.StateDegraded, Reason: "refused", Unreachable: "target"}
+	stalled := status.Route{State: status.StateDegraded, Reason: "no progress"}
 	for name, row := range map[string]struct {
-		w1, w2              api.Route
+		w1, w2              status.Route
 		reason, unreachable string
 	}{
 		"healthy":            {healthy, healthy, "", ""},
-		"rolling restart":    {api.Route{State: api.StateDraining}, api.Route{State: api.StateStarting}, "", ""},
-		"one worker at risk": {healthy, api.Route{State: api.StateDegraded, Reason: api.AllAtRisk(0)}, "", ""},
+		"rolling restart":    {status.Route{State: status.StateDraining}, status.Route{State: status.StateStarting}, "", ""},
+		"one worker at risk": {healthy, status.Route{State: status.StateDegraded, Reason: api.AllAtRisk(0)}, "", ""},
 		"one worker cut off": {healthy, cut, "refused (worker w2)", "target"},
 		"stalled":            {stalled, healthy, "no progress (worker w1)", ""},
 		"an outage is first": {stalled, cut, "refused (worker w2; 2 workers are affected)", "target"},
 	} {
-		worker := func(r api.Route) string {
+		worker := func(r status.Route) string {
 			return serving(t, func(*http.Request) (int, any) { return http.StatusOK, api.Status{Route: r} }).URL
 		}
 		pool := poolOf(t, addresses{"w1": worker(row.w1), "w2": worker(row.w2)})
@@ -104,7 +105,7 @@ func TestRouteHealthIsDerivedFromTheWorkers(t *testing.T) {
 func TestOutageIsTotalUnlessAWorkerWithPartitionsIsConnected(t *testing.T) {
 	t.Parallel()
 	worker := func(unreachable string, partitions int) *report {
-		r := newReport(api.Snapshot{Partitions: make([]api.Partition, partitions)}, nil)
+		r := newReport(api.Snapshot{Partitions: make([]status.Partition, partitions)}, nil)
 		r.Unreachable = unreachable
 		return r
 	}
@@ -125,7 +126,7 @@ func TestLocalWorkerIsReadWithoutAPoll(t *testing.T) {
 	pool.localID, pool.local = "w1", w
 	store := pool.withAcked(checkpoints{stored: map[route.Partition]offsets.Checkpoint{p: {SourceOffset: 5, SourceTopicID: id}}})
 	for topicID, want := range map[route.TopicID]route.Offset{id: 9, {2}: 5} { // offsets that belong to another topic ID are ignored
-		w.snapshot.Partitions = []api.Partition{{Topic: p.Topic, Worker: "w1", Acked: 9, SourceTopicID: topicID.String()}}
+		w.snapshot.Partitions = []status.Partition{{Topic: p.Topic, Worker: "w1", Acked: 9, SourceTopicID: topicID.String()}}
 		require.Equal(t, w.snapshot.Partitions[0], pool.current().partition(p, "w1"))
 		loaded, err := store.Load(t.Context(), []route.Partition{p})
 		require.NoError(t, err)
@@ -146,11 +147,11 @@ func serving(t *testing.T, handle func(r *http.Request) (int, any)) *httptest.Se
 }
 
 func TestRatesComeFromWorkerReports(t *testing.T) {
-	pages := map[string]api.List[api.Partition]{
-		"":         {Items: []api.Partition{{Topic: "orders", Partition: 0, BytesPerSecond: 10, RecordsPerSecond: 1}}, Next: "orders/0"},
-		"orders/0": {Items: []api.Partition{{Topic: "orders", Partition: 1, BytesPerSecond: 20, RecordsPerSecond: 2}}},
+	pages := map[string]api.List[status.Partition]{
+		"":         {Items: []status.Partition{{Topic: "orders", Partition: 0, BytesPerSecond: 10, RecordsPerSecond: 1}}, Next: "orders/0"},
+		"orders/0": {Items: []status.Partition{{Topic: "orders", Partition: 1, BytesPerSecond: 20, RecordsPerSecond: 2}}},
 	}
-	left := api.List[api.Excluded]{Items: []api.Excluded{{Topic: "circling", Reason: "a loop"}}}
+	left := api.List[status.Excluded]{Items: []status.Excluded{{Topic: "circling", Reason: "a loop"}}}
 	good := serving(t, func(r *http.Request) (int, any) {
 		if strings.HasSuffix(r.URL.Path, "/excluded-topics") {
 			return http.StatusOK, left
@@ -183,13 +184,13 @@ func TestRatesComeFromWorkerReports(t *testing.T) {
 func TestUnresponsiveWorkerIsSilentAndItsReportIsDropped(t *testing.T) {
 	var down atomic.Bool
 	w1 := serving(t, func(*http.Request) (int, any) {
-		return http.StatusOK, api.List[api.Partition]{Items: []api.Partition{{Topic: "orders", Worker: "w1"}}}
+		return http.StatusOK, api.List[status.Partition]{Items: []status.Partition{{Topic: "orders", Worker: "w1"}}}
 	})
 	w2 := serving(t, func(*http.Request) (int, any) {
 		if down.Load() {
 			return http.StatusInternalServerError, nil
 		}
-		return http.StatusOK, api.List[api.Partition]{Items: []api.Partition{{Topic: "clicks", Worker: "w2", SpilledBytes: 100}}}
+		return http.StatusOK, api.List[status.Partition]{Items: []status.Partition{{Topic: "clicks", Worker: "w2", SpilledBytes: 100}}}
 	})
 	never := serving(t, func(*http.Request) (int, any) { return http.StatusInternalServerError, nil })
 	c := poolOf(t, addresses{"w1": w1.URL, "w2": w2.URL, "w3": never.URL})
@@ -233,7 +234,7 @@ func TestRestartedWorkerIsNotMistakenForItsPredecessor(t *testing.T) {
 	session.Store("session-w1")
 	worker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(api.SessionHeader, session.Load().(string))
-		_ = json.NewEncoder(w).Encode(api.List[api.Partition]{Items: []api.Partition{{Topic: "orders", Worker: "w1"}}})
+		_ = json.NewEncoder(w).Encode(api.List[status.Partition]{Items: []status.Partition{{Topic: "orders", Worker: "w1"}}})
 	}))
 	t.Cleanup(worker.Close)
 	c := poolOf(t, addresses{"w1": worker.URL})
@@ -263,41 +264,41 @@ func TestPartitionsOfASilentWorkerAreDegraded(t *testing.T) {
 	p := route.Partition{Topic: "orders"}
 	one, reported := v.partitionStatus(s, topic, p, c.current())
 	require.False(t, reported)
-	require.Equal(t, api.StateMirroring, one.State)
+	require.Equal(t, status.StateMirroring, one.State)
 	require.EqualValues(t, -1, one.LagRecords, "a lag that has not been measured is unknown, not 0")
 	require.EqualValues(t, -1, one.LagBytes)
 	c.last.Store(&reports{byWorker: map[string]*report{"w1": {silent: true, at: time.Now().Add(-20500 * time.Millisecond)}}})
 	one, _ = v.partitionStatus(s, topic, p, c.current())
-	require.Equal(t, api.StateDegraded, one.State)
+	require.Equal(t, status.StateDegraded, one.State)
 	require.Equal(t, "its worker w1 has not responded for 20s", one.Reason)
 	s.Workers["w1"] = coordination.Worker{ID: "w1"}
 	one, _ = v.partitionStatus(s, topic, p, c.current())
-	require.Equal(t, api.StateUnassigned, one.State, "the session has expired")
+	require.Equal(t, status.StateUnassigned, one.State, "the session has expired")
 }
 
 // Regression test: if two workers reported a moving partition, map iteration order decided which report was shown.
 func TestAPartitionThatMovesIsShownAsItsOwnerSeesIt(t *testing.T) {
-	list := func(p api.Partition) string {
+	list := func(p status.Partition) string {
 		return serving(t, func(r *http.Request) (int, any) {
 			if strings.HasSuffix(r.URL.Path, "/excluded-topics") {
-				return http.StatusOK, api.List[api.Excluded]{}
+				return http.StatusOK, api.List[status.Excluded]{}
 			}
-			return http.StatusOK, api.List[api.Partition]{Items: []api.Partition{p}}
+			return http.StatusOK, api.List[status.Partition]{Items: []status.Partition{p}}
 		}).URL
 	}
 	p := route.Partition{Topic: "orders"}
-	said := func(worker, state string, bytes float64) api.Partition {
-		return api.Partition{Topic: p.Topic, Worker: worker, State: state, BytesPerSecond: bytes}
+	said := func(worker, state string, bytes float64) status.Partition {
+		return status.Partition{Topic: p.Topic, Worker: worker, State: state, BytesPerSecond: bytes}
 	}
 	c := poolOf(t, addresses{
-		"w1": list(said("w1", api.StateDraining, 3)), "w2": list(said("w2", api.StateStarting, 1)), "w3": list(said("w3", api.StateDraining, 0)),
+		"w1": list(said("w1", status.StateDraining, 3)), "w2": list(said("w2", status.StateStarting, 1)), "w3": list(said("w3", status.StateDraining, 0)),
 	})
 	for range 20 {
 		c.last.Store(&reports{})
 		rates, err := c.Rates(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, map[route.Partition]controller.Rate{p: {Bytes: 3}}, rates)
-		require.Equal(t, said("w2", api.StateStarting, 1), c.current().partition(p, "w2"))
+		require.Equal(t, said("w2", status.StateStarting, 1), c.current().partition(p, "w2"))
 		require.Equal(t, "w1", c.current().partition(p, "w4").Worker)
 	}
 }
@@ -308,8 +309,8 @@ func TestMeasuredLagDoesNotShowAHaltedPartitionAsCaughtUp(t *testing.T) {
 	for _, row := range []struct {
 		state          string
 		measured, want int64
-	}{{api.StateHalted, 0, -1}, {api.StateHalted, 5, 5}, {api.StatePaused, 0, 0}, {api.StateStopped, 0, -1}} {
-		one := api.Partition{State: row.state, LagRecords: -1}
+	}{{status.StateHalted, 0, -1}, {status.StateHalted, 5, 5}, {status.StatePaused, 0, 0}, {status.StateStopped, 0, -1}} {
+		one := status.Partition{State: row.state, LagRecords: -1}
 		addMeasuredLag(lag.Sample{Records: row.measured}, &one)
 		require.Equal(t, row.want, one.LagRecords, "%+v", row)
 	}
@@ -353,7 +354,7 @@ type movingWorker struct {
 }
 
 func (w *movingWorker) Snapshot() api.Snapshot {
-	return api.Snapshot{State: api.StateMirroring, Partitions: []api.Partition{{Topic: "orders", Acked: route.Offset(w.acked.Load())}}}
+	return api.Snapshot{State: status.StateMirroring, Partitions: []status.Partition{{Topic: "orders", Acked: route.Offset(w.acked.Load())}}}
 }
 
 func TestPollDecodesPartitionsOnlyAfterAChange(t *testing.T) {
@@ -364,7 +365,7 @@ func TestPollDecodesPartitionsOnlyAfterAChange(t *testing.T) {
 	listener := httptest.NewServer(server)
 	t.Cleanup(listener.Close)
 	pool := poolOf(t, addresses{"w1": listener.URL})
-	poll := func() *api.Partition {
+	poll := func() *status.Partition {
 		require.NoError(t, pool.Poll(t.Context()))
 		require.Empty(t, pool.Silent())
 		return pool.current().byWorker["w1"].index[route.Partition{Topic: "orders"}]
@@ -377,7 +378,7 @@ func TestPollDecodesPartitionsOnlyAfterAChange(t *testing.T) {
 
 func TestOnlyTheWorkersOfOtherProcessesArePolledOverHTTP(t *testing.T) {
 	t.Parallel()
-	other := serving(t, func(*http.Request) (int, any) { return http.StatusOK, api.List[api.Partition]{} })
+	other := serving(t, func(*http.Request) (int, any) { return http.StatusOK, api.List[status.Partition]{} })
 	pool, own := poolOf(t, addresses{"own": "http://127.0.0.1:1", "other": other.URL}), &fakeWorker{}
 	pool.localID, pool.local = "own", own
 	require.NoError(t, pool.Poll(t.Context()))

@@ -52,7 +52,8 @@ func (s kafkaSource) FirstRecords(ctx context.Context, ranges map[route.Partitio
 	return logscan.FirstRecords(ctx, s.client, ranges)
 }
 
-// Route reports the progress of the mirrored partitions. It has no partitions while this controller is not the leader.
+// Route reports the progress of the mirrored partitions. A controller that is not the leader has no
+// partitions, or those of its own process while there is no leader.
 type Route interface {
 	// PartitionCount returns the number of partitions. It does no I/O.
 	PartitionCount() int

@@ -79,7 +79,7 @@ func (l leadership) Admin() (Admin, bool) {
 
 // Leader implements Leadership.
 func (l leadership) Leader(ctx context.Context) (id, address string) {
-	// The error is ignored here, because Mirror.Snapshot reports it.
+	// The error is ignored here, because Mirror.Status reports it.
 	leader, _ := l.controller.Leader(ctx)
 	return leader.ID, leader.Address
 }
@@ -191,7 +191,7 @@ func (s *Server) adminRoutes(mux *router) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			admin, ok := s.deps.Leadership.Admin()
 			if !ok {
-				s.forward(w, r, s.rejectLeaderless)
+				s.forward(w, r, s.rejectLeaderless, s.rejectUnreachable)
 				return
 			}
 			r.Body = http.MaxBytesReader(w, r.Body, limit)
@@ -438,8 +438,8 @@ func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition)
 		return err
 	}
 	if at, ok := to.Offset(); ok {
-		for _, partition := range s.deps.Mirror.Snapshot().Partitions {
-			if partition.id() == p && at < partition.SourceStart {
+		for _, partition := range s.deps.Mirror.Status().Partitions {
+			if partition.Source() == p && at < partition.SourceStart {
 				return fmt.Errorf("%w: field \"to\": offset %d is below the log start offset %d of the source", control.ErrInvalid, at, partition.SourceStart)
 			}
 		}

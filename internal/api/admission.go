@@ -12,15 +12,19 @@ import (
 // limits are not enough, because one HTTP/2 connection can carry many requests.
 type admission struct {
 	requests, waits *network.Pool
-	scans           chan struct{} // semaphore for requests that read Kafka logs
+	// The leader holds a slot of scans while it waits for a worker's scan, so one semaphore for both could deadlock.
+	scans, workerScans scans
 }
+
+// scans is a semaphore for requests that read Kafka logs.
+type scans chan struct{}
 
 func newAdmission(cfg Config, deps Deps) *admission {
 	name := deps.Identity.Route.Key()
 	return &admission{
 		requests: network.NewPool(cfg.MaxRequests, "requests", name, deps.Registry),
 		waits:    network.NewPool(cfg.MaxWaits, "waits", name, deps.Registry),
-		scans:    make(chan struct{}, maxScans),
+		scans:    make(scans, maxScans), workerScans: make(scans, maxScans),
 	}
 }
 
@@ -28,14 +32,14 @@ func newAdmission(cfg Config, deps Deps) *admission {
 // fetch response and decompressed batches in memory. That memory is then unavailable for mirroring.
 const maxScans = 2
 
-// scan runs a request that reads Kafka logs. It first waits until fewer than maxScans such requests are running.
-func (a *admission) scan(ctx context.Context, read func() error) error {
+// run runs a request that reads Kafka logs. It first waits until fewer than maxScans such requests are running.
+func (s scans) run(ctx context.Context, read func() error) error {
 	select {
-	case a.scans <- struct{}{}:
+	case s <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("timed out waiting for other requests that read Kafka logs; retry later: %w", ctx.Err())
 	}
-	defer func() { <-a.scans }()
+	defer func() { <-s }()
 	return read()
 }
 
@@ -44,7 +48,7 @@ func (a *admission) scan(ctx context.Context, read func() error) error {
 // nil, because they must work even when the process is overloaded.
 func (a *admission) poolOf(r *http.Request) *network.Pool {
 	switch r.URL.Path {
-	case "/healthz", "/readyz", "/metrics":
+	case "/healthz", "/readyz", "/startupz", "/metrics":
 		return nil
 	case "/api/v1/wait", "/api/v1/events":
 		return a.waits

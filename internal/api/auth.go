@@ -205,7 +205,7 @@ func isLoopback(addr net.Addr) bool {
 // isProbe reports whether the request is a health probe. Probes need neither the token nor an allowed host.
 func isProbe(r *http.Request) bool {
 	switch r.URL.Path {
-	case "/healthz", "/readyz", "/health", "/health/":
+	case "/healthz", "/readyz", "/startupz", "/health", "/health/":
 		return !isWrite(r.Method)
 	}
 	return false

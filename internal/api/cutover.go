@@ -104,7 +104,7 @@ func (s *Server) strandedRecords(ctx context.Context, _ http.ResponseWriter, r *
 		}
 	}
 	var page failover.StrandedPage
-	err = s.admission.scan(ctx, func() (err error) {
+	err = s.admission.scans.run(ctx, func() (err error) {
 		page, err = s.deps.Cutovers.Stranded(ctx, p, route.Offset(from))
 		return err
 	})

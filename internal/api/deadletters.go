@@ -70,7 +70,7 @@ func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin
 		return
 	}
 	var letters []DeadLetter
-	err := s.admission.scan(ctx, func() (err error) {
+	err := s.admission.scans.run(ctx, func() (err error) {
 		letters, err = s.deps.DeadLetters.DeadLetters(ctx, r.PathValue("topic"))
 		return err
 	})

@@ -2,7 +2,8 @@
 // other paths go to Deps.Fallback, which is uReplicator's REST API (package ureplicator).
 //
 // Responses are JSON with snake_case names. An error is {"code","message"}, and a list is {"items","next"}. A standby
-// controller forwards every request to the leader, except requests for its own health, metrics and static files.
+// controller forwards requests to the leader. If no leader responds, it serves the status, the partitions and the events
+// that it sees itself, and marks them as partial. The package has no health rule: it displays the verdict of package status.
 //
 // If a token is configured, every write requires it, on every path. The token is never logged or served, and it is sent
 // only to a peer that passes PeerVerifier. Without a token, the server checks the Host header to prevent DNS rebinding.

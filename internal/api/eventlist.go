@@ -44,7 +44,9 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	}
 	s.extendDeadline(w, wait)
 	found := s.await(r.Context(), max(since, after), wait, wanted)
-	respond(w, http.StatusOK, pageOfEvents(found, query))
+	out := pageOfEvents(found, query)
+	out.Partial = !s.leads() || s.deps.Identity.Role == "worker"
+	respond(w, http.StatusOK, out)
 }
 
 func wantsStream(r *http.Request) bool {
@@ -110,8 +112,8 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request, since int64, wan
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusOK)
 	control := http.NewResponseController(w)
-	// The stream ends if this controller loses leadership, because it then no longer receives all events.
-	for r.Context().Err() == nil && s.leads() {
+	// Only the leader receives all events. Any other controller ends the stream soon, so that the client finds the leader.
+	for end := time.Now().Add(heartbeat); r.Context().Err() == nil && (s.leads() || time.Now().Before(end)); {
 		s.extendDeadline(w, heartbeat) // with HTTP/2 the write deadline also closes an idle stream
 		if control.Flush() != nil {
 			return

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // router is an http.ServeMux that records its patterns, so that a test can compare them with openapi.yaml.
@@ -37,20 +37,20 @@ func (r *router) HandleFunc(pattern string, h func(http.ResponseWriter, *http.Re
 
 func (s *Server) routes() *router {
 	mux := s.processRoutes()
-	mux.HandleFunc("GET /api/v1/status", s.onLeader(s.status))
-	mux.HandleFunc("GET /api/v1/topics", s.onLeader(s.topics))
-	mux.HandleFunc("GET /api/v1/topics/{topic}", s.onLeader(s.topic))
-	mux.HandleFunc("GET /api/v1/partitions", s.onLeader(s.partitions))
-	mux.HandleFunc("GET /api/v1/excluded-topics", s.onLeader(s.excluded))
-	mux.HandleFunc("GET /api/v1/events", s.onLeader(s.events))
-	mux.HandleFunc("GET /api/v1/history", s.onLeader(s.getHistory))
+	mux.HandleFunc("GET /api/v1/status", s.getStatus)
+	mux.HandleFunc("GET /api/v1/topics", s.onLeaderOrHere(s.topics))
+	mux.HandleFunc("GET /api/v1/topics/{topic}", s.onLeaderOrHere(s.topic))
+	mux.HandleFunc("GET /api/v1/partitions", s.onLeaderOrHere(s.partitions))
+	mux.HandleFunc("GET /api/v1/excluded-topics", s.onLeaderOrHere(s.excluded))
+	mux.HandleFunc("GET /api/v1/events", s.onLeaderOrHere(s.events))
+	mux.HandleFunc("GET /api/v1/history", s.onLeaderOrHere(s.getHistory))
 	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
 	mux.HandleFunc("GET /api/v1/config", s.getConfig)
-	if s.deps.CommitCheckpoints != nil {
-		mux.HandleFunc("POST "+CommitPath, s.commitCheckpoints)
+	if s.deps.Worker != nil {
+		s.workerRoutes(mux)
 	}
 	if s.deps.Translator != nil {
-		mux.HandleFunc("GET /api/v1/offsets/translate", s.onLeader(s.translate))
+		mux.HandleFunc("GET /api/v1/offsets/translate", s.onLeader(s.translate(s.deps.Translator, s.admission.scans)))
 	}
 	if s.deps.Leadership != nil {
 		s.adminRoutes(mux)
@@ -69,34 +69,27 @@ func (s *Server) processRoutes() *router {
 	diagnostics{id: s.deps.Identity.Worker, log: s.deps.Log, guard: s.guard, cfg: s.cfg}.register(mux)
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
+	mux.HandleFunc("GET /startupz", s.startupz)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.GathererFunc(s.gather), promhttp.HandlerOpts{}))
 	mux.Handle("GET /{$}", http.RedirectHandler("/ui/", http.StatusFound))
 	mux.Handle("GET /ui/", ui())
 	return mux
 }
 
-// defaultWaitTimeout is the default timeout of /api/v1/wait.
-const defaultWaitTimeout = 30 * time.Second
-
-func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
-	id := s.deps.Identity
-	out := Status{Leader: id.Worker, Workers: 1, Route: totalsOfRoute(id.Route.String(), s.deps.Mirror.Snapshot())}
-	if s.deps.Leadership != nil {
-		if admin, ok := s.deps.Leadership.Admin(); ok {
-			out.Workers = len(slices.DeleteFunc(admin.Loads(), func(l controller.Load) bool { return !l.Live }))
+// totalsOfTopics aggregates partitions, which must be sorted by topic.
+func totalsOfTopics(parts []status.Partition) (topics []Topic) {
+	for n := 0; len(parts) > 0; parts, n = parts[n:], 0 {
+		for n < len(parts) && parts[n].Topic == parts[0].Topic {
+			n++
 		}
+		t := status.Sum(parts[:n])
+		topics = append(topics, Topic{
+			Topic: parts[0].Topic, TargetTopic: parts[0].TargetTopic, Origin: parts[0].TopicOrigin, PartitionCount: n, States: t.Partitions,
+			LagRecords: t.LagRecords, LagSeconds: t.LagSeconds, RecoveryPointSeconds: t.RecoveryPointSeconds,
+			RecordsPerSecond: t.RecordsPerSecond, BytesPerSecond: t.BytesPerSecond,
+		})
 	}
-	if err := s.incompleteRoutes(); err != nil {
-		out.Route.Warnings = append(out.Route.Warnings, err.Error())
-	}
-	respond(w, http.StatusOK, s.withIdentity(out))
-}
-
-// withIdentity sets the fields that describe the responding process.
-func (s *Server) withIdentity(status Status) Status {
-	id := s.deps.Identity
-	status.ID, status.Role, status.Version, status.UptimeSeconds = id.Worker, id.Role, id.Version, time.Since(id.Started).Seconds()
-	return status
+	return topics
 }
 
 func (s *Server) topics(w http.ResponseWriter, r *http.Request) {
@@ -107,10 +100,12 @@ func (s *Server) topics(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
-	out, ok := pageOf(w, r, topicLister(), totalsOfTopics(s.partitionsOf(q.Get("topic"))))
+	current := s.deps.Mirror.Status()
+	out, ok := pageOf(w, r, topicLister(), totalsOfTopics(current.Of(q.Get("topic"))))
 	if !ok {
 		return
 	}
+	out.Partial = current.Route.Partial
 	for i := range out.Items {
 		if trend != "" {
 			out.Items[i].Trend = s.history.trend(out.Items[i].Topic, metric)
@@ -120,112 +115,53 @@ func (s *Server) topics(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) topic(w http.ResponseWriter, r *http.Request) {
-	name := r.PathValue("topic")
-	mirror := s.deps.Mirror.Snapshot()
-	parts := partitionsOf(mirror.Partitions, name)
-	if len(parts) == 0 {
-		s.writeUnknownTopic(w, name, mirror)
-		return
+	if parts := s.partitionsOrNotFound(w, r.PathValue("topic")); parts != nil {
+		t := totalsOfTopics(parts)[0]
+		t.Partitions = parts
+		respond(w, http.StatusOK, t)
 	}
-	t := totalsOfTopics(parts)[0]
-	t.Partitions = parts
-	respond(w, http.StatusOK, t)
 }
 
 func (s *Server) partitions(w http.ResponseWriter, r *http.Request) {
-	switch page, ok := pageOf(w, r, partitionLister(), s.partitionsOf(r.URL.Query().Get("topic"))); {
-	case !ok:
-	case r.Header.Get(WorkerHeader) != "":
-		respondIfChanged(w, r, page)
-	default:
-		respond(w, http.StatusOK, page)
+	current := s.deps.Mirror.Status()
+	if out, ok := pageOf(w, r, partitionLister(), current.Of(r.URL.Query().Get("topic"))); ok {
+		out.Partial = current.Route.Partial
+		respond(w, http.StatusOK, out)
 	}
 }
 
 func (s *Server) excluded(w http.ResponseWriter, r *http.Request) {
-	respondList(w, r, excludedLister(), s.deps.Mirror.Excluded())
-}
-
-func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
-	q := r.URL.Query()
-	topic := q.Get("topic")
-	lag, err := parseNumber(q, "lag", 0)
-	timeout, err2 := s.parseWait(q, "timeout", defaultWaitTimeout)
-	if err = errors.Join(rejectRepeated(q), err, err2); err != nil {
-		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
-		return
-	}
-	if topic != "" {
-		if mirror := s.deps.Mirror.Snapshot(); len(partitionsOf(mirror.Partitions, topic)) == 0 {
-			s.writeUnknownTopic(w, topic, mirror)
-			return
-		}
-	}
-	s.extendDeadline(w, timeout)
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	result, err := s.awaitCaughtUp(ctx, topic, lag)
-	remaining := result.lag
-	switch {
-	case err != nil && ctx.Err() == nil:
-		// If the offsets cannot be listed because the topic does not exist, say so in the error message.
-		writeError(w, http.StatusServiceUnavailable, "unavailable", withReason(err.Error(), selectionObstacle(s.deps.Mirror.Snapshot(), topic)))
-	case result.ok:
-		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: remaining, Warnings: result.warnings})
-	case result.obstacle != "":
-		respond(w, http.StatusRequestTimeout, WaitResponse{Code: "timeout", Message: result.obstacle, Topic: topic, LagRecords: remaining})
-	default:
-		parts := s.partitionsOf(topic)
-		message := fmt.Sprintf("still %d records behind", remaining) + heldBack(parts) + stallReasons(parts)
-		if err != nil && remaining == 0 { // timed out before the lag was known
-			message, remaining = err.Error(), -1
-		}
-		respond(w, http.StatusRequestTimeout, WaitResponse{Code: "timeout", Message: message, Topic: topic, LagRecords: remaining})
+	if out, ok := pageOf(w, r, excludedLister(), s.deps.Mirror.Excluded()); ok {
+		out.Partial = s.deps.Mirror.Status().Route.Partial
+		respond(w, http.StatusOK, out)
 	}
 }
 
-// partitionsOf returns the current partitions of a topic, sorted by number. If topic is "", it returns all partitions.
-func (s *Server) partitionsOf(topic string) []Partition {
-	parts := s.deps.Mirror.Snapshot().Partitions
-	if topic == "" {
+// partitionsOrNotFound returns the partitions of a topic. If there are none, it responds with the reason, and returns nil.
+func (s *Server) partitionsOrNotFound(w http.ResponseWriter, topic string) []status.Partition {
+	current := s.deps.Mirror.Status()
+	if parts := current.Of(topic); len(parts) > 0 {
 		return parts
 	}
-	return partitionsOf(parts, topic)
-}
-
-// writeUnknownTopic responds 404 for a topic that is not mirrored, with the reason if it is known.
-func (s *Server) writeUnknownTopic(w http.ResponseWriter, topic string, mirror Snapshot) {
-	message := fmt.Sprintf("topic %q is not mirrored", topic)
-	excluded := s.deps.Mirror.Excluded()
-	if i := slices.IndexFunc(excluded, func(e Excluded) bool { return e.Topic == topic }); i >= 0 {
+	if !s.leads() { // another process may have the topic
+		s.rejectLeaderless(w, nil)
+		return nil
+	}
+	var names []string
+	for i := range current.Partitions {
+		names = append(names, current.Partitions[i].Topic)
+	}
+	message, excluded := fmt.Sprintf("topic %q is not mirrored", topic), s.deps.Mirror.Excluded()
+	if i := slices.IndexFunc(excluded, func(e status.Excluded) bool { return e.Topic == topic }); i >= 0 {
 		message += ": " + excluded[i].Reason
-	} else if hint := unknownTopicHint(mirror, topic); hint != "" {
+	} else if hint := selection.NameHint(topic, slices.Compact(names)); hint != "" {
 		message += "; " + hint
 	}
-	if mirror.State == StateStarting {
-		message += "; the mirror is still starting: " + mirror.Reason
+	if current.Route.State == status.StateStarting || len(names) == 0 && current.Route.Unreachable != "" {
+		message += "; the mirror is still starting: " + current.Route.Reason
 	}
 	writeError(w, http.StatusNotFound, "not_found", message)
-}
-
-func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
-	s.addProof(w, r)
-	if s.deps.Deployment != "" {
-		w.Header().Set(DeploymentHeader, s.deps.Deployment)
-	}
-	respond(w, http.StatusOK, map[string]string{"status": "alive"})
-}
-
-func (s *Server) readyz(w http.ResponseWriter, req *http.Request) {
-	r := s.readinessFor(req)
-	if !s.mayRead(req) {
-		r = Readiness{Ready: r.Ready, Halted: []string{}}
-	}
-	code := http.StatusOK
-	if !r.Ready {
-		code = http.StatusServiceUnavailable
-	}
-	respond(w, code, r)
+	return nil
 }
 
 // extendDeadline sets the write deadline of a long-running request to wait plus the normal write timeout.

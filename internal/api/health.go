@@ -2,112 +2,204 @@ package api
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"fmt"
-	"math"
-	"strconv"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
 	"strings"
+	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Problem returns why the route is not healthy, or "" if it is. The command `causeway status` and the metric
-// causeway_route_healthy use this rule, and the web UI has the same one. Lag is not a problem by itself.
-func (r *Route) Problem() string {
-	if r.Paused && r.State == StatePaused {
-		return "paused by an operator"
-	}
-	if r.State != StateMirroring && r.State != StatePromoted {
-		return withReason(r.State, r.Reason)
-	}
-	var problems []string
-	for _, state := range []string{StateHalted, StateDegraded, StateUnassigned, StateSuspended, StateStopped, StateStarting, StatePaused} {
-		if n := r.Partitions[state]; n > 0 {
-			problems = append(problems, fmt.Sprintf("%d %s", n, state))
+const (
+	// leaderStatusTimeout is how long a process waits for the leader's status, before it serves its own.
+	leaderStatusTimeout = 3 * time.Second
+	// maxStatusRequests limits the concurrent requests for the status of the routes.
+	maxStatusRequests = 4
+)
+
+// Status returns the verdict on the server's route. A process that is not the leader returns the leader's verdict, or its
+// own partial one if no leader responds. Every endpoint and metric that shows a verdict gets it here.
+func (s *Server) Status(ctx context.Context) Status {
+	if !s.leads() {
+		if leaders, err := s.statusOfLeader(ctx); err == nil && !leaders.Route.Partial {
+			return s.withIdentity(leaders)
 		}
 	}
-	switch {
-	case len(problems) > 0:
-		return "partitions: " + strings.Join(problems, ", ")
-	case len(r.Warnings) > 0:
-		return "warning: " + r.Warnings[0]
-	}
-	return ""
+	return s.ownStatus()
 }
 
-// Problem is like Route.Problem, but also covers a route whose status is unavailable.
-func (r *RouteInfo) Problem() string {
-	if r.Status == nil {
-		return withReason(r.State, r.Reason)
+func (s *Server) ownStatus() Status {
+	own := s.deps.Mirror.Status()
+	out := Status{Route: own.Route, partitions: own.Partitions}
+	out.Route.Name = s.deps.Identity.Route.Key()
+	if s.deps.Leadership == nil {
+		out.Leader, out.Workers = s.deps.Identity.Worker, 1
+	} else if admin, ok := s.deps.Leadership.Admin(); ok {
+		out.Leader, out.Workers = s.deps.Identity.Worker, len(slices.DeleteFunc(admin.Loads(), func(l controller.Load) bool { return !l.Live }))
+	} else {
+		out.Workers = -1
 	}
-	return r.Status.Route.Problem()
+	return s.withIdentity(out)
 }
 
-// summaryMetrics describe the health of a whole route. Only the leader exports them.
-type summaryMetrics struct{ healthy, paused, halted *prometheus.Desc }
+// withIdentity sets the fields that describe the responding process.
+func (s *Server) withIdentity(out Status) Status {
+	id := s.deps.Identity
+	out.ID, out.Role, out.Version, out.UptimeSeconds = id.Worker, id.Role, id.Version, time.Since(id.Started).Seconds()
+	return out
+}
 
-func newSummaryMetrics(labels prometheus.Labels) summaryMetrics {
-	return summaryMetrics{
-		healthy: prometheus.NewDesc("causeway_route_healthy", "1 if the route has no warning and no partition that needs attention.", nil, labels),
-		paused:  prometheus.NewDesc("causeway_route_paused", "1 while an operator has paused the route.", nil, labels),
-		halted:  prometheus.NewDesc("causeway_halted_partitions", "Halted partitions of a topic.", []string{"topic"}, labels),
+func (s *Server) statusOfLeader(ctx context.Context) (out Status, err error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout)
+	defer cancel()
+	leader, ok := s.leaderURL(ctx)
+	if !ok {
+		return out, errNoLeader
+	}
+	leader.Path, leader.RawQuery = "/api/v1/status", url.Values{RouteParameter: {s.deps.Identity.Route.Key()}}.Encode()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, leader.String(), http.NoBody)
+	if err != nil {
+		return out, err
+	}
+	r.Header.Set(forwardedHeader, s.deps.Identity.Worker)
+	resp, err := s.toLeader.RoundTrip(r)
+	if err != nil {
+		return out, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		return out, fmt.Errorf("%w: HTTP status %d", errNoLeader, resp.StatusCode)
+	}
+	return out, json.NewDecoder(io.LimitReader(resp.Body, maxBodyBytes)).Decode(&out)
+}
+
+func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get(forwardedHeader) != "" { // another process considers this one the leader
+		respond(w, http.StatusOK, s.ownStatus())
+	} else {
+		respond(w, http.StatusOK, s.Status(r.Context()))
 	}
 }
 
-func (m summaryMetrics) collect(out chan<- prometheus.Metric, totals *Route, parts []Partition) {
-	gauge := map[bool]float64{true: 1}
-	out <- prometheus.MustNewConstMetric(m.healthy, prometheus.GaugeValue, gauge[totals.Problem() == ""])
-	out <- prometheus.MustNewConstMetric(m.paused, prometheus.GaugeValue, gauge[totals.Paused])
-	halted := map[string]float64{}
-	for i := range parts {
-		if parts[i].State == StateHalted {
-			halted[parts[i].Topic]++
+// info adds the status to a route.
+func (s *Server) info(ctx context.Context, h *HostedRoute) RouteInfo {
+	out := RouteInfo{RouteEntry: h.RouteEntry, Label: h.Name}
+	if h.Server != nil {
+		out.Status = h.Server.Status(ctx)
+	} else {
+		out.Status = s.withIdentity(Status{Route: h.StoppedStatus(), Workers: -1})
+	}
+	out.State, out.Reason, out.Paused = out.Status.Route.State, out.Status.Route.Reason, out.Status.Route.Paused
+	return out
+}
+
+// StoppedStatus returns the verdict on a route that has no server.
+func (h *HostedRoute) StoppedStatus() status.Route {
+	cause := status.RouteStarting.OfRoute("")
+	if h.Err != nil {
+		cause = status.RouteFailed.OfRoute(strings.ReplaceAll(h.Err.Error(), "\n", "; "))
+	}
+	r := status.OfStopped(cause, time.Now()).Route
+	r.Name = h.Name
+	return r
+}
+
+// routeList returns the verdict on all routes of the process.
+func (s *Server) routeList(ctx context.Context) RouteList {
+	out := RouteList{Clusters: []ClusterInfo{}}
+	if err := s.deps.Routes.Problem(); err != nil { // checked first, so that an empty problem means a complete list
+		out.Problem = err.Error()
+	}
+	for _, name := range s.deps.Routes.Clusters() {
+		out.Clusters = append(out.Clusters, ClusterInfo{Name: name})
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout) // a hanging leader must not cost the timeout for each route
+	defer cancel()
+	all := s.deps.Routes.Hosted()
+	out.Routes = make([]RouteInfo, len(all))
+	var requests errgroup.Group
+	requests.SetLimit(maxStatusRequests)
+	for i := range all {
+		requests.Go(func() error { out.Routes[i] = s.info(ctx, &all[i]); return nil })
+	}
+	_ = requests.Wait() // the functions return no error
+	out.Healthy = out.Problem == "" && len(all) > 0 && !slices.ContainsFunc(out.Routes, func(r RouteInfo) bool { return !r.Status.Route.Healthy })
+	return out
+}
+
+func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
+	s.addProof(w, r)
+	if s.deps.Deployment != "" {
+		w.Header().Set(DeploymentHeader, s.deps.Deployment)
+	}
+	respond(w, http.StatusOK, map[string]string{"status": "alive"})
+}
+
+// readyz serves the verdict on all routes, or on the route that the request names.
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+	var list RouteList
+	name, hosted := r.URL.Query().Get(RouteParameter), s.deps.Routes.Hosted()
+	if one, found := findRoute(hosted, name); found {
+		list.Routes = []RouteInfo{s.info(r.Context(), &one)}
+		list.Healthy = list.Routes[0].Status.Route.Healthy
+	} else if name != "" {
+		list.Problem = fmt.Sprintf("route %q is not known to this process; %s", name, routeNames(hosted))
+	} else if list = s.routeList(r.Context()); len(list.Routes) == 0 {
+		list.Problem = cmp.Or(list.Problem, routeNames(nil))
+	}
+	out := Readiness{Ready: list.Healthy, NotReady: map[string]string{}}
+	for i := range list.Routes {
+		out.add(&list.Routes[i].Status.Route, len(list.Routes) > 1)
+	}
+	out.Reason = cmp.Or(out.Reason, list.Problem)
+	s.respondToProbe(w, r, out)
+}
+
+// add lists the problems of a route. If there are several routes, each problem names its route.
+func (r *Readiness) add(route *status.Route, several bool) {
+	if route.Healthy {
+		return
+	}
+	label, prefix := "", ""
+	if several {
+		label, prefix = route.Name+": ", route.Name+"/"
+	}
+	r.NotReady[route.Name], r.Reason = route.Reason, cmp.Or(r.Reason, label+route.Reason)
+	lists := map[status.State]*[]string{status.StateHalted: &r.Halted, status.StateDegraded: &r.AtRisk}
+	for i := range route.Conditions {
+		if c, list := &route.Conditions[i], lists[route.Conditions[i].Code.Entry().State]; list != nil {
+			for _, subject := range c.Subjects {
+				*list = append(*list, prefix+subject)
+			}
 		}
 	}
-	for topic, n := range halted {
-		out <- prometheus.MustNewConstMetric(m.halted, prometheus.GaugeValue, n, topic)
-	}
 }
 
-// worseRecoveryPoint returns the higher of two recovery points in seconds, or -1 if one of them is unknown. The highest
-// known value would understate the possible loss.
-func worseRecoveryPoint(a, b float64) float64 {
-	if a < 0 || b < 0 {
-		return -1
+// startupz serves the readiness probe of a pod; see Deps.Startup.
+func (s *Server) startupz(w http.ResponseWriter, r *http.Request) {
+	var reason string
+	if s.deps.Startup != nil {
+		reason = s.deps.Startup()
 	}
-	return max(a, b)
+	s.respondToProbe(w, r, Readiness{Ready: reason == "", Reason: reason})
 }
 
-// compareRecoveryPoints sorts an unknown recovery point after all others.
-func compareRecoveryPoints(a, b float64) int {
-	rank := func(seconds float64) float64 {
-		if seconds < 0 {
-			return math.Inf(1)
-		}
-		return seconds
+func (s *Server) respondToProbe(w http.ResponseWriter, r *http.Request, out Readiness) {
+	if !s.mayRead(r) {
+		out = Readiness{Ready: out.Ready}
 	}
-	return cmp.Compare(rank(a), rank(b))
-}
-
-// recoveryPointMetrics describes the gauges that the leading controller exports.
-type recoveryPointMetrics struct{ age, unknown *prometheus.Desc }
-
-func newRecoveryPointMetrics(labels prometheus.Labels) recoveryPointMetrics {
-	return recoveryPointMetrics{
-		age: prometheus.NewDesc("causeway_recovery_point_seconds",
-			"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.",
-			[]string{"topic", "partition"}, labels),
-		unknown: prometheus.NewDesc("causeway_recovery_point_unknown_partitions", "Partitions whose recovery point is unknown.", nil, labels),
+	out.Halted = append([]string{}, out.Halted...)
+	code := http.StatusOK
+	if !out.Ready {
+		code = http.StatusServiceUnavailable
 	}
-}
-
-func (m recoveryPointMetrics) collect(out chan<- prometheus.Metric, parts []Partition) {
-	unknown := 0
-	for i := range parts {
-		if p := &parts[i]; p.RecoveryPointSeconds < 0 {
-			unknown++
-		} else {
-			out <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, p.RecoveryPointSeconds, p.Topic, strconv.Itoa(int(p.Partition)))
-		}
-	}
-	out <- prometheus.MustNewConstMetric(m.unknown, prometheus.GaugeValue, float64(unknown))
+	respond(w, code, out)
 }

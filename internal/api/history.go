@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Limits of the metric history. Each topic has a ring buffer of historySamples × 5 float64 values, so the maximum
@@ -102,7 +104,7 @@ func (h *history) share(routes int) {
 
 // add records a sample for each topic and for the whole route. A topic that is no longer mirrored is evicted after an
 // hour, or earlier if the history is full.
-func (h *history) add(at time.Time, total *Route, topics []Topic) {
+func (h *history) add(at time.Time, total *status.Route, topics []Topic) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.tick++
@@ -179,8 +181,8 @@ func (s *Server) Sample(ctx context.Context) {
 		case now := <-ticker.C:
 			if s.leads() {
 				s.history.share(len(s.deps.Routes.Hosted()))
-				snapshot := s.deps.Mirror.Snapshot()
-				s.history.add(now, new(totalsOfRoute("", snapshot)), totalsOfTopics(snapshot.Partitions))
+				current := s.deps.Mirror.Status()
+				s.history.add(now, &current.Route, totalsOfTopics(current.Partitions))
 			}
 		}
 	}
@@ -203,7 +205,7 @@ func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case found:
 		respond(w, http.StatusOK, History{Metric: name, Topic: topic, IntervalSeconds: historyInterval.Seconds(), Items: items})
-	case len(partitionsOf(s.deps.Mirror.Snapshot().Partitions, topic)) == 0:
+	case len(s.deps.Mirror.Status().Of(topic)) == 0:
 		writeError(w, http.StatusNotFound, "not_found", fmt.Sprintf("topic %q is not mirrored", topic))
 	default:
 		message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it (the limit is %d topics for all routes together)",

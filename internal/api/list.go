@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const (
@@ -130,7 +132,11 @@ func topicLister() lister[Topic] {
 	return lister[Topic]{
 		key: func(t *Topic) string { return t.Topic },
 		text: func(t *Topic) []string {
-			return slices.AppendSeq([]string{t.Topic, t.TargetTopic}, maps.Keys(t.States))
+			fields := []string{t.Topic, t.TargetTopic}
+			for state := range t.States {
+				fields = append(fields, string(state))
+			}
+			return fields
 		},
 		sorts: map[string]func(a, b *Topic) int{
 			"topic":                  func(a, b *Topic) int { return cmp.Compare(a.Topic, b.Topic) },
@@ -143,33 +149,45 @@ func topicLister() lister[Topic] {
 	}
 }
 
-func partitionLister() lister[Partition] {
-	return lister[Partition]{
+func partitionLister() lister[status.Partition] {
+	return lister[status.Partition]{
 		// The numbers are zero-padded so that the pagination keys sort numerically.
-		key:  func(p *Partition) string { return p.Topic + "/" + strconv.FormatInt(1e10+int64(p.Partition), 10)[1:] },
-		text: func(p *Partition) []string { return []string{p.id().String(), p.TargetTopic, p.State} },
-		sorts: map[string]func(a, b *Partition) int{
-			"topic":       func(a, b *Partition) int { return cmp.Compare(a.Topic, b.Topic) },
-			"state":       func(a, b *Partition) int { return cmp.Compare(a.State, b.State) },
-			"lag_records": func(a, b *Partition) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
-			"lag_bytes":   func(a, b *Partition) int { return cmp.Compare(a.LagBytes, b.LagBytes) },
-			"lag_seconds": func(a, b *Partition) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
-			"recovery_point_seconds": func(a, b *Partition) int {
+		key: func(p *status.Partition) string {
+			return p.Topic + "/" + strconv.FormatInt(1e10+int64(p.Partition), 10)[1:]
+		},
+		text: func(p *status.Partition) []string {
+			return []string{p.Source().String(), p.TargetTopic, string(p.State)}
+		},
+		sorts: map[string]func(a, b *status.Partition) int{
+			"topic":       func(a, b *status.Partition) int { return cmp.Compare(a.Topic, b.Topic) },
+			"state":       func(a, b *status.Partition) int { return cmp.Compare(a.State, b.State) },
+			"lag_records": func(a, b *status.Partition) int { return cmp.Compare(a.LagRecords, b.LagRecords) },
+			"lag_bytes":   func(a, b *status.Partition) int { return cmp.Compare(a.LagBytes, b.LagBytes) },
+			"lag_seconds": func(a, b *status.Partition) int { return cmp.Compare(a.LagSeconds, b.LagSeconds) },
+			"recovery_point_seconds": func(a, b *status.Partition) int {
 				return compareRecoveryPoints(a.RecoveryPointSeconds, b.RecoveryPointSeconds)
 			},
-			"records_per_second": func(a, b *Partition) int { return cmp.Compare(a.RecordsPerSecond, b.RecordsPerSecond) },
-			"bytes_per_second":   func(a, b *Partition) int { return cmp.Compare(a.BytesPerSecond, b.BytesPerSecond) },
+			"records_per_second": func(a, b *status.Partition) int { return cmp.Compare(a.RecordsPerSecond, b.RecordsPerSecond) },
+			"bytes_per_second":   func(a, b *status.Partition) int { return cmp.Compare(a.BytesPerSecond, b.BytesPerSecond) },
 		},
 	}
 }
 
-func excludedLister() lister[Excluded] {
-	return lister[Excluded]{
-		key:  func(e *Excluded) string { return e.Topic },
-		text: func(e *Excluded) []string { return []string{e.Topic, e.Reason} },
-		sorts: map[string]func(a, b *Excluded) int{
-			"topic":  func(a, b *Excluded) int { return cmp.Compare(a.Topic, b.Topic) },
-			"reason": func(a, b *Excluded) int { return cmp.Compare(a.Reason, b.Reason) },
+func excludedLister() lister[status.Excluded] {
+	return lister[status.Excluded]{
+		key:  func(e *status.Excluded) string { return e.Topic },
+		text: func(e *status.Excluded) []string { return []string{e.Topic, e.Reason} },
+		sorts: map[string]func(a, b *status.Excluded) int{
+			"topic":  func(a, b *status.Excluded) int { return cmp.Compare(a.Topic, b.Topic) },
+			"reason": func(a, b *status.Excluded) int { return cmp.Compare(a.Reason, b.Reason) },
 		},
 	}
+}
+
+// compareRecoveryPoints sorts an unknown recovery point after all others.
+func compareRecoveryPoints(a, b float64) int {
+	if a < 0 || b < 0 {
+		return cmp.Compare(b, a)
+	}
+	return cmp.Compare(a, b)
 }

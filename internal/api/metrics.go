@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"runtime"
 	"strconv"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 type metrics struct {
@@ -16,19 +18,19 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
-	labels := prometheus.Labels{"route": id.Route.String()}
+	labels := prometheus.Labels{"route": id.Route.Key()}
 	auto := promauto.With(reg)
 	return &metrics{
 		requests: auto.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_http_requests_total", Help: "Completed HTTP requests by route pattern and status code.", ConstLabels: labels,
 		}, []string{"pattern", "code"}),
-		listener: network.NewMetrics("api", id.Route.String(), reg),
+		listener: network.NewMetrics("api", id.Route.Key(), reg),
 	}
 }
 
 func exportBuildInfo(reg prometheus.Registerer, id Identity) {
 	promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{
-		Name: "causeway_build_info", Help: "Always 1. The labels identify the build.", ConstLabels: prometheus.Labels{"route": id.Route.String()},
+		Name: "causeway_build_info", Help: "Always 1. The labels identify the build.", ConstLabels: prometheus.Labels{"route": id.Route.Key()},
 	}, []string{"version", "revision", "goversion"}).WithLabelValues(id.Version, id.Revision, runtime.Version()).Set(1)
 }
 
@@ -36,51 +38,98 @@ func exportBuildInfo(reg prometheus.Registerer, id Identity) {
 func watchCertificate(reg prometheus.Registerer, id Identity, c *certificate) {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "causeway_server_certificate_expiry_seconds", Help: "Seconds until the API server certificate expires. Negative if it has expired.",
-		ConstLabels: prometheus.Labels{"route": id.Route.String()},
+		ConstLabels: prometheus.Labels{"route": id.Route.Key()},
 	}, c.secondsLeft)
 }
 
-// healthCollector exports the route's health as /api/v1/status shows it. A standby controller exports nothing.
-type healthCollector struct {
-	server        *Server
-	desc          *prometheus.Desc
-	recoveryPoint recoveryPointMetrics
-	summary       summaryMetrics
-}
+// statusCollector exports the routes of a process with their verdicts, as GET /api/v1/routes shows them.
+type statusCollector struct{ server *Server }
 
-func newHealthCollector(s *Server) healthCollector {
-	const help = "1 while the route is degraded, by reason."
-	labels := prometheus.Labels{"route": s.deps.Identity.Route.String()}
-	return healthCollector{s, prometheus.NewDesc("causeway_route_degraded", help, []string{"reason"}, labels), newRecoveryPointMetrics(labels), newSummaryMetrics(labels)}
-}
-
-// Describe implements prometheus.Collector.
-func (c healthCollector) Describe(out chan<- *prometheus.Desc) {
-	out <- c.desc
-	out <- c.recoveryPoint.age
-	out <- c.recoveryPoint.unknown
-	out <- c.summary.healthy
-	out <- c.summary.paused
-	out <- c.summary.halted
-}
+// Describe implements prometheus.Collector. The metrics are not described in advance.
+func (statusCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (c healthCollector) Collect(out chan<- prometheus.Metric) {
-	if !c.server.leads() {
-		return
-	}
-	snapshot := c.server.deps.Mirror.Snapshot()
-	r := totalsOfRoute("", snapshot)
-	if c.server.deps.Leadership != nil { // a worker has only a part of the information
-		c.recoveryPoint.collect(out, snapshot.Partitions)
-		c.summary.collect(out, &r, snapshot.Partitions)
-	}
-	for reason, side := range map[string]string{"source_unreachable": "source", "target_unreachable": "target", "other": ""} {
-		value := 0.0
-		if r.State == StateDegraded && r.Unreachable == side {
-			value = 1
+func (c statusCollector) Collect(out chan<- prometheus.Metric) {
+	routes := c.server.routeList(context.Background()).Routes //nolint:forbidigo // a collector gets no context
+	for i := range routes {
+		g, r := routeGauges{out, routes[i].Name}, &routes[i].Status.Route
+		g.of("causeway_route_info", "Always 1. The labels describe a route.", "name", "source", "target")(1, r.Name, routes[i].Source, routes[i].Target)
+		g.of("causeway_route_running", "0 if the route has failed to start in this process, otherwise 1.")(oneIf(r.State != status.StateFailed))
+		g.conditions(r)
+		// A worker sees only a part of the route. If it exported a verdict, a route without controllers would look healthy.
+		if routes[i].Status.Role != "worker" {
+			g.verdict(r)
+			if parts := routes[i].Status.partitions; parts != nil {
+				g.partitions(parts)
+			}
 		}
-		out <- prometheus.MustNewConstMetric(c.desc, prometheus.GaugeValue, value, reason)
+	}
+}
+
+// routeGauges exports the gauges of one route.
+type routeGauges struct {
+	out   chan<- prometheus.Metric
+	route string
+}
+
+// of returns a function that exports one series of a gauge.
+func (g routeGauges) of(name, help string, labels ...string) func(value float64, labelValues ...string) {
+	desc := prometheus.NewDesc(name, help, labels, prometheus.Labels{"route": g.route})
+	return func(value float64, labelValues ...string) {
+		g.out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labelValues...)
+	}
+}
+
+func oneIf(holds bool) float64 {
+	if holds {
+		return 1
+	}
+	return 0
+}
+
+func (g routeGauges) conditions(r *status.Route) {
+	subjects := map[status.Code]int{} // a code can occur with several scopes
+	for i := range r.Conditions {
+		subjects[r.Conditions[i].Code] += max(r.Conditions[i].Count, 1)
+	}
+	condition := g.of("causeway_conditions", "The number of topics, partitions or groups that a current condition concerns, at least 1.", "code", "severity")
+	for code, n := range subjects {
+		condition(float64(n), string(code), string(code.Entry().Severity))
+	}
+	degraded := g.of("causeway_route_degraded", "1 while the route is degraded, by reason.", "reason")
+	for reason, side := range map[string]string{"source_unreachable": "source", "target_unreachable": "target", "other": ""} {
+		degraded(oneIf(r.State == status.StateDegraded && r.Unreachable == side), reason)
+	}
+}
+
+func (g routeGauges) verdict(r *status.Route) {
+	g.of("causeway_route_healthy", "1 if everything was checked recently, and no condition is a warning or an error.")(oneIf(r.Healthy))
+	g.of("causeway_route_paused", "1 while an operator has paused the route.")(oneIf(r.Paused))
+	if r.Failover != "" {
+		g.of("causeway_route_failover_ready", "1 if the failover readiness is ready, without limits. Absent if the route has ended.")(oneIf(r.Failover == status.Ready))
+	}
+}
+
+func (g routeGauges) partitions(parts []status.Partition) {
+	age := g.of("causeway_recovery_point_seconds",
+		"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.", "topic", "partition")
+	unknown, halted := 0, map[string]float64{}
+	for i := range parts {
+		switch p := &parts[i]; {
+		case p.State == status.StatePromoted || p.State == status.StateRetired: // it is not mirrored, so it has no recovery point
+		case p.RecoveryPointSeconds < 0:
+			unknown++
+		default:
+			age(p.RecoveryPointSeconds, p.Topic, strconv.Itoa(int(p.Partition)))
+		}
+		if parts[i].State == status.StateHalted {
+			halted[parts[i].Topic]++
+		}
+	}
+	g.of("causeway_recovery_point_unknown_partitions", "Partitions whose recovery point is unknown.")(float64(unknown))
+	ofTopic := g.of("causeway_halted_partitions", "Halted partitions of a topic.", "topic")
+	for topic, n := range halted {
+		ofTopic(n, topic)
 	}
 }
 

@@ -1,13 +1,10 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -42,22 +39,38 @@ func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
 		if s.leads() {
 			handle(w, r)
 		} else {
-			s.forward(w, r, s.rejectLeaderless)
+			s.forward(w, r, s.rejectLeaderless, s.rejectUnreachable)
 		}
 	}
 }
 
+// onLeaderOrHere is like onLeader for a read that any process can serve in part. If no leader responds, the handler runs
+// in this process, so that operators can see the route during the outage that has ended its leadership.
+func (s *Server) onLeaderOrHere(handle http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.leads() {
+			handle(w, r)
+		} else { // the error handler gets the forwarded request, whose context may have ended
+			s.forward(w, r, handle, func(http.ResponseWriter, *http.Request, error) { handle(w, r) })
+		}
+	}
+}
+
+var errNoLeader = errors.New("no leading controller is available to serve this request")
+
 // rejectLeaderless responds with an error when there is no leader to handle the request.
 func (s *Server) rejectLeaderless(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Retry-After", "1")
-	message := "no leading controller is available to serve this request"
-	writeError(w, http.StatusServiceUnavailable, "no_leader", withReason(message, s.deps.Mirror.Snapshot().Reason))
+	writeError(w, http.StatusServiceUnavailable, "no_leader", s.deps.Mirror.Status().Route.Reason+"; "+errNoLeader.Error())
 }
 
+// errorHandler responds to a request that could not be forwarded.
+type errorHandler func(http.ResponseWriter, *http.Request, error)
+
 // forward proxies a request to the leader. If the leader's address is unknown, it calls the leaderless handler instead.
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http.HandlerFunc) {
-	leader, ok := s.leaderURL(r)
-	if !ok {
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http.HandlerFunc, failed errorHandler) {
+	leader, ok := s.leaderURL(r.Context())
+	if !ok || r.Header.Get(forwardedHeader) != "" {
 		leaderless(w, r)
 		return
 	}
@@ -80,24 +93,22 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 			p.Out.Header.Set(forwardedHeader, s.deps.Identity.Worker)
 			p.SetXForwarded() // for the leader's audit log
 		},
-		ModifyResponse: func(resp *http.Response) error {
-			return errors.Join(restrictResponse(resp), s.identify(resp))
-		},
-		ErrorHandler: s.rejectUnreachable,
+		ModifyResponse: restrictResponse,
+		ErrorHandler:   failed,
 	}
-	if r = r.WithContext(ctx); s.authorize(w, r, proxy.Transport, leader) {
+	if r = r.WithContext(ctx); s.authorize(w, r, leader, failed) {
 		proxy.ServeHTTP(finalResponseWriter{w}, r)
 	}
 }
 
 // leaderURL returns the base URL to forward a request to. It returns false if this process is itself registered as the
 // leader, which happens briefly while it gains or loses leadership.
-func (s *Server) leaderURL(r *http.Request) (*url.URL, bool) {
-	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
+func (s *Server) leaderURL(ctx context.Context) (*url.URL, bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	// The leader's ID is ignored, because controllers on the same host have the same default ID.
 	_, address := s.deps.Leadership.Leader(ctx)
-	if r.Header.Get(forwardedHeader) != "" || address == s.deps.Address {
+	if address == s.deps.Address {
 		return nil, false
 	}
 	return parseOrigin(address)
@@ -119,23 +130,6 @@ func (s *Server) waitTime(r *http.Request) (wait time.Duration) {
 	return wait
 }
 
-// identify replaces the leader's identity in a status response with that of this process.
-func (s *Server) identify(resp *http.Response) error {
-	if r := resp.Request; r.Method != http.MethodGet || r.URL.Path != "/api/v1/status" || resp.StatusCode != http.StatusOK {
-		return nil
-	}
-	var status Status
-	err := json.NewDecoder(io.LimitReader(resp.Body, maxBodyBytes)).Decode(&status)
-	if err = errors.Join(err, resp.Body.Close()); err != nil {
-		return fmt.Errorf("failed to read the leader's status response: %w", err)
-	}
-	text, err := json.Marshal(s.withIdentity(status))
-	resp.Body = io.NopCloser(bytes.NewReader(append(text, '\n')))
-	resp.Header.Del("Content-Length")
-	return err
-}
-
-// rejectUnreachable responds to a request that could not be forwarded.
 func (s *Server) rejectUnreachable(w http.ResponseWriter, r *http.Request, err error) {
 	if !errors.Is(err, context.Canceled) {
 		s.deps.Log.Warn("failed to forward a request to the leader", "error", err)
@@ -153,19 +147,19 @@ func (s *Server) rejectUnreachable(w http.ResponseWriter, r *http.Request, err e
 // authorize returns false, it has written the error response.
 //
 // The guard has already removed any Authorization header that does not hold this server's token.
-func (s *Server) authorize(w http.ResponseWriter, r *http.Request, via http.RoundTripper, leader *url.URL) bool {
+func (s *Server) authorize(w http.ResponseWriter, r *http.Request, leader *url.URL, failed errorHandler) bool {
 	token, ok := bearerToken(r)
 	if !ok {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), forwardTimeout)
 	defer cancel()
-	err := s.verifier.Verify(ctx, via, leader, token, r.TLS != nil)
+	err := s.verifier.Verify(ctx, cmp.Or(s.deps.Peers, http.DefaultTransport), leader, token, r.TLS != nil)
 	switch {
 	case err == nil:
 		return true
 	case !errors.Is(err, ErrUnverified):
-		s.rejectUnreachable(w, r, err)
+		failed(w, r, err)
 		return false
 	}
 	s.deps.Log.Warn("token not forwarded to the leader", "error", err)

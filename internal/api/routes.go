@@ -1,23 +1,19 @@
 package api
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // RouteParameter is the query parameter that selects a route. It is optional if the process has one route.
@@ -25,12 +21,8 @@ const RouteParameter = "route"
 
 const (
 	routesPath = "/api/v1/routes"
-	// routeStatusTimeout limits how long the list of routes waits for the leader.
-	routeStatusTimeout = 5 * time.Second
 	// routeChangeTimeout limits a change of the routes, which needs the coordination backend.
 	routeChangeTimeout = 20 * time.Second
-	// maxStatusRequests limits the concurrent status requests of one list of routes.
-	maxStatusRequests = 4
 )
 
 // Routes gives the API access to the routes of a process. Errors wrap the sentinel errors of package control.
@@ -51,7 +43,6 @@ type Routes interface {
 type HostedRoute struct {
 	control.RouteEntry
 
-	Label  string  // the value of the metric label route
 	Server *Server // nil if the route is not running
 	Err    error   // why the route is not running; nil while it is starting
 }
@@ -60,11 +51,11 @@ type HostedRoute struct {
 type RouteInfo struct {
 	control.RouteEntry
 
-	Label  string  `json:"label"` // the value of the metric label route
-	Paused bool    `json:"paused"`
-	State  string  `json:"state"`
-	Reason string  `json:"reason"`
-	Status *Status `json:"status,omitempty"` // nil if the status is unavailable
+	Label  string       `json:"label"` // the value of the metric label route, which is the name
+	Paused bool         `json:"paused"`
+	State  status.State `json:"state"`
+	Reason string       `json:"reason"`
+	Status Status       `json:"status"`
 }
 
 // ClusterInfo describes a cluster of the configuration.
@@ -74,6 +65,7 @@ type ClusterInfo struct {
 
 // RouteList is the response of GET /api/v1/routes.
 type RouteList struct {
+	Healthy  bool          `json:"healthy"` // the list is complete and not empty, and every route is healthy
 	Clusters []ClusterInfo `json:"clusters"`
 	Routes   []RouteInfo   `json:"routes"`
 	Problem  string        `json:"problem,omitempty"` // why the list may be incomplete
@@ -127,7 +119,7 @@ func (s *Server) serverFor(r *http.Request) *Server {
 	if s.deps.Mirror != nil || s.deps.Fallback != nil && !isNative(r) {
 		return nil
 	}
-	if _, pattern := s.mux.Handler(r); pattern != "" && r.URL.Path != "/readyz" && isNative(r) {
+	if _, pattern := s.mux.Handler(r); pattern != "" && isNative(r) {
 		return nil
 	}
 	if s.unknownRoutesOfWait(r) != nil {
@@ -142,15 +134,9 @@ func (s *Server) serverFor(r *http.Request) *Server {
 // routes. The only known route must then not respond, because its success would stand for the unknown routes too.
 func (s *Server) unknownRoutesOfWait(r *http.Request) error {
 	q := r.URL.Query()
-	if r.URL.Path != "/api/v1/wait" || q.Get(RouteParameter) != "" || q.Get("topic") != "" || r.Header.Get(WorkerHeader) != "" {
+	if r.URL.Path != "/api/v1/wait" || q.Get(RouteParameter) != "" || q.Get("topic") != "" {
 		return nil
 	}
-	return s.incompleteRoutes()
-}
-
-// incompleteRoutes returns an error if the process seems to have one route, but the deployment may have more. With any
-// other number of routes, clients read the list of routes, which reports the problem itself.
-func (s *Server) incompleteRoutes() error {
 	if err := s.deps.Routes.Problem(); err != nil && len(s.deps.Routes.Hosted()) == 1 {
 		return fmt.Errorf("the list of routes may be incomplete: %w", err)
 	}
@@ -179,10 +165,11 @@ func (s *Server) rejectUnselected(w http.ResponseWriter, r *http.Request) {
 		writeAdminError(w, err)
 	case hosted.Server != nil:
 		hosted.Server.ServeHTTP(w, r)
+	case r.Method == http.MethodGet && r.URL.Path == "/api/v1/status":
+		respond(w, http.StatusOK, s.info(r.Context(), &hosted).Status)
 	default:
-		state, reason := hosted.stateWithoutServer()
 		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusServiceUnavailable, "unavailable", withReason(fmt.Sprintf("route %s is not running (%s)", name, state), reason))
+		writeError(w, http.StatusServiceUnavailable, "unavailable", fmt.Sprintf("route %s is not running: %s", name, hosted.StoppedStatus().Reason))
 	}
 }
 
@@ -215,69 +202,8 @@ func routeNames(all []HostedRoute) string {
 	return "the routes are " + strings.Join(names, ", ")
 }
 
-func (h *HostedRoute) stateWithoutServer() (state, reason string) {
-	if h.Err != nil {
-		return StateFailed, strings.ReplaceAll(h.Err.Error(), "\n", "; ")
-	}
-	return StateStarting, ""
-}
-
-// info adds the status to a route. The request r supplies the token, in case the leader has to be asked.
-func (h *HostedRoute) info(r *http.Request) RouteInfo {
-	out := RouteInfo{RouteEntry: h.RouteEntry, Label: h.Label}
-	if h.Server == nil {
-		out.State, out.Reason = h.stateWithoutServer()
-		return out
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), routeStatusTimeout)
-	defer cancel()
-	request := r.Clone(ctx)
-	request.Method, request.Body, request.ContentLength = http.MethodGet, http.NoBody, 0
-	request.URL = &url.URL{Path: "/api/v1/status", RawQuery: url.Values{RouteParameter: {h.Name}}.Encode()}
-	response := &bodyRecorder{headerRecorder: headerRecorder{header: http.Header{}}}
-	h.Server.ServeHTTP(response, request)
-	if response.code == http.StatusOK && json.Unmarshal(response.body.Bytes(), &out.Status) == nil {
-		out.State, out.Reason, out.Paused = out.Status.Route.State, out.Status.Route.Reason, out.Status.Route.Paused
-		return out
-	}
-	var failure ErrorResponse
-	_ = json.Unmarshal(response.body.Bytes(), &failure) // without a message, the state is enough
-	out.State, out.Reason, out.Status = StateDegraded, withReason("the status is unavailable", failure.Message), nil
-	if h.Server.deps.Mirror.Snapshot().State == StateStarting {
-		out.State = StateStarting
-	}
-	return out
-}
-
-// bodyRecorder records a response with its body.
-type bodyRecorder struct {
-	headerRecorder
-
-	body bytes.Buffer
-}
-
-// Write implements http.ResponseWriter.
-func (b *bodyRecorder) Write(text []byte) (int, error) { return b.body.Write(text) }
-
 func (s *Server) listRoutes(w http.ResponseWriter, r *http.Request) {
-	out := RouteList{Clusters: []ClusterInfo{}}
-	if err := s.deps.Routes.Problem(); err != nil { // checked first, so that an empty problem means a complete list
-		out.Problem = err.Error()
-	}
-	for _, name := range s.deps.Routes.Clusters() {
-		out.Clusters = append(out.Clusters, ClusterInfo{Name: name})
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), routeStatusTimeout)
-	defer cancel()
-	all := s.deps.Routes.Hosted()
-	out.Routes = make([]RouteInfo, len(all))
-	var requests errgroup.Group
-	requests.SetLimit(maxStatusRequests)
-	for i := range all {
-		requests.Go(func() error { out.Routes[i] = all[i].info(r.WithContext(ctx)); return nil })
-	}
-	_ = requests.Wait() // the functions return no error
-	respond(w, http.StatusOK, out)
+	respond(w, http.StatusOK, s.routeList(r.Context()))
 }
 
 func (s *Server) getRoute(w http.ResponseWriter, r *http.Request) {
@@ -288,7 +214,7 @@ func (s *Server) writeRoute(w http.ResponseWriter, r *http.Request, code int, na
 	if hosted, err := s.lookUpRoute(r.Context(), name); err != nil {
 		writeAdminError(w, err)
 	} else {
-		respond(w, code, hosted.info(r))
+		respond(w, code, s.info(r.Context(), &hosted))
 	}
 }
 
@@ -327,57 +253,6 @@ func (s *Server) pauseRoute(on bool) adminHandler {
 	}
 }
 
-// readinessOfRoutes returns the readiness of a process with any number of routes. One ready route is enough, as one
-// running partition is for a route. Otherwise one dead cluster would remove every process from its load balancer, and
-// would block every rolling update.
-func (s *Server) readinessOfRoutes() Readiness {
-	all := s.deps.Routes.Hosted()
-	out := Readiness{Halted: []string{}, NotReady: map[string]string{}}
-	for i := range all {
-		h := &all[i]
-		one := h.readiness()
-		if !one.Ready {
-			out.NotReady[h.Name] = one.Reason
-			out.Reason = cmp.Or(out.Reason, h.Name+": "+one.Reason)
-		}
-		for _, p := range one.Halted {
-			out.Halted = append(out.Halted, h.Name+"/"+p)
-		}
-		for _, p := range one.AtRisk {
-			out.AtRisk = append(out.AtRisk, h.Name+"/"+p)
-		}
-	}
-	problem := s.deps.Routes.Problem()
-	if problem != nil {
-		out.Reason = cmp.Or(out.Reason, problem.Error())
-	}
-	out.Ready = len(out.NotReady) < len(all) || len(all) == 0 && problem == nil
-	return out
-}
-
-// readinessFor returns the readiness that a request asks for. The server of a process receives a request that names a
-// route only if that route is not running. The readiness of the other routes must not hide that.
-func (s *Server) readinessFor(r *http.Request) Readiness {
-	name := r.URL.Query().Get(RouteParameter)
-	if name == "" || s.deps.Mirror != nil {
-		return s.readiness()
-	}
-	all := s.deps.Routes.Hosted()
-	hosted, found := findRoute(all, name)
-	if !found {
-		return Readiness{Halted: []string{}, Reason: fmt.Sprintf("route %q is not known to this process; %s", name, routeNames(all))}
-	}
-	return hosted.readiness()
-}
-
-func (h *HostedRoute) readiness() Readiness {
-	if h.Server != nil {
-		return h.Server.readiness()
-	}
-	state, reason := h.stateWithoutServer()
-	return Readiness{Halted: []string{}, Reason: withReason("route is "+state, reason)}
-}
-
 // gather returns the metrics of the process and of its routes.
 func (s *Server) gather() ([]*dto.MetricFamily, error) {
 	all := prometheus.Gatherers{s.deps.Registry}
@@ -389,34 +264,6 @@ func (s *Server) gather() ([]*dto.MetricFamily, error) {
 	return all.Gather()
 }
 
-// routeCollector exports the routes of a process, including those that are not running and have no other metrics.
-type routeCollector struct{ routes Routes }
-
-func (routeCollector) descriptions() (info, running *prometheus.Desc) {
-	return prometheus.NewDesc("causeway_route_info", "Always 1. The labels describe a route.", []string{"route", "name", "source", "target"}, nil),
-		prometheus.NewDesc("causeway_route_running", "0 if the route has failed to start in this process, otherwise 1.", []string{"route"}, nil)
-}
-
-// Describe implements prometheus.Collector.
-func (c routeCollector) Describe(out chan<- *prometheus.Desc) {
-	info, running := c.descriptions()
-	out <- info
-	out <- running
-}
-
-// Collect implements prometheus.Collector.
-func (c routeCollector) Collect(out chan<- prometheus.Metric) {
-	info, running := c.descriptions()
-	for _, h := range c.routes.Hosted() {
-		value := 1.0
-		if h.Err != nil {
-			value = 0
-		}
-		out <- prometheus.MustNewConstMetric(info, prometheus.GaugeValue, 1, h.Label, h.Name, h.Source, h.Target)
-		out <- prometheus.MustNewConstMetric(running, prometheus.GaugeValue, value, h.Label)
-	}
-}
-
 // onlyRoute implements Routes for a server that is not part of a process with a list of routes.
 type onlyRoute struct{ server *Server }
 
@@ -424,7 +271,7 @@ type onlyRoute struct{ server *Server }
 func (o onlyRoute) Hosted() []HostedRoute {
 	id := o.server.deps.Identity.Route
 	spec := control.RouteSpec{Name: id.Key(), Source: id.Source, Target: id.Target}
-	return []HostedRoute{{RouteEntry: control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}, Label: id.String(), Server: o.server}}
+	return []HostedRoute{{RouteEntry: control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}, Server: o.server}}
 }
 
 // Clusters implements Routes.

@@ -70,8 +70,6 @@ type Deps struct {
 	DeadLetters DeadLetterStore
 	// Groups is nil if consumer group sync is off.
 	Groups GroupSyncer
-	// CommitCheckpoints makes the worker commit its checkpoints now. It is set only in a process without a controller.
-	CommitCheckpoints func(context.Context)
 	// Cutovers is nil if the controller lacks the address of a cluster or of the checkpoint store.
 	Cutovers Cutovers
 	// SyncPlanner is nil if the controller has no configuration file.
@@ -81,11 +79,11 @@ type Deps struct {
 	Config func() any
 	// Translator translates source offsets to target offsets. If it is nil, the endpoint is not registered.
 	Translator Translator
-	// Session returns the worker's current session, or "" while the worker has not joined. Every response carries it in
-	// SessionHeader. Session is set only in a process without a controller.
-	Session func() string
-	// Worker is set if a worker runs in the process of this controller.
-	Worker *LocalWorker
+	// Worker is nil unless a worker runs in this process.
+	Worker LocalWorker
+	// Startup returns why the process has not finished starting. It returns "" from the moment at which the process has
+	// reached its clusters and joined its deployment. GET /startupz serves the result.
+	Startup func() string
 	// Address is the base URL that this process publishes to the other processes.
 	Address string
 	// Deployment identifies the deployment of a process of `causeway run`. GET /healthz returns it in DeploymentHeader.
@@ -94,10 +92,6 @@ type Deps struct {
 
 // DeploymentHeader is the HTTP response header that holds Deps.Deployment.
 const DeploymentHeader = "Causeway-Deployment"
-
-// SessionHeader is the HTTP response header that holds a worker's session. A caller uses it to detect that a
-// different process now listens at the worker's address.
-const SessionHeader = "Causeway-Session"
 
 // Server serves the HTTP APIs and the web UI.
 type Server struct {
@@ -110,7 +104,7 @@ type Server struct {
 	audit     *audit
 	cert      *certificate // nil if TLS is disabled
 	history   *history
-	worker    *Server // nil unless Deps.Worker is set
+	toLeader  http.RoundTripper // sends the process's own token, because a probe or a scrape has none
 
 	verifier *PeerVerifier
 }
@@ -124,6 +118,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 			origins: http.NewCrossOriginProtection(), log: deps.Log,
 		},
 		audit: &audit{log: deps.Log.Named("audit")}, verifier: &PeerVerifier{},
+		toLeader: WithToken(cmp.Or(deps.Peers, http.DefaultTransport), cfg),
 	}
 	if cfg.CertFile != "" {
 		var err error
@@ -134,10 +129,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	if deps.Mirror == nil {
 		s.mux = s.processRoutes()
-		deps.Registry.MustRegister(routeCollector{deps.Routes})
 	} else {
 		s.serveRoute()
 	}
+	deps.Registry.MustRegister(statusCollector{s})
 	return s, nil
 }
 
@@ -145,9 +140,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 // must run its method Sample.
 func (s *Server) ForRoute(deps Deps) *Server {
 	deps.Routes, deps.Address = s.deps.Routes, s.deps.Address
-	route := &Server{cfg: s.cfg, deps: deps, metrics: s.metrics, admission: s.admission, guard: s.guard, audit: s.audit, verifier: s.verifier}
+	route := *s
+	route.deps = deps
 	route.serveRoute()
-	return route
+	return &route
 }
 
 func (s *Server) serveRoute() {
@@ -156,11 +152,7 @@ func (s *Server) serveRoute() {
 	}
 	s.history = newHistory()
 	exportBuildInfo(s.deps.Registry, s.deps.Identity)
-	s.deps.Registry.MustRegister(newHealthCollector(s))
 	s.mux = s.routes()
-	if s.deps.Worker != nil {
-		s.worker = s.workerServer(s.deps.Worker)
-	}
 }
 
 // Run serves HTTP on l and samples the metric history until ctx is canceled. Long polls then return immediately, and
@@ -221,25 +213,18 @@ func (s *Server) serve(srv *http.Server, l net.Listener) error {
 
 // ServeHTTP implements http.Handler. It does not check the Host header; Run adds that check.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch next := s.serverFor(r); {
-	case next != nil:
-		next.ServeHTTP(w, r)
-	case s.forWorker(r):
-		s.worker.ServeHTTP(w, r)
-	default:
-		s.handle(w, r)
-	}
+	cmp.Or(s.serverFor(r), s).handle(w, r)
 }
 
 func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
-	if s.deps.Ready != nil {
+	if s.deps.Worker != nil {
+		w.Header().Set(SessionHeader, cmp.Or(s.deps.Worker.Session(), "none"))
+	}
+	if s.deps.Ready != nil && !isForWorker(r) {
 		select {
 		case <-s.deps.Ready:
 		case <-r.Context().Done():
 		}
-	}
-	if s.deps.Session != nil {
-		w.Header().Set(SessionHeader, cmp.Or(s.deps.Session(), "none"))
 	}
 	counted := &countingWriter{ResponseWriter: w}
 	w = counted
@@ -276,7 +261,7 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 			s.deps.Fallback.ServeHTTP(w, r)
 		} else {
 			// If there is no leader, the Fallback handler writes the error in uReplicator's format.
-			s.forward(w, r, s.deps.Fallback.ServeHTTP)
+			s.forward(w, r, s.deps.Fallback.ServeHTTP, s.rejectUnreachable)
 		}
 		s.metrics.count("compatible", counted.status())
 		return
@@ -292,7 +277,7 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 func isNative(r *http.Request) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch first {
-	case "api", "healthz", "readyz", "metrics", "ui", "debug":
+	case "api", "healthz", "readyz", "startupz", "metrics", "ui", "debug":
 		return true
 	}
 	return r.URL.Path == "/" && PreferredType(r) == "text/html"

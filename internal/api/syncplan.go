@@ -52,7 +52,7 @@ func (s *Server) syncPlan(w http.ResponseWriter, r *http.Request, _ Admin) {
 	ctx, cancel := context.WithTimeout(r.Context(), SyncPlanTimeout)
 	defer cancel()
 	var plan metasync.Plan
-	if err := s.admission.scan(ctx, func() error { plan = s.deps.SyncPlanner.Plan(ctx); return nil }); err != nil {
+	if err := s.admission.scans.run(ctx, func() error { plan = s.deps.SyncPlanner.Plan(ctx); return nil }); err != nil {
 		writeAdminError(w, err)
 		return
 	}

@@ -31,14 +31,6 @@ type Translation struct {
 	Reason          string `json:"reason"`
 }
 
-// Translations is the response of GET /api/v1/offsets/translate.
-type Translations struct {
-	List[Translation]
-
-	// Partial is set by a worker, which translates a consumer group's offsets only for the partitions that it mirrors.
-	Partial bool `json:"partial,omitempty"`
-}
-
 func translationLister() lister[Translation] {
 	return lister[Translation]{
 		key:  func(t *Translation) string { return fmt.Sprintf("%s/%010d", t.Topic, t.Partition) },
@@ -49,8 +41,12 @@ func translationLister() lister[Translation] {
 	}
 }
 
-// translate handles GET /api/v1/offsets/translate. The response is always a list, even for a single offset.
-func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
+// translate returns the handler of GET /api/v1/offsets/translate. The response is always a list, even for a single offset.
+func (s *Server) translate(translator Translator, limit scans) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { s.translateWith(w, r, translator, limit) }
+}
+
+func (s *Server) translateWith(w http.ResponseWriter, r *http.Request, translator Translator, limit scans) {
 	q := r.URL.Query()
 	group, topic := q.Get("group"), q.Get("topic")
 	partition, err := parseNumber(q, "partition", 0)
@@ -75,12 +71,12 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
 	defer cancel()
 	var all []Translation
-	err = s.admission.scan(ctx, func() (err error) {
+	err = limit.run(ctx, func() (err error) {
 		if group != "" {
-			all, err = s.deps.Translator.TranslateGroup(ctx, group)
+			all, err = translator.TranslateGroup(ctx, group)
 			return err
 		}
-		translation, err := s.deps.Translator.Translate(ctx, route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
+		translation, err := translator.Translate(ctx, route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
 		all = []Translation{translation}
 		return err
 	})
@@ -89,6 +85,7 @@ func (s *Server) translate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if page, ok := pageOf(w, r, translationLister(), all); ok {
-		respond(w, http.StatusOK, Translations{page, group != "" && s.deps.Identity.Role == "worker"})
+		page.Partial = group != "" && s.deps.Identity.Role == "worker" // a worker translates only its own partitions
+		respond(w, http.StatusOK, page)
 	}
 }

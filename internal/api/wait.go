@@ -1,150 +1,106 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
+	"net/http"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// These constants set the backoff between catch-up checks, each of which sends requests to the source cluster. A check
-// is repeated if the mirror has no lag but has another problem, such as a halted partition.
 const (
+	// defaultWaitTimeout is the default timeout of /api/v1/wait.
+	defaultWaitTimeout = 30 * time.Second
+	// minRecheck and maxRecheck set the backoff between catch-up checks, each of which sends requests to the source. A
+	// check is repeated if the mirror has no lag but has another problem, such as a halted partition.
 	minRecheck = 50 * time.Millisecond
 	maxRecheck = 2 * time.Second
 )
 
-// ObstacleError means that the mirror has no lag but has another problem, such as a halted partition. It must then not
-// be reported as caught up. Mirror.WaitCaughtUp returns this error without finishing its other checks. The API must
-// therefore call WaitCaughtUp again, even if the problem has disappeared.
-type ObstacleError struct{ Reason string }
-
-func (e *ObstacleError) Error() string { return e.Reason }
-
-// waitResult is the outcome of awaitCaughtUp.
-type waitResult struct {
-	lag      int64
-	ok       bool
-	obstacle string // why the mirror is not caught up although it reached the log end offsets
-	warnings []string
+func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	topic := q.Get("topic")
+	limit, err := parseNumber(q, "lag", 0)
+	timeout, err2 := s.parseWait(q, "timeout", defaultWaitTimeout)
+	if err = errors.Join(rejectRepeated(q), err, err2); err != nil {
+		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+		return
+	}
+	if topic != "" && s.partitionsOrNotFound(w, topic) == nil {
+		return
+	}
+	s.extendDeadline(w, timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+	lag, ok, err := s.awaitCaughtUp(ctx, topic, limit)
+	current := s.deps.Mirror.Status()
+	switch {
+	case ok:
+		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: lag, Warnings: current.Route.Problems()})
+	case err != nil && ctx.Err() == nil:
+		writeError(w, http.StatusServiceUnavailable, "unavailable", whyNotCaughtUp(current, topic, err.Error()))
+	default:
+		finding := ""
+		if lag > limit {
+			finding = fmt.Sprintf("still %d records behind", lag) + heldBack(current.Of(topic))
+		} else if lag < 0 && err != nil {
+			finding = err.Error()
+		}
+		respond(w, http.StatusRequestTimeout, WaitResponse{Code: "timeout", Message: whyNotCaughtUp(current, topic, finding), Topic: topic, LagRecords: lag})
+	}
 }
 
-// awaitCaughtUp waits until the mirror has reached the source's log end offsets and Obstacle reports no other problem.
+// awaitCaughtUp waits until the mirror has reached the source's log end offsets, its status has no obstacle, and the target
+// is confirmed to have the records. It returns the latest lag that was measured, or -1.
 //
 // Offsets alone do not prove that the target has the data. For example, after the source log is truncated, a partition
 // halts with a checkpoint past the log end offset. That partition shows no lag.
-func (s *Server) awaitCaughtUp(ctx context.Context, topic string, lag int64) (waitResult, error) {
-	var last waitResult
+func (s *Server) awaitCaughtUp(ctx context.Context, topic string, limit int64) (lag int64, ok bool, err error) {
+	lag = -1
 	for pause := minRecheck; ; pause = min(2*pause, maxRecheck) {
-		remaining, ok, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, lag)
-		switch obstacle, blocked := errors.AsType[*ObstacleError](err); {
-		case blocked:
-			last = waitResult{lag: remaining, obstacle: obstacle.Reason}
-		case err != nil && ctx.Err() != nil && last.obstacle != "":
-			return last, nil // the timeout expired during a retry, so return the previous result
-		case errors.Is(err, context.DeadlineExceeded): // the first check was cut short, but a problem may be known already
-			if reason := Obstacle(s.deps.Mirror.Snapshot(), topic); reason != "" {
-				err = fmt.Errorf("%w; %s", err, reason)
-			}
-			return waitResult{lag: remaining}, err
-		case err != nil || !ok:
-			return waitResult{lag: remaining}, err
-		default:
-			snapshot := s.deps.Mirror.Snapshot()
-			last = waitResult{lag: remaining, obstacle: Obstacle(snapshot, topic), warnings: selectionWarnings(snapshot)}
-			if last.ok = last.obstacle == ""; last.ok {
-				return last, nil
-			}
+		remaining, reached, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, limit)
+		if err == nil || remaining > 0 {
+			lag = remaining
 		}
-		select {
-		case <-ctx.Done():
-			return last, nil
-		case <-time.After(pause):
+		if !reached {
+			return lag, false, err
+		}
+		if _, blocked := s.deps.Mirror.Status().Obstacle(topic); !blocked {
+			err = s.deps.Mirror.ConfirmTarget(ctx, topic)
+			return lag, err == nil, err
+		}
+		if !backoff.Sleep(ctx, pause) {
+			return lag, false, nil
 		}
 	}
 }
 
-// Obstacle returns a reason why a topic ("" means all topics) must not be reported as caught up, regardless of its
-// offsets. It returns "" if there is no such reason.
-func Obstacle(s Snapshot, topic string) string {
-	// When the caller asks about one topic, a degraded route is ignored, because the cause may be a different topic.
-	if s.State != StateMirroring && s.State != StatePromoted && (topic == "" || s.State != StateDegraded) {
-		return withReason("the route is "+s.State, s.Reason)
+// whyNotCaughtUp adds the cause that the status shows to the finding of a wait, which may be empty.
+func whyNotCaughtUp(s *status.Status, topic, finding string) string {
+	var cause string
+	if obstacle, blocked := s.Obstacle(topic); blocked {
+		cause = obstacle.String()
 	}
-	parts := s.Partitions
-	if topic != "" {
-		parts = partitionsOf(parts, topic)
-	}
-	if reason := selectionObstacle(s, topic); reason != "" {
-		return reason
-	}
-	if len(parts) == 0 {
-		return strings.Join(append([]string{"no partition is mirrored"}, selectionWarnings(s)...), "; ")
-	}
-	first, count := "", 0
-	for i := range parts {
-		if reason := parts[i].obstacle(); reason != "" {
-			if count++; count == 1 {
-				first = parts[i].id().String() + " " + reason
-			}
+	for i, parts := 0, s.Of(topic); cause == "" && i < len(parts); i++ {
+		if p := &parts[i]; p.LagRecords != 0 && p.Reason != "" { // for example, a pause or a rate limit
+			cause = fmt.Sprintf("%s is %s: %s", p.Source(), p.State, p.Reason)
 		}
 	}
-	if count > 1 {
-		return fmt.Sprintf("%s (%d of %d partitions are affected)", first, count, len(parts))
+	if cause == "" || finding == "" {
+		return cmp.Or(cause, finding, "the checks did not finish in time")
 	}
-	return first
-}
-
-// selectionObstacle explains why a configured topic is not completely mirrored. It returns "" if there is no problem.
-// An empty topic name checks all topics.
-func selectionObstacle(s Snapshot, topic string) string {
-	for _, problem := range s.Selection {
-		if problem.Blocking && (topic == "" || topic == problem.Text) {
-			return problem.String()
-		}
-	}
-	return ""
-}
-
-// unknownTopicHint returns a hint for the user who asked for an unknown topic. It returns "" if it has no suggestion.
-func unknownTopicHint(s Snapshot, topic string) string {
-	var names []string
-	for i := range s.Partitions {
-		names = append(names, s.Partitions[i].Topic)
-	}
-	return selection.NameHint(topic, slices.Compact(names))
-}
-
-// obstacle returns a reason why the partition must not be reported as caught up, regardless of its offsets. It returns
-// "" if there is no such reason.
-func (p *Partition) obstacle() string {
-	switch {
-	case p.State != StateMirroring && (p.State != StatePaused && p.State != StatePromoted || p.LagRecords != 0):
-		return withReason("is "+p.State, p.Reason)
-	case p.Risk != "":
-		return "is at risk: " + p.Risk
-	case p.LagRecords < 0:
-		return "has an unknown lag"
-	}
-	return ""
-}
-
-func withReason(text, reason string) string {
-	if reason == "" {
-		return text
-	}
-	return text + ": " + reason
+	return finding + "; " + cause
 }
 
 // heldBack returns message text about the records that cannot be mirrored yet because of open transactions on the
 // source. It returns "" if there are no such records.
-func heldBack(parts []Partition) string {
+func heldBack(parts []status.Partition) string {
 	var total int64
-	var largest *Partition
+	var largest *status.Partition
 	for i := range parts {
 		p := &parts[i]
 		total += p.HeldBackRecords
@@ -156,5 +112,5 @@ func heldBack(parts []Partition) string {
 		return ""
 	}
 	return fmt.Sprintf("; %d records are held back by open transactions on the source (%d in %s, from offset %d)",
-		total, largest.HeldBackRecords, largest.id(), largest.SourceLastStable)
+		total, largest.HeldBackRecords, largest.Source(), largest.SourceLastStable)
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -69,6 +70,8 @@ type Process struct {
 	resources      *worker.Resources // the memory and spill limits of the workers
 	pool           controller.Pool   // balances all routes over the same workers
 
+	starting atomic.Pointer[string] // why the process has not finished starting; see awaitStartup
+
 	// Process.open sets these fields, in this order.
 	listener net.Listener // nil if the process serves no HTTP
 	backend  Backend
@@ -82,6 +85,7 @@ func newProcess(f *config.File, prog Program) *Process {
 		program: prog, initial: f, log: prog.Log, registry: prometheus.NewRegistry(), started: time.Now(),
 		peers: api.NewNamedPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName), resources: worker.NewResources(f),
 	}
+	p.starting.Store(new("the process is starting"))
 	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	p.reloaded = newReloadedGauge(p.registry, p.label())
 	p.workers = p.peers.Clone()
@@ -110,6 +114,7 @@ func (p *Process) buildServer() (err error) {
 	}
 	deps.Log, deps.Registry, deps.Identity, deps.Peers = p.log.Named("api"), p.registry, p.identity(p.label()), p.peers
 	deps.Routes, deps.Address, deps.Deployment = p.routes, p.Address(), p.deploymentID()
+	deps.Startup = func() string { return *p.starting.Load() }
 	p.server, err = api.New(apiConfig(p.initial.Server), deps)
 	return err
 }

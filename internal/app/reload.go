@@ -159,10 +159,7 @@ func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
 	}
 	// Producer sequence numbers depend on how the records of a topic are mapped to the target. A change is therefore safe
 	// only when a partition starts from its checkpoint.
-	partitions := r.mirror.Snapshot().Partitions
-	if r.Worker != nil { // a controller that is not the leader lists no partitions, not even those of its own process
-		partitions = append(partitions, r.Worker.Snapshot().Partitions...)
-	}
+	partitions := r.mirror.Status().Partitions
 	for i := range partitions {
 		if key := r.handler.ChangedKey(mapping, partitions[i].Topic); key != "" {
 			return &restartError{keys: []string{"route.topics." + key}, topic: partitions[i].Topic}

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // liveMirror is a process that mirrors the topic orders between two embedded clusters. The source also has the topic
@@ -50,7 +50,7 @@ func startLiveMirror(t *testing.T) *liveMirror {
 	m := &liveMirror{t: t, process: p.Process, source: clusters[0]}
 	m.Route, _ = p.routes.Route(route.DefaultName)
 	m.producer = m.client()
-	require.Eventually(t, func() bool { return m.partition("orders").State == api.StateMirroring }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return m.partition("orders").State == status.StateMirroring }, time.Minute, 20*time.Millisecond)
 	return m
 }
 
@@ -62,13 +62,13 @@ func (m *liveMirror) client(options ...kgo.Opt) *kgo.Client {
 }
 
 // partition returns the worker's status of a topic's only partition, or the zero value.
-func (m *liveMirror) partition(topic string) api.Partition {
+func (m *liveMirror) partition(topic string) status.Partition {
 	for _, p := range m.Worker.Snapshot().Partitions {
 		if p.Topic == topic {
 			return p
 		}
 	}
-	return api.Partition{}
+	return status.Partition{}
 }
 
 // rateLimited produces some records, and reports whether a rate limit holds them back.

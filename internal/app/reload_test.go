@@ -17,13 +17,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // runningOrders is a fake mirror that reports the topic "orders" as running.
 type runningOrders struct{ api.Mirror }
 
 func (runningOrders) Snapshot() api.Snapshot {
-	return api.Snapshot{Partitions: []api.Partition{{Topic: "orders"}}}
+	return api.Snapshot{Partitions: []status.Partition{{Topic: "orders"}}}
 }
 
 func TestReloadAppliesAllOrNothing(t *testing.T) {

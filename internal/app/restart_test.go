@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // The stored assignment lists the deselected topics until the leader has removed them one by one. The worker must not
@@ -40,7 +40,7 @@ func TestRestartCopiesNoRecordOfADeselectedTopic(t *testing.T) {
 		require.Eventually(t, func() bool {
 			all := r.Worker.Snapshot().Partitions
 			for i := range all {
-				if all[i].State != api.StateMirroring {
+				if all[i].State != status.StateMirroring {
 					return false
 				}
 			}

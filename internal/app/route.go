@@ -150,16 +150,15 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	return fleet.New(f, deps)
 }
 
-// buildRouteServer builds the API server of a route. With both roles, it responds as the controller, except to the
-// leader's requests for the worker.
+// buildRouteServer builds the API server of a route. With both roles, it responds as the controller, except at the paths
+// of the worker.
 func (p *Process) buildRouteServer(r *Route) {
 	var deps api.Deps
 	if r.Controller == nil {
-		deps = api.Deps{Mirror: r.Worker, Translator: r.Worker, CommitCheckpoints: r.Worker.CommitCheckpoints, Session: r.Worker.Session}
+		deps = api.Deps{Mirror: r.Worker, Translator: r.Worker, Worker: r.Worker}
 	} else if deps = r.Controller.API(); r.Worker != nil {
-		deps.Worker = &api.LocalWorker{Mirror: r.Worker, Translator: r.Worker, CommitCheckpoints: r.Worker.CommitCheckpoints, Session: r.Worker.Session}
 		r.ready = make(chan struct{})
-		deps.Ready = r.ready
+		deps.Worker, deps.Ready = r.Worker, r.ready
 	}
 	deps.Log, deps.Events, deps.Registry = r.Log.Named("api"), r.events, r.registry
 	deps.Identity, deps.Peers = p.identity(r.initial.RouteName()), p.peers
@@ -215,14 +214,6 @@ func (r *Route) setDraining() {
 	if r.Worker != nil {
 		r.Worker.SetDraining()
 	}
-}
-
-// progress returns the status of the partitions that this process mirrors. The process must have both roles.
-func (r *Route) progress() api.Snapshot {
-	if r.Controller.LeadsOneWorker() { // the process has all partitions, and only the controller knows the route's problems
-		return r.mirror.Snapshot()
-	}
-	return r.Worker.Snapshot()
 }
 
 // Mirror returns the status that the route's API serves.

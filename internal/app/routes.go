@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // retryInterval is the time until a route that has failed is started again.
@@ -51,7 +52,6 @@ type Routes struct {
 // slot is a route that has been built, is running, or has failed. Routes.mu guards its fields.
 type slot struct {
 	entry   control.RouteEntry
-	label   string
 	route   *Route // nil if the route has failed
 	err     error
 	retryAt time.Time
@@ -245,10 +245,9 @@ func (s *slot) runs(entry *control.RouteEntry) bool {
 }
 
 func (rs *Routes) buildLocked(ctx context.Context, entry control.RouteEntry) *slot {
-	s := &slot{entry: entry, label: entry.Name, drained: make(chan struct{}), done: make(chan struct{})}
+	s := &slot{entry: entry, drained: make(chan struct{}), done: make(chan struct{})}
 	f, err := rs.file.ForRoute(&entry.RouteSpec)
 	if err == nil {
-		s.label = f.RouteName().String()
 		s.route, err = rs.process.buildRoute(context.WithoutCancel(ctx), f)
 	}
 	if err != nil {
@@ -313,9 +312,9 @@ func (rs *Routes) publishLocked() {
 	next := &listing{built: map[string]*Route{}, file: rs.file, catalogErr: rs.catalogErr, replaced: make(chan struct{})}
 	wanted := rs.entriesLocked()
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		hosted := api.HostedRoute{RouteEntry: wanted[name], Label: name}
+		hosted := api.HostedRoute{RouteEntry: wanted[name]}
 		if s := rs.slots[name]; s != nil && s.runs(&hosted.RouteEntry) {
-			hosted.Label, hosted.Err = s.label, s.err
+			hosted.Err = s.err
 			if s.route != nil {
 				hosted.Server, next.built[name] = s.route.server, s.route
 			}
@@ -374,26 +373,21 @@ func (rs *Routes) Controller(name string) (*fleet.Controller, bool) {
 	return nil, false
 }
 
-// Progress combines the status of all routes in a process that has both roles. The state is that of the first route that
-// is not mirroring.
-func (rs *Routes) Progress() api.Snapshot {
+// Progress returns the status of each route in a process that has both roles. It does no I/O, so it covers only the
+// partitions of this process while another process is the leader.
+func (rs *Routes) Progress() []status.Route {
 	l := rs.listed.Load()
-	all := api.Snapshot{State: api.StateMirroring}
-	for i := range l.routes {
-		r := &l.routes[i]
-		one := api.Snapshot{State: api.StateStarting}
-		if built := l.built[r.Name]; built != nil {
-			one = built.progress()
-		} else if r.Err != nil {
-			one.State, one.Reason = api.StateFailed, r.Err.Error()
+	all := make([]status.Route, len(l.routes))
+	for i := range all {
+		switch r := l.built[l.routes[i].Name]; {
+		case r == nil:
+			all[i] = l.routes[i].StoppedStatus()
+		case r.Controller.Follows():
+			all[i] = r.Worker.Status().Route
+		default:
+			all[i] = r.mirror.Status().Route
 		}
-		if len(l.routes) == 1 {
-			return one
-		}
-		all.Partitions = append(all.Partitions, one.Partitions...)
-		if all.State == api.StateMirroring && one.State != api.StateMirroring && one.State != api.StatePromoted {
-			all.State, all.Reason = one.State, "route "+r.Name+": "+one.Reason
-		}
+		all[i].Name = l.routes[i].Name
 	}
 	return all
 }

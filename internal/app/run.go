@@ -62,8 +62,8 @@ func (p *Process) run(ctx context.Context) error {
 	// Start 2: the backend's own work. It fails if the state can no longer be written.
 	backend := start(ctx, p.backend.Run, stop)
 
-	// Start 3: the reload on SIGHUP, and the output of the program.
-	stopReloads := background(ctx, p.reloadOnHangup)
+	// Start 3: the reload on SIGHUP, the check for the readiness probe, and the output of the program.
+	stopReloads := background(ctx, p.reloadOnHangup, p.awaitStartup)
 	output.Go(func() { p.program.Started(ctx, p) })
 
 	// Start 4: the routes (see Route.run). The supervisor also starts the routes that are added later, and restarts the

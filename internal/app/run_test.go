@@ -27,6 +27,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // unreachable returns the configuration of a process that has a state directory, and cannot reach Kafka.
@@ -117,7 +118,7 @@ func TestRouteIsStartingAndNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 	require.False(t, ok, "unknown topics are not the same as no lag")
 	require.Error(t, err)
 	snapshot := r.Mirror().Snapshot()
-	require.Equal(t, api.StateStarting, snapshot.State)
+	require.Equal(t, status.StateStarting, snapshot.State)
 	require.Contains(t, snapshot.Reason, "127.0.0.1:1")
 	p.stop()
 	require.NoError(t, p.ended())
@@ -160,7 +161,7 @@ func TestAPIShowsTheWorkerWhileItDrains(t *testing.T) {
 	defer response.Body.Close()
 	var status api.Status
 	require.NoError(t, json.NewDecoder(response.Body).Decode(&status))
-	require.Equal(t, api.StateDraining, status.Route.State)
+	require.Equal(t, status.StateDraining, status.Route.State)
 }
 
 // Regression test: the whole shutdown must finish within one shutdown timeout. Releasing the partitions and stopping

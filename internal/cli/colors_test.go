@@ -5,9 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/stretchr/testify/require"
-
-	"github.com/causeway-mirror/causeway/internal/api"
 )
 
 func TestCellColorFollowsMostSevereState(t *testing.T) {
@@ -27,8 +26,8 @@ func TestCellColorFollowsMostSevereState(t *testing.T) {
 // With the escape sequences removed, the colored table must equal the plain table.
 func TestColorsKeepColumnsAligned(t *testing.T) {
 	t.Parallel()
-	parts := []api.Partition{
-		{Topic: "orders", State: api.StateMirroring, LagRecords: -1, RecoveryPointSeconds: -1, Reason: "none"}, {Topic: strings.Repeat("long-", 20), State: api.StateHalted, Reason: "MESSAGE_TOO_LARGE"},
+	parts := []status.Partition{
+		{Topic: "orders", State: status.StateMirroring, LagRecords: -1, RecoveryPointSeconds: -1, Reason: "none"}, {Topic: strings.Repeat("long-", 20), State: status.StateHalted, Reason: "MESSAGE_TOO_LARGE"},
 	}
 	show := func(colors bool) string {
 		var out bytes.Buffer

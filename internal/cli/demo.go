@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func newDemo(stdout, stderr io.Writer) *cobra.Command {
@@ -38,7 +38,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 			defer finish()
 			return program.WithLogFormat(s.Log.Format, demo.Run(ctx, cfg, &s, demo.Console{
 				Log: s.Logger("causeway", logs), Printf: screen.printf,
-				Progress: func(ctx context.Context, snapshot func() api.Snapshot) { showProgress(ctx, screen, snapshot) },
+				Progress: func(ctx context.Context, snapshot func() []status.Route) { showProgress(ctx, screen, snapshot) },
 			}))
 		}),
 	}

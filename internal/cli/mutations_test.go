@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -372,7 +373,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	single := newFakeOperator()
 	mirror := &fakeMirror{}
 	for p, committed := range []route.Offset{120, 0, -1} {
-		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{Topic: "orders", Partition: int32(p), Committed: committed, LogOffsets: api.LogOffsets{SourceEnd: 5000}})
+		mirror.state.Partitions = append(mirror.state.Partitions, status.Partition{Topic: "orders", Partition: int32(p), Committed: committed, LogOffsets: api.LogOffsets{SourceEnd: 5000}})
 	}
 	single.mirror = mirror
 	base := serve(t, apiOf(t, "controller", &single))

@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // exportVersion is the format version of the files that `offsets export` writes and `offsets import` reads.
@@ -203,19 +204,19 @@ func readExportFile(file string) (exportFile, error) {
 }
 
 // exportEntry returns the entry of a partition in an exported file.
-func exportEntry(p *api.Partition) committedOffset {
+func exportEntry(p *status.Partition) committedOffset {
 	saved := committedOffset{Topic: p.Topic, Partition: p.Partition, Offset: p.Committed}
 	// Export the source topic ID only if the partition has started mirroring. Before that, the topic ID from the API
 	// may not match the checkpoint, because the topic may have been recreated.
 	if p.Acked >= 0 {
-		saved.TopicID = p.SourceTopicID
+		saved.TopicID = p.SourceTopicID.String()
 	}
 	return saved
 }
 
 // checkTopicIDs rejects offsets that were exported before their source topic was recreated. Importing such an offset
 // would skip the first records of the new topic.
-func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
+func checkTopicIDs(entries []committedOffset, parts []status.Partition) error {
 	exportedIDs := map[string]string{}
 	for _, p := range entries {
 		if p.TopicID != "" {
@@ -225,9 +226,9 @@ func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 	var errs []error
 	for i := range parts {
 		p := &parts[i]
-		if id := exportedIDs[p.Topic]; id != "" && p.SourceTopicID != "" && p.SourceTopicID != id {
+		if id := exportedIDs[p.Topic]; id != "" && p.SourceTopicID.String() != "" && p.SourceTopicID.String() != id {
 			errs = append(errs, fmt.Errorf("source topic %s has the ID %s, but the file has source_topic_id %s: the topic was "+
-				"recreated or is on another cluster; remove the topic's entries from the file", p.Topic, p.SourceTopicID, id))
+				"recreated or is on another cluster; remove the topic's entries from the file", p.Topic, p.SourceTopicID.String(), id))
 			delete(exportedIDs, p.Topic)
 		}
 	}
@@ -236,12 +237,12 @@ func checkTopicIDs(entries []committedOffset, parts []api.Partition) error {
 
 // importWarnings warns if an import moves a partition's offset backward. It also warns if the topic ID in the file
 // could not be checked. It takes the state of the partitions before the import.
-func importWarnings(entries []committedOffset, parts []api.Partition) (warnings []string) {
+func importWarnings(entries []committedOffset, parts []status.Partition) (warnings []string) {
 	copied, comparedOrWarned := map[route.Partition]route.Offset{}, map[string]bool{}
 	for i := range parts {
 		p := &parts[i]
 		copied[route.Partition{Topic: p.Topic, Partition: p.Partition}] = max(p.Acked, p.Committed)
-		comparedOrWarned[p.Topic] = comparedOrWarned[p.Topic] || p.SourceTopicID != ""
+		comparedOrWarned[p.Topic] = comparedOrWarned[p.Topic] || p.SourceTopicID.String() != ""
 	}
 	for _, p := range entries {
 		if was := copied[p.id()]; was > p.Offset {
@@ -311,7 +312,7 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 	}
 	var partial atomic.Bool
 	found, err := readRoutes(ctx, c, func(c *client.Client) (all []api.Translation, err error) {
-		err = client.Pages(ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q, func(page *api.Translations) string {
+		err = client.Pages(ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q, func(page *api.List[api.Translation]) string {
 			all = append(all, page.Items...)
 			partial.CompareAndSwap(false, page.Partial)
 			return page.Next

@@ -6,15 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 	t.Parallel()
 	mirrorAt := func(id string, offset route.Offset) (string, func() int) {
 		single, mirror := newFakeOperator(), &fakeMirror{}
-		mirror.state.Partitions = []api.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
+		mirror.state.Partitions = []status.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
 		single.mirror = mirror
 		return serve(t, apiOf(t, "controller", &single)), func() int { return len(single.resets) }
 	}

@@ -195,7 +195,7 @@ func seconds(s float64) string {
 }
 
 // states formats partition counts by state, sorted by state name.
-func states(m map[string]int) string {
+func states[K ~string](m map[K]int) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		parts = append(parts, fmt.Sprintf("%d %s", m[name], name))

@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func newPartitions(stdout io.Writer) *cobra.Command {
@@ -35,13 +36,13 @@ func newPartitions(stdout io.Writer) *cobra.Command {
 
 func newPartitionsList(stdout io.Writer) *cobra.Command {
 	var topic, filter string
-	return routeQuery[api.Partition]{
+	return routeQuery[status.Partition]{
 		use: "list", short: "List partitions with their state, offsets and lag",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&topic, "topic", "", "show only the partitions of this topic")
 			set.StringVar(&filter, "filter", "", "show only partitions whose name or state contains this text")
 		},
-		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.Partition, error) {
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]status.Partition, error) {
 			return partitionsOf(ctx, c, topic, filterQuery(filter))
 		},
 		table: partitionRows,
@@ -50,18 +51,18 @@ func newPartitionsList(stdout io.Writer) *cobra.Command {
 
 // partitionsOf returns the partitions of a topic, or all partitions if topic is empty. It returns an error if the topic
 // is not mirrored.
-func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Values) ([]api.Partition, error) {
+func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Values) ([]status.Partition, error) {
 	if topic != "" {
 		q.Set("topic", topic)
 	}
-	parts, err := client.All[api.Partition](ctx, c, "/api/v1/partitions", q)
+	parts, err := client.All[status.Partition](ctx, c, "/api/v1/partitions", q)
 	if err == nil && topic != "" && len(parts) == 0 { // distinguish an unknown topic from a filter that matches nothing
 		err = c.Get(ctx, topicPath(topic), nil, &api.Topic{})
 	}
 	return parts, err
 }
 
-func partitionRows(t *table, parts []routed[api.Partition]) {
+func partitionRows(t *table, parts []routed[status.Partition]) {
 	t.optional = []string{"PATH", "COMMITTED", "TARGET", "ACKED", "LOG-END", "RECORD-RATE", "SPILLED"}
 	t.row("ROUTE", "PARTITION", "TARGET", "WORKER", t.colorize("STATE"), "ACKED", "COMMITTED", "LOG-END", "LAG", "RECOVERY-POINT",
 		"RECORD-RATE", "SPILLED", "PATH", "OFFSETS", "REASON")
@@ -69,11 +70,11 @@ func partitionRows(t *table, parts []routed[api.Partition]) {
 		p := &parts[i].item
 		source := route.Partition{Topic: p.Topic, Partition: p.Partition}
 		target := route.Partition{Topic: p.TargetTopic, Partition: p.TargetPartition}
-		t.row(parts[i].route, source.String(), target.String(), p.Worker, t.colorize(p.State), countText(p.Acked), countText(p.Committed),
+		t.row(parts[i].route, source.String(), target.String(), p.Worker, t.colorize(string(p.State)), countText(p.Acked), countText(p.Committed),
 			countText(p.SourceEnd), countText(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond),
 			formatBytes(p.SpilledBytes), p.Path, p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
 	}
-	if !slices.ContainsFunc(parts, func(p routed[api.Partition]) bool { return p.item.Offsets != "" }) {
+	if !slices.ContainsFunc(parts, func(p routed[status.Partition]) bool { return p.item.Offsets != "" }) {
 		t.drop("OFFSETS") // no route preserves offsets
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func TestProgressLine(t *testing.T) {
@@ -17,36 +18,36 @@ func TestProgressLine(t *testing.T) {
 	other := int64(-1)
 	at := func(lag int64, state string) string {
 		now = now.Add(time.Second)
-		return p.line(api.Snapshot{State: api.StateMirroring, Partitions: []api.Partition{
-			{State: state, LagRecords: lag, RecordsPerSecond: 20_000, BytesPerSecond: 5.4e6}, {State: api.StateMirroring, LagRecords: other},
+		return p.line(api.Snapshot{State: status.StateMirroring, Partitions: []status.Partition{
+			{State: state, LagRecords: lag, RecordsPerSecond: 20_000, BytesPerSecond: 5.4e6}, {State: status.StateMirroring, LagRecords: other},
 		}}, now)
 	}
-	require.Equal(t, "mirroring  2 partitions  lag 100,000  20.0k records/s  5.40 MB/s  not catching up", at(100_000, api.StateMirroring))
+	require.Equal(t, "mirroring  2 partitions  lag 100,000  20.0k records/s  5.40 MB/s  not catching up", at(100_000, status.StateMirroring))
 	for lag := int64(99_000); lag > 60_000; lag -= 1000 {
-		at(lag, api.StateMirroring)
+		at(lag, status.StateMirroring)
 	}
-	require.Regexp(t, `caught up in (59|1m)`, at(60_000, api.StateMirroring))
-	require.Contains(t, at(0, api.StateMirroring), "lag unknown for 1 partition")
-	require.NotContains(t, at(0, api.StateHalted), "caught up")
+	require.Regexp(t, `caught up in (59|1m)`, at(60_000, status.StateMirroring))
+	require.Contains(t, at(0, status.StateMirroring), "lag unknown for 1 partition")
+	require.NotContains(t, at(0, status.StateHalted), "caught up")
 	other = 0
-	require.Contains(t, at(0, api.StateMirroring), "caught up")
-	require.Contains(t, at(10, api.StateHalted), "1 halted")
+	require.Contains(t, at(0, status.StateMirroring), "caught up")
+	require.Contains(t, at(10, status.StateHalted), "1 halted")
 	p = progress{}
-	at(77, api.StateMirroring)
-	require.Contains(t, at(77, api.StateMirroring), "  caught up", "records in flight do not count as lag")
-	at(20_001, api.StateMirroring)
-	require.Contains(t, at(20_001, api.StateMirroring), "  not catching up")
+	at(77, status.StateMirroring)
+	require.Contains(t, at(77, status.StateMirroring), "  caught up", "records in flight do not count as lag")
+	at(20_001, status.StateMirroring)
+	require.Contains(t, at(20_001, status.StateMirroring), "  not catching up")
 }
 
 func TestProgressMakesNoEstimateForUnknownLag(t *testing.T) {
 	t.Parallel()
 	var p progress
 	now := time.Unix(1000, 0)
-	starting := p.line(api.Snapshot{State: api.StateStarting, Reason: "source: unreachable"}, now)
+	starting := p.line(api.Snapshot{State: status.StateStarting, Reason: "source: unreachable"}, now)
 	require.Equal(t, "starting  0 partitions  lag unknown  0 records/s  0 B/s  (source: unreachable)", starting)
-	require.Contains(t, p.line(api.Snapshot{State: api.StateMirroring}, now), "no partitions to mirror in this process")
-	halted := []api.Partition{{State: api.StateHalted, LagRecords: -1}}
-	require.Equal(t, "mirroring  1 partition  lag unknown  0 records/s  0 B/s  1 halted", p.line(api.Snapshot{State: api.StateMirroring, Partitions: halted}, now))
+	require.Contains(t, p.line(api.Snapshot{State: status.StateMirroring}, now), "no partitions to mirror in this process")
+	halted := []status.Partition{{State: status.StateHalted, LagRecords: -1}}
+	require.Equal(t, "mirroring  1 partition  lag unknown  0 records/s  0 B/s  1 halted", p.line(api.Snapshot{State: status.StateMirroring, Partitions: halted}, now))
 }
 
 func TestPlainScreenWritesLines(t *testing.T) {

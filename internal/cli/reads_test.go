@@ -18,19 +18,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // fakeMirror is an api.Mirror with a fixed state.
 type fakeMirror struct {
 	state    api.Snapshot
 	lag      int64
-	excluded []api.Excluded
+	excluded []status.Excluded
 }
 
 func (s *fakeMirror) Snapshot() api.Snapshot { return s.state }
 
-func (s *fakeMirror) Excluded() []api.Excluded {
-	return append([]api.Excluded{{Topic: "__internal", Reason: "internal topic"}}, s.excluded...)
+func (s *fakeMirror) Excluded() []status.Excluded {
+	return append([]status.Excluded{{Topic: "__internal", Reason: "internal topic"}}, s.excluded...)
 }
 
 func (s *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int64, bool, error) {
@@ -51,10 +52,10 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 	reg := prometheus.NewRegistry()
 	log = events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg)
 	mirror = &fakeMirror{}
-	mirror.state.State = api.StateMirroring
+	mirror.state.State = status.StateMirroring
 	for p := range partitions {
-		mirror.state.Partitions = append(mirror.state.Partitions, api.Partition{
-			Topic: "orders", Partition: int32(p), TargetTopic: "a.orders", TargetPartition: int32(p), State: api.StateMirroring,
+		mirror.state.Partitions = append(mirror.state.Partitions, status.Partition{
+			Topic: "orders", Partition: int32(p), TargetTopic: "a.orders", TargetPartition: int32(p), State: status.StateMirroring,
 			LogOffsets: api.LogOffsets{SourceEnd: 1234}, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
 		})
 	}
@@ -172,9 +173,9 @@ func TestStatusReportsMissingTopicAndUnknownLag(t *testing.T) {
 	base, _, mirror := serveAPI(t, 1)
 	_, stdout, _ := command(t.Context(), "status", "--api", base)
 	require.NotContains(t, stdout, "warning")
-	mirror.excluded = []api.Excluded{{Topic: "order", Reason: selection.ReasonMissing}}
+	mirror.excluded = []status.Excluded{{Topic: "order", Reason: selection.ReasonMissing}}
 	mirror.state.Selection = []selection.Problem{{Entry: selection.Entry{Key: "--topics", Text: "order"}, Reason: selection.ReasonMissing}}
-	mirror.state.Partitions[0].State, mirror.state.Partitions[0].LagRecords = api.StateHalted, -1
+	mirror.state.Partitions[0].State, mirror.state.Partitions[0].LagRecords = status.StateHalted, -1
 	code, stdout, stderr := command(t.Context(), "status", "--api", base)
 	require.Equal(t, 0, code, stderr)
 	require.Regexp(t, `(?m)^warning +--topics: "order" does not exist on the source$`, stdout)
@@ -279,8 +280,8 @@ func TestLongNamesDoNotWidenTables(t *testing.T) {
 // showing only "mirroring".
 func TestRouteStateCountsStoppedPartitions(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "mirroring", routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateStarting: 1}))
+	require.Equal(t, "mirroring", routeState(status.StateMirroring, "", map[string]int{status.StateMirroring: 5, status.StateStarting: 1}))
 	require.Equal(t, "mirroring, but 7 degraded, 1 paused",
-		routeState(api.StateMirroring, "", map[string]int{api.StateMirroring: 5, api.StateDegraded: 7, api.StatePaused: 1}))
-	require.Equal(t, "degraded: refused", routeState(api.StateDegraded, "refused", map[string]int{api.StateDegraded: 7}))
+		routeState(status.StateMirroring, "", map[string]int{status.StateMirroring: 5, status.StateDegraded: 7, status.StatePaused: 1}))
+	require.Equal(t, "degraded: refused", routeState(status.StateDegraded, "refused", map[string]int{status.StateDegraded: 7}))
 }

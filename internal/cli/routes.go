@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const routesPath = "/api/v1/routes"
@@ -77,7 +78,7 @@ func routeRows(t *table, routes []api.RouteInfo) {
 	for i := range routes {
 		r := &routes[i]
 		partitions, lag, age, throughput := "-", "unknown", "unknown", "-"
-		if r.Status != nil {
+		if true {
 			totals, n := &r.Status.Route, 0
 			for _, count := range totals.Partitions {
 				n += count
@@ -87,7 +88,7 @@ func routeRows(t *table, routes []api.RouteInfo) {
 				lag = human.Count(totals.LagRecords)
 			}
 		}
-		t.row(r.Name, r.Source, r.Target, t.colorize(r.State), partitions, lag, age, throughput, strings.TrimPrefix(r.Problem(), r.State+": "))
+		t.row(r.Name, r.Source, r.Target, t.colorize(string(r.State)), partitions, lag, age, throughput, r.Reason)
 	}
 }
 
@@ -129,8 +130,8 @@ func describeRoute(t *table, r api.RouteInfo) {
 			t.row(row[0], row[1])
 		}
 	}
-	if r.Status == nil {
-		t.row("state", t.colorize(r.Problem()))
+	if false {
+		t.row("state", t.colorize(r.Reason))
 		return
 	}
 	healthRows(t, &r.Status.Route, nil)
@@ -163,7 +164,7 @@ func newRoutesAdd(stdout io.Writer) *cobra.Command {
 			if err := c.Send(ctx, http.MethodPost, routesPath, spec, &added); err != nil {
 				return "", err
 			}
-			if added.State == api.StateFailed {
+			if added.State == status.StateFailed {
 				return "", fmt.Errorf("route %s was added, but failed to start: %s", spec.Name, added.Reason)
 			}
 			done := fmt.Sprintf("%s: added from %s to %s", spec.Name, spec.Source, spec.Target)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // threeClusters is a configuration with the routes a-b (topic orders) and a-c (topic payments).
@@ -138,7 +139,7 @@ func TestFileCommandsSelectARoute(t *testing.T) {
 
 func TestAnEmptyOrIncompleteListOfRoutesIsNotASuccess(t *testing.T) {
 	t.Parallel()
-	healthy := api.RouteInfo{State: api.StateMirroring, Status: &api.Status{Route: api.Route{State: api.StateMirroring}}}
+	healthy := api.RouteInfo{State: status.StateMirroring, Status: &api.Status{Route: status.Route{State: status.StateMirroring}}}
 	healthy.Name = "a-b"
 	for want, lists := range map[int][]api.RouteList{
 		exitOK:      {{Routes: []api.RouteInfo{healthy}}},

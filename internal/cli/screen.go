@@ -12,10 +12,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/term"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const clearLine = "\r\x1b[K"
@@ -162,37 +162,17 @@ type progress struct {
 }
 
 // line describes a snapshot taken at now.
-func (p *progress) line(s api.Snapshot, now time.Time) string {
-	var (
-		lag             int64
-		records, bytes  float64
-		halted, unknown int
-		n               = len(s.Partitions)
-	)
-	for i := range s.Partitions {
-		part := &s.Partitions[i]
-		lag += max(part.LagRecords, 0)
-		if part.LagRecords < 0 {
-			unknown++
-		}
-		records += part.RecordsPerSecond
-		bytes += part.BytesPerSecond
-		if part.State == api.StateHalted {
-			halted++
-		}
+func (p *progress) line(s *status.Route, now time.Time) string {
+	n, halted, lagLabel := 0, s.Partitions[status.StateHalted], "unknown"
+	for _, count := range s.Partitions {
+		n += count
 	}
-	p.observe(lag, now)
-	lagLabel := human.Count(lag)
-	if unknown == n && (n > 0 || s.State != api.StateMirroring) {
-		lagLabel = "unknown"
+	if p.observe(max(s.LagRecords, 0), now); s.LagRecords >= 0 {
+		lagLabel = human.Count(s.LagRecords)
 	}
-	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, human.Plural(n, "partition"), lagLabel, compactNumber(records), human.Throughput(bytes))
-	switch {
-	case s.State != api.StateMirroring || lagLabel == "unknown": // without a current lag, the catch-up time cannot be estimated
-	case unknown > 0 && lag == 0:
-		text += "  lag unknown for " + human.Plural(unknown, "partition")
-	default:
-		text += "  " + p.catchUp(n, lag, records)
+	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, human.Plural(n, "partition"), lagLabel, compactNumber(s.RecordsPerSecond), human.Throughput(s.BytesPerSecond))
+	if s.Healthy && (s.LagRecords >= 0 || n == 0) {
+		text += "  " + p.catchUp(n, s.LagRecords, s.RecordsPerSecond)
 	}
 	if halted > 0 {
 		text += fmt.Sprintf("  %d halted", halted)
@@ -227,14 +207,16 @@ func (p *progress) catchUp(partitions int, lag int64, perSecond float64) string 
 }
 
 // showProgress updates the progress line until ctx ends.
-func showProgress(ctx context.Context, s *screen, snapshot func() api.Snapshot) {
+func showProgress(ctx context.Context, s *screen, snapshot func() []status.Route) {
 	every := progressPlain
 	if s.terminal {
 		every = progressTerminal
 	}
 	var p progress
 	for backoff.Sleep(ctx, every) {
-		s.show(p.line(snapshot(), time.Now()))
+		if routes := snapshot(); len(routes) > 0 {
+			s.show(p.line(&routes[0], time.Now()))
+		}
 	}
 	s.finish()
 }

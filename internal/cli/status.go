@@ -16,13 +16,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const recentEvents = "5"
 
 // problemStates lists the partition states that mean mirroring has a problem, most severe first. A pause by an operator
 // is not a problem.
-var problemStates = []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended}
+var problemStates = []status.State{status.StateHalted, status.StateDegraded, status.StateUnassigned, status.StateSuspended}
 
 // statusView is the output of `status`: the API's status response and the most recent events.
 type statusView struct {
@@ -30,7 +31,7 @@ type statusView struct {
 
 	RecentEvents []events.Counted `json:"recent_events"`
 
-	problems []api.Partition // one example partition for each problem state; shown only in table output
+	problems []status.Partition // one example partition for each problem state; shown only in table output
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
@@ -58,14 +59,14 @@ func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusVi
 
 // sampleProblems returns one example partition for each problem state, such as halted or degraded. It reads only one
 // page of partitions per state, so that the status command stays fast for a large route.
-func sampleProblems(ctx context.Context, c *client.Client, counts map[string]int) ([]api.Partition, error) {
-	var samples []api.Partition
+func sampleProblems(ctx context.Context, c *client.Client, counts map[status.State]int) ([]status.Partition, error) {
+	var samples []status.Partition
 	for _, state := range problemStates {
 		if counts[state] == 0 {
 			continue
 		}
-		var page api.List[api.Partition]
-		if err := c.Get(ctx, "/api/v1/partitions", filterQuery(state), &page); err != nil {
+		var page api.List[status.Partition]
+		if err := c.Get(ctx, "/api/v1/partitions", filterQuery(string(state)), &page); err != nil {
 			return nil, err
 		}
 		for i := range page.Items {
@@ -94,8 +95,8 @@ func statusRows(t *table, view statusView) {
 }
 
 // healthRows adds the rows for the state and the totals of a route. problems holds example partitions, and may be empty.
-func healthRows(t *table, r *api.Route, problems []api.Partition) {
-	t.row("state", t.colorize(withProblems(routeState(r.State, r.Reason, r.Partitions), problems)))
+func healthRows(t *table, r *status.Route, problems []status.Partition) {
+	t.row("state", t.colorize(withProblems(strings.TrimSuffix(string(r.State)+": "+r.Reason, ": "), problems)))
 	t.row("partitions", t.colorize(states(r.Partitions)))
 	if r.Delivery == route.AtLeastOnce {
 		t.row("delivery", "at-least-once: records can be stored twice after a failure")
@@ -119,7 +120,7 @@ func healthRows(t *table, r *api.Route, problems []api.Partition) {
 }
 
 // offsetRows adds the rows of a route that preserves offsets.
-func offsetRows(t *table, r *api.Route) {
+func offsetRows(t *table, r *status.Route) {
 	if p := r.Padding; p != nil {
 		text := fmt.Sprintf("%s of %s offsets", human.Count(p.Offsets-p.RemainingOffsets), human.Count(p.Offsets))
 		if p.SecondsRemaining >= 0 {
@@ -144,31 +145,13 @@ func offsetRows(t *table, r *api.Route) {
 
 // withProblems appends the reason for each partition's problem to the line that shows the route's state. It skips
 // reasons that the line already contains.
-func withProblems(line string, problems []api.Partition) string {
+func withProblems(line string, problems []status.Partition) string {
 	for i := range problems {
 		if p := &problems[i]; !strings.Contains(line, p.Reason) {
 			line += fmt.Sprintf("; %s-%d is %s: %s", p.Topic, p.Partition, p.State, p.Reason)
 		}
 	}
 	return line
-}
-
-// routeState formats the state of the route. A route is "mirroring" as long as at least one partition is mirroring, so
-// the text also shows how many partitions are in other states.
-func routeState(state, reason string, partitions map[string]int) string {
-	if reason != "" {
-		return state + ": " + reason
-	}
-	stopped := map[string]int{}
-	for _, name := range []string{api.StateHalted, api.StateDegraded, api.StateUnassigned, api.StateSuspended, api.StatePaused, api.StatePadding} {
-		if partitions[name] > 0 {
-			stopped[name] = partitions[name]
-		}
-	}
-	if state != api.StateMirroring || len(stopped) == 0 {
-		return state
-	}
-	return state + ", but " + states(stopped)
 }
 
 // lagText formats a lag in records, and its age if it has one. -1 means unknown.
@@ -240,7 +223,7 @@ func (v routesView) rows(t *table) {
 func (v routesView) verdict() error {
 	var unhealthy []string
 	for i := range v.Routes {
-		if v.Routes[i].Problem() != "" {
+		if !v.Routes[i].Status.Route.Healthy {
 			unhealthy = append(unhealthy, v.Routes[i].Name)
 		}
 	}

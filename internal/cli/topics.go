@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func newTopics(stdout io.Writer) *cobra.Command {
@@ -39,7 +40,7 @@ func newTopicsList(stdout io.Writer) *cobra.Command {
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]any, error) {
 			if excluded {
-				return asAny(client.All[api.Excluded](ctx, c, "/api/v1/excluded-topics", filterQuery(filter)))
+				return asAny(client.All[status.Excluded](ctx, c, "/api/v1/excluded-topics", filterQuery(filter)))
 			}
 			return asAny(client.All[api.Topic](ctx, c, "/api/v1/topics", filterQuery(filter)))
 		},
@@ -65,7 +66,7 @@ func topicRows(t *table, topics []routed[any], excluded bool) {
 	}
 	for _, r := range topics {
 		switch p := r.item.(type) {
-		case api.Excluded:
+		case status.Excluded:
 			t.row(r.route, p.Topic, p.Reason)
 		case api.Topic:
 			t.row(r.route, p.Topic, p.TargetTopic, strconv.Itoa(p.PartitionCount), t.colorize(states(p.States)), countText(p.LagRecords),

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Entry is one item of a topic list.
@@ -272,6 +273,18 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 		}
 		log.Emit(e)
 	}
+}
+
+// Conditions returns a condition for each of the latest problems.
+func (r *Reporter) Conditions() (all []status.Condition) {
+	for _, p := range r.Problems() {
+		code := status.PatternMatchesNothing
+		if p.Blocking {
+			code = status.TopicMissing
+		}
+		all = append(all, code.Of(status.ScopeTopic, p.Text, p.String()))
+	}
+	return all
 }
 
 // Problems returns the latest problems. The caller must not change them.

@@ -14,7 +14,7 @@
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
 - code: draining
   severity: warning
-  summary: shutting down
+  summary: a process is shutting down
   remedy: >-
     None. The other processes take over the partitions.
   state: draining
@@ -32,7 +32,8 @@
   records: true
   failover: not ready
   explains: [state_unavailable, no_leader, target_failing, target_partition_offline, partition_not_started,
-    topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored, group_sync_failed, sync_failed]
+    discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored,
+    group_sync_failed, sync_failed]
 - code: source_unreachable
   severity: error
   summary: source unreachable
@@ -42,8 +43,8 @@
   state: degraded
   records: true
   failover: ready with limits
-  explains: [source_broker_unreachable, source_partition_offline, source_failing, nothing_mirrored, group_sync_failed,
-    sync_failed]
+  explains: [source_broker_unreachable, source_partition_offline, source_failing, discovery_failed, nothing_mirrored,
+    group_sync_failed, sync_failed]
 - code: state_unavailable
   severity: error
   summary: cannot read or write the stored state
@@ -53,7 +54,8 @@
   state: degraded
   records: true
   failover: not ready
-  explains: [no_leader, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
+  explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
+    nothing_mirrored]
 - code: source_broker_unreachable
   severity: error
   summary: a source broker is unreachable
@@ -82,7 +84,7 @@
   explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
 - code: no_worker
   severity: error
-  summary: no worker is available
+  summary: partitions have no worker
   remedy: >-
     Start a worker, or enable a drained one with `causeway workers enable`. `causeway workers list` shows the workers.
   state: unassigned
@@ -289,6 +291,15 @@
   records: true
   failover: not ready
   explains: [nothing_mirrored]
+- code: discovery_failed
+  severity: warning
+  summary: topic discovery fails
+  remedy: >-
+    Correct the error in the message. New topics and partitions are not mirrored until then.
+  state: degraded
+  records: true
+  failover: not ready
+  explains: [topics_unknown, nothing_mirrored]
 - code: target_may_lack_records
   severity: error
   summary: the target appears to have lost records
@@ -401,6 +412,7 @@
   state: degraded
   records: true
   failover: not ready
+  explains: [topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
 - code: topics_unknown
   severity: warning
   summary: the topics of the source have not been listed
@@ -621,6 +633,14 @@
   summary: this is the status of one worker
   remedy: >-
     Ask a controller for the status of the whole route.
+  failover: not ready
+  explains: [nothing_mirrored]
+- code: worker_without_api
+  severity: info
+  summary: a worker serves no API, so only its checkpoints show its progress
+  remedy: >-
+    Start the worker with `-worker_port`. Until then, a halted partition is noticed only when its checkpoint has not
+    advanced for two minutes.
   failover: not ready
 - code: group_pattern_unmatched
   severity: info

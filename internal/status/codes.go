@@ -53,6 +53,7 @@ const (
 	SourcePartitionOffline Code = "source_partition_offline"
 	TargetPartitionOffline Code = "target_partition_offline"
 	TopicMissing           Code = "topic_missing"
+	DiscoveryFailed        Code = "discovery_failed"
 	TargetMayLackRecords   Code = "target_may_lack_records"
 	SourceFailing          Code = "source_failing"
 	TargetFailing          Code = "target_failing"
@@ -110,12 +111,13 @@ const (
 
 // Facts that need no action.
 const (
-	Retired        Code = "retired"
-	FailedBack     Code = "failed_back"
-	WorkerView     Code = "worker_view"
-	Throttled      Code = "throttled"
-	RateLimited    Code = "rate_limited"
-	RecordsSkipped Code = "records_skipped"
+	Retired          Code = "retired"
+	FailedBack       Code = "failed_back"
+	WorkerView       Code = "worker_view"
+	WorkerWithoutAPI Code = "worker_without_api"
+	Throttled        Code = "throttled"
+	RateLimited      Code = "rate_limited"
+	RecordsSkipped   Code = "records_skipped"
 
 	GroupPatternUnmatched Code = "group_pattern_unmatched"
 )

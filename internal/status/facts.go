@@ -8,6 +8,8 @@ import (
 
 // Facts is what one process knows about a route. The zero value means that it knows nothing.
 type Facts struct {
+	// Self is the ID of the process, which is also the key of its own worker's report.
+	Self string
 	// Process holds what the process knows at first hand, such as the health of the coordination backend.
 	Process Observation
 	// Source and Target show whether the clusters respond to this process.
@@ -60,6 +62,16 @@ type Report struct {
 
 	Partitions []Partition `json:"partitions"` // sorted by topic and partition
 	Excluded   []Excluded  `json:"excluded"`   // assigned topics that the worker does not copy
+}
+
+// Expected returns Facts.Expected for a process that knows only the partitions that its own worker reports.
+func (r *Report) Expected(worker string) []Partition {
+	all := make([]Partition, len(r.Partitions))
+	for i := range all {
+		all[i] = UnknownPartition(r.Partitions[i].Source())
+		all[i].Worker, all[i].RecoveryPointSeconds = worker, r.Partitions[i].RecoveryPointSeconds
+	}
+	return all
 }
 
 // Excluded is a source topic that is not mirrored.
@@ -144,6 +156,15 @@ func (p *Partition) Add(code Code, message string) {
 		p.Conditions = append(p.Conditions, code.OfPartition(p.Source(), message))
 	}
 }
+
+// Halt returns the condition that has halted or stopped the partition, or nil. The offsets of such a partition may refer
+// to a deleted topic or to another target cluster.
+func (p *Partition) Halt() *Condition {
+	return first(p.Conditions, func(e *Entry) bool { return e.State == StateHalted || e.State == StateStopped })
+}
+
+// Troubled reports whether one of the partition's conditions keeps it from being shown as mirroring.
+func (p *Partition) Troubled() bool { return first(p.Conditions, changesState) != nil }
 
 // PaddingProgress is the progress of a partition whose target is being padded with filler records.
 type PaddingProgress struct {

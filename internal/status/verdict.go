@@ -75,7 +75,11 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	s := &Status{Partitions: make([]Partition, len(f.Expected)), own: own}
 	all, workers := slices.Concat(own, features), make(map[string][]Condition, len(f.Reports))
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
+		idle := !slices.ContainsFunc(f.Expected, func(p Partition) bool { return p.Worker == id })
 		for _, c := range f.Reports[id].Current(now, WorkerUnresponsive) {
+			if state := c.Code.Entry().State; idle && id != f.Self && (state == StateStarting || state == StateDraining) {
+				continue // a worker that joins or leaves without partitions has no effect on the route
+			}
 			if c.Scope == ScopeRoute {
 				c.Workers, workers[id] = []string{id}, append(workers[id], c)
 			} else {
@@ -95,7 +99,7 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	}
 	r := &s.Route
 	r.Conditions, r.Totals = withoutConsequences(Group(slices.DeleteFunc(all, f.ignores), now)), Sum(s.Partitions)
-	r.judge(len(s.Partitions))
+	s.judge()
 	if now.After(f.CompleteAt) {
 		r.LagRecords, r.RecoveryPointSeconds = -1, f.partialRecoveryPoint(r.RecoveryPointSeconds, now)
 	}
@@ -106,6 +110,22 @@ func Evaluate(f *Facts, now time.Time) *Status {
 		return c.Scope == ScopeRoute && slices.Contains([]Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, FailedOver}, c.Code)
 	})
 	return s
+}
+
+// OfWorker returns the status of the partitions of one worker, for a process that cannot see the rest of the route. The
+// report must be new.
+func OfWorker(id string, report *Report, now time.Time) *Status {
+	none := Observed(now) // the report has the conditions of the clusters, and the rest is for the leader to check
+	report.ValidUntil = now
+	return Evaluate(&Facts{
+		Process: Observed(now, WorkerView.OfRoute("")), Source: none, Target: none, Topics: none, Groups: none, Inventory: none,
+		Self: id, Expected: report.Expected(id), CompleteAt: now, Reports: map[string]*Report{id: report},
+	}, now)
+}
+
+// OfStopped returns the status of a route about which nothing is known but why it does not run.
+func OfStopped(cause Condition, now time.Time) *Status {
+	return Evaluate(&Facts{Process: Observed(now, cause), CompleteAt: now}, now)
 }
 
 // conditions returns the conditions of all observations other than the reports. Those of the optional features are
@@ -235,7 +255,8 @@ func withoutConsequences(grouped []Condition) []Condition {
 }
 
 // judge sets the verdict from the route's conditions.
-func (r *Route) judge(partitions int) {
+func (s *Status) judge() {
+	r := &s.Route
 	r.Healthy, r.Failover, r.State, r.Warnings = true, Ready, StateMirroring, []string{}
 	for i := range r.Conditions {
 		c, e := &r.Conditions[i], r.Conditions[i].Code.Entry()
@@ -246,7 +267,7 @@ func (r *Route) judge(partitions int) {
 		case c.Severity == Info:
 		case r.Healthy:
 			r.Healthy = false
-			r.show(c, partitions)
+			s.show(c)
 		default:
 			r.Warnings = append(r.Warnings, c.String())
 		}
@@ -254,7 +275,7 @@ func (r *Route) judge(partitions int) {
 	for _, code := range []Code{Retired, FailedBack} {
 		if c, ended := Find(r.Conditions, code); ended && c.Scope == ScopeRoute && r.Healthy {
 			r.Failover = ""
-			r.show(&c, partitions)
+			s.show(&c)
 		}
 	}
 	r.Partial, r.Paused = Has(r.Conditions, PartialView) || Has(r.Conditions, WorkerView), Has(r.Conditions, RoutePaused)
@@ -265,13 +286,22 @@ func (r *Route) judge(partitions int) {
 	}
 }
 
-// show makes a condition the headline. A route is halted or paused only if all its partitions are.
-func (r *Route) show(c *Condition, partitions int) {
+// show makes a condition the headline. A condition of some partitions or of some workers only degrades the route.
+func (s *Status) show(c *Condition) {
+	r := &s.Route
 	r.State, r.Summary, r.Reason, r.Remedy = c.Code.Entry().State, c.Summary, c.String(), c.Remedy
-	whole := c.Scope == ScopeRoute || r.Partitions[r.State] == partitions
+	whole := c.Scope == ScopeRoute && Has(s.own, c.Code) || r.Partitions[r.State] == len(s.Partitions)
 	if r.State == "" || !whole && r.State != StateStarting {
 		r.State = StateDegraded
 	}
+}
+
+// Problems returns one line for each warning and error of the route.
+func (r *Route) Problems() []string {
+	if r.Healthy {
+		return nil
+	}
+	return append([]string{r.Reason}, r.Warnings...)
 }
 
 // Obstacle returns the most important reason why a topic ("" means all topics) must not be reported as caught up,

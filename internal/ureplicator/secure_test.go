@@ -100,8 +100,8 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 		if r.Header.Get("Causeway-Peer-Challenge") != "" {
 			challenged.Store(true)
 		}
-		one := api.Partition{Topic: "orders", Worker: "w_1", State: api.StateDegraded, Reason: "reported over TLS"}
-		_ = json.NewEncoder(w).Encode(api.List[api.Partition]{Items: []api.Partition{one}})
+		one := status.Partition{Topic: "orders", Worker: "w_1", State: status.StateDegraded, Reason: "reported over TLS"}
+		_ = json.NewEncoder(w).Encode(api.List[status.Partition]{Items: []status.Partition{one}})
 	}))
 	worker.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 	worker.StartTLS()

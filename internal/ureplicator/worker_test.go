@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -242,7 +243,7 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 		}
 	}
 	require.NoError(t, stop())
-	require.Equal(t, api.StateDraining, r.Worker.Snapshot().State)
+	require.Equal(t, status.StateDraining, r.Worker.Snapshot().State)
 }
 
 func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -16,65 +17,68 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Snapshot returns the status of the data path, combined with the status of the cluster membership and of the
+// Report returns the status of the data path, combined with the status of the cluster membership and of the
 // checkpoint store.
-func (w *Worker) Snapshot() api.Snapshot {
-	s := w.dataPathSnapshot()
-	s.Selection = w.mappings.Problems()
+func (w *Worker) Report() *status.Report {
+	data, now := w.data.Status(), time.Now()
+	source, target := w.deps.Source.Status(), w.deps.Target.Status()
+	r := &status.Report{Excluded: w.Excluded(), Partitions: make([]status.Partition, len(data.Partitions))}
+	r.Conditions = slices.Concat(source.Current(now, status.SourceUnknown), target.Current(now, status.TargetUnknown), w.mappings.Conditions())
 	membership := w.deps.Member.Status()
-	_, suspended := w.model.Suspended()
-	switch {
+	switch _, suspended := w.model.Suspended(); {
 	case w.draining.Load():
-		s.State, s.Reason = api.StateDraining, "shutting down"
+		r.Conditions = append(r.Conditions, status.Draining.OfRoute(""))
 	case suspended:
-		s.State, s.Reason = api.StateSuspended, "ZooKeeper is not responding, so the partitions may be reassigned to another worker"
-		if membership.Reason != "" {
-			s.Reason += ": " + membership.Reason
-		}
+		r.Conditions = append(r.Conditions, status.WorkerSuspended.OfRoute(membership.Reason))
 	case membership.Session == "":
-		s.State, s.Reason = api.StateStarting, membership.Reason
-	case s.State == api.StateMirroring:
-		if err := w.deps.Store.LastError(); err != nil { // show the store's error here, because the blocked partitions do not report it
-			s.State, s.Reason = api.StateDegraded, "checkpoint store: "+err.Error()
-		}
+		r.Conditions = append(r.Conditions, status.RouteStarting.OfRoute(membership.Reason))
 	}
-	return s
-}
-
-// dataPathSnapshot returns the connector's status in the API's format.
-func (w *Worker) dataPathSnapshot() api.Snapshot {
-	status := w.data.Status()
-	s := api.Snapshot{State: status.State, Reason: status.Reason, Unreachable: status.Unreachable, Partitions: make([]api.Partition, len(status.Partitions))}
-	for i := range status.Partitions {
-		p := &status.Partitions[i]
-		if status.Unreachable != "" { // the offsets that the lag is computed from are stale
-			p.LagRecords, p.LagBytes = -1, -1
-			if p.State == api.StateMirroring {
-				p.State, p.Reason = api.StateDegraded, status.Reason
-			}
-		}
-		s.Partitions[i] = api.Partition{
+	if err := w.deps.Store.LastError(); err != nil {
+		r.Conditions = append(r.Conditions, status.StateUnavailable.OfRoute(err.Error()))
+	}
+	codes := map[string]status.Code{
+		"halted": status.PartitionHalted, "paused": status.PartitionPaused, "degraded": status.TargetFailing, "padding": status.PartitionPadding,
+		"stopped": status.SourceTopicDeleted, "draining": status.PartitionDraining,
+	}
+	for i := range data.Partitions {
+		p := &data.Partitions[i]
+		r.Partitions[i] = status.Partition{
 			Topic: p.Source.Topic, Partition: p.Source.Partition, TargetTopic: p.Target.Topic, TargetPartition: p.Target.Partition,
-			Worker: w.deps.ID, State: p.State, Reason: p.Reason,
-			LogOffsets: api.LogOffsets{SourceStart: p.LogOffsets.Start, SourceEnd: p.LogOffsets.End, SourceLastStable: p.LogOffsets.LastStable},
-			Position:   p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
+			Worker: w.deps.ID, Copying: p.State == "mirroring",
+			SourceStart: p.LogOffsets.Start, SourceEnd: p.LogOffsets.End, SourceLastStable: p.LogOffsets.LastStable,
+			Position: p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
 			LagRecords: p.LagRecords, LagBytes: p.LagBytes, LagSeconds: p.LagSeconds, RecordsPerSecond: p.RecordsPerSecond, BytesPerSecond: p.BytesPerSecond,
-			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, Risk: p.Risk, HeldBackRecords: p.HeldBack,
+			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, HeldBackRecords: p.HeldBack,
 			Offsets: string(p.Offsets.Alignment), OffsetsReason: p.Offsets.Reason, Padding: paddingOf(p.Padding),
-			SourceTopicID: p.SourceTopicID.String(), Throttled: p.Throttled, Delivery: status.Delivery,
-			RecoveryPointSeconds: recoveryPointSeconds(p),
+			SourceTopicID: p.SourceTopicID, Delivery: data.Delivery, RecoveryPointSeconds: recoveryPointSeconds(p),
+		}
+		if code, ok := codes[p.State]; ok {
+			r.Partitions[i].Add(code, p.Reason)
 		}
 	}
-	return s
+	return r
 }
 
-func paddingOf(p *padding.Progress) *api.Padding {
+// Status implements api.Mirror for a process that sees only the partitions of this worker.
+func (w *Worker) Status() *status.Status { return status.OfWorker(w.deps.ID, w.Report(), time.Now()) }
+
+// ConfirmTarget implements api.Mirror.
+func (w *Worker) ConfirmTarget(ctx context.Context, topic string) error {
+	if len(w.Status().Of(topic)) == 0 {
+		return nil // all partitions are paused
+	}
+	_, _, err := w.WaitCaughtUp(ctx, topic, math.MaxInt64)
+	return err
+}
+
+func paddingOf(p *padding.Progress) *status.PaddingProgress {
 	if p == nil {
 		return nil
 	}
-	out := &api.Padding{From: p.From, Reached: p.Reached, To: p.To, SecondsRemaining: -1}
+	out := &status.PaddingProgress{From: p.From, Reached: p.Reached, To: p.To, SecondsRemaining: -1}
 	if p.Remaining >= 0 {
 		out.SecondsRemaining = p.Remaining.Seconds()
 	}
@@ -87,18 +91,18 @@ func recoveryPointSeconds(p *connector.PartitionStatus) float64 {
 	switch {
 	case !p.OldestQueued.IsZero():
 		return max(time.Since(p.OldestQueued), time.Millisecond).Seconds()
-	case p.State == api.StateMirroring && p.LagRecords == 0:
+	case p.State == "mirroring" && p.LagRecords == 0:
 		return 0
 	}
 	return -1
 }
 
 // Excluded lists the topics that are not copied because they would form a replication loop.
-func (w *Worker) Excluded() []api.Excluded {
+func (w *Worker) Excluded() []status.Excluded {
 	looping := w.data.LoopingTopics()
-	out := make([]api.Excluded, 0, len(looping))
+	out := make([]status.Excluded, 0, len(looping))
 	for _, topic := range slices.Sorted(maps.Keys(looping)) {
-		out = append(out, api.Excluded{Topic: topic, Reason: looping[topic]})
+		out = append(out, status.Excluded{Topic: topic, Reason: looping[topic]})
 	}
 	return out
 }

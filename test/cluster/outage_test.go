@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -94,10 +95,10 @@ func (o outage) run(t *testing.T, fail func(*kafkatest.Proxy)) {
 	for _, link := range links {
 		fail(link)
 	}
-	var route api.Route
+	var route status.Route
 	require.Eventually(t, func() bool {
 		route = statusOf(t, base).Route
-		return route.State == api.StateDegraded && route.Partitions[api.StateDegraded] == o.workers && route.LagRecords == -1
+		return route.State == status.StateDegraded && route.Partitions[status.StateDegraded] == o.workers && route.LagRecords == -1
 	}, degradedWithin, 100*time.Millisecond)
 	require.Contains(t, route.Reason, o.side)
 	require.Contains(t, route.Reason, "w_1")
@@ -123,7 +124,7 @@ func (o outage) run(t *testing.T, fail func(*kafkatest.Proxy)) {
 	}
 	c.leader.caughtUp(t, "")
 	route = statusOf(t, base).Route
-	require.Equal(t, api.StateMirroring, route.State)
+	require.Equal(t, status.StateMirroring, route.State)
 	require.Zero(t, route.LagRecords)
 }
 

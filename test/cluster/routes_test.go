@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -143,7 +144,7 @@ func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
 			d.load(t, 0)
 			p := restart()
 			spec := fmt.Sprintf(`{"name":%q,"source":"a","target":"b","topics":[%q],"rename":"{topic}.copy"}`, d.name("added"), d.topics["added"])
-			d.awaitStates(t, p, map[string]string{"one": api.StateMirroring, "two": api.StateMirroring})
+			d.awaitStates(t, p, map[string]string{"one": status.StateMirroring, "two": status.StateMirroring})
 			require.Equal(t, http.StatusCreated, request(t, http.MethodPost, p.base+"/api/v1/routes", spec))
 			for route := range d.topics {
 				d.awaitCopy(t, p, route, 100)
@@ -159,7 +160,7 @@ func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
 
 			p = restart()
 			d.load(t, 100)
-			d.awaitStates(t, p, map[string]string{"one": api.StatePaused, "two": api.StateMirroring, "added": api.StateMirroring})
+			d.awaitStates(t, p, map[string]string{"one": status.StatePaused, "two": status.StateMirroring, "added": status.StateMirroring})
 			d.awaitCopy(t, p, "two", 200)
 			d.awaitCopy(t, p, "added", 200)
 			paused := kafkatest.Records(t, d.kafka.Bootstrap(), d.topics["one"]+".copy")
@@ -167,7 +168,7 @@ func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
 
 			require.Equal(t, http.StatusOK, request(t, http.MethodPost, p.base+"/api/v1/routes/"+d.name("one")+"/resume", ""))
 			require.Equal(t, http.StatusNoContent, request(t, http.MethodDelete, p.base+"/api/v1/routes/"+d.name("added"), ""))
-			d.awaitStates(t, all[0], map[string]string{"one": api.StateMirroring, "two": api.StateMirroring})
+			d.awaitStates(t, all[0], map[string]string{"one": status.StateMirroring, "two": status.StateMirroring})
 			d.load(t, 200)
 
 			// A route that moves into the file continues from its checkpoints.

@@ -74,7 +74,7 @@ func (d *deployment) awaitSpread(t *testing.T, step string, all ...*controllerPr
 		for i, p := range all {
 			var status api.Status
 			_, body := get(t, p.base+"/api/v1/status")
-			if json.Unmarshal([]byte(body), &status) != nil || len(status.Route.Partitions) != 1 || status.Route.Partitions[api.StateMirroring] == 0 {
+			if json.Unmarshal([]byte(body), &status) != nil || len(status.Route.Partitions) != 1 || status.Route.Partitions[status.StateMirroring] == 0 {
 				return fmt.Errorf("%s: the status of %s is %s", step, p.id, body)
 			}
 			if ids[status.ID] = true; status.ID == status.Leader {

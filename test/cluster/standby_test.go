@@ -34,7 +34,7 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	}
 
 	status := statusOf(t, standby.base)
-	require.Equal(t, map[string]int{api.StateMirroring: 2}, status.Route.Partitions)
+	require.Equal(t, map[string]int{status.StateMirroring: 2}, status.Route.Partitions)
 	require.Equal(t, 2, status.Workers)
 	for path, want := range map[string]string{
 		"/api/v1/status":                     `"id":"standby"`,

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -43,7 +43,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 		require.Zero(t, plan.Totals.Missing)
 		require.Equal(t, plan, m.do(failover.Failback), "the second command does nothing")
 		from.await(name(from, "orders"), written)
-		m.awaitStatus(api.StatePromoted, 4)
+		m.awaitStatus(status.StatePromoted, 4)
 		m.requireNoSurprise()
 		require.Equal(t, map[*site]string{w.a: "b-a", w.b: "default"}[from], plan.ReverseRoute)
 		m, from, to = m.on(plan.ReverseRoute), to, from
@@ -127,7 +127,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 	plan := m.do(failover.Failover)
 	require.EqualValues(t, len(mirrored), plan.Partitions[0].TargetOffset)
 	require.EqualValues(t, -1, plan.Partitions[0].Missing)
-	m.awaitStatus(api.StatePromoted, 1)
+	m.awaitStatus(status.StatePromoted, 1)
 	require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
 
 	w.a.down.Store(false)

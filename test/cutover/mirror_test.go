@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -230,7 +231,7 @@ func (p *process) awaitStatus(state string, promoted int) {
 	await(p.t, func() error {
 		var s api.Status
 		err := p.Get(p.t.Context(), "/api/v1/status", nil, &s)
-		if r := &s.Route; err == nil && (r.State != state || r.Partitions[api.StatePromoted] != promoted || len(r.Warnings) > 0) {
+		if r := &s.Route; err == nil && (r.State != state || r.Partitions[status.StatePromoted] != promoted || len(r.Warnings) > 0) {
 			err = fmt.Errorf("the status is %+v", r)
 		}
 		return err

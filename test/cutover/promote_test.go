@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
@@ -33,7 +34,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	dry, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"ord.*"}, DryRun: true})
 	require.NoError(t, err)
 	require.Equal(t, failover.Planned, dry.State)
-	m.awaitStatus(api.StateMirroring, 0)
+	m.awaitStatus(status.StateMirroring, 0)
 	plan := m.do(failover.Promote, "ord.*")
 	require.Equal(t, []failover.Partition{
 		{Topic: "orders", TargetTopic: "orders", SourceOffset: 12, TargetOffset: 6, SourceEnd: 12},
@@ -45,7 +46,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
 	require.Equal(t, plan, m.do(failover.Promote, "orders"), "the second command does nothing")
 	require.Equal(t, 1, m.count(events.TopicPromoted))
-	m.awaitStatus(api.StateMirroring, 2)
+	m.awaitStatus(status.StateMirroring, 2)
 	m.caughtUp()
 	await(t, func() error { return m.wait("orders") })
 	m.requireNoSurprise()
@@ -69,7 +70,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	require.NoError(t, err, string(out))
 	m = w.start("causeway", "run")
 	w.b.await("other", w.a.produce("other", 1))
-	m.awaitStatus(api.StateMirroring, 2)
+	m.awaitStatus(status.StateMirroring, 2)
 	require.Equal(t, written, w.b.values("orders"))
 	require.Error(t, m.wait("orders"))
 	again := m.do(failover.Promote, "orders")
@@ -101,7 +102,7 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 	stop()
 	w.a.produce("orders", 1)
 	w.b.await("orders", w.a.values("orders"))
-	m.awaitStatus(api.StateMirroring, 0)
+	m.awaitStatus(status.StateMirroring, 0)
 }
 
 func TestUnsafeCutoversAreRefused(t *testing.T) {
@@ -119,7 +120,7 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 	w.a.begin("open", 1)
 	m.refused(failover.OpenTransaction, failover.Promote, "open")
 	require.NoError(t, m.post("topics/paused/pause", nil))
-	awaitState(m, "paused", api.StatePaused)
+	awaitState(m, "paused", status.StatePaused)
 	unmirrored := w.a.produce("paused", 1)
 	m.refused(failover.PartitionPaused, failover.Promote, "paused")
 	_, err = w.b.admin.DeleteTopic(t.Context(), "halted")
@@ -180,7 +181,7 @@ func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
 	require.NoError(t, consumer.CommitRecords(t.Context(), records...))
 	require.Equal(t, failover.Done, m.finish(plan).State)
 	require.Empty(t, w.b.consume("orders", all))
-	m.awaitStatus(api.StatePromoted, 1)
+	m.awaitStatus(status.StatePromoted, 1)
 	require.NoError(t, m.Send(t.Context(), http.MethodGet, "/readyz", nil, nil))
 	m.caughtUp()
 }
@@ -204,7 +205,7 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 		return r.Ready && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
 	})
 	require.NoError(t, m.post("topics/orders/pause", nil))
-	awaitState(m, "orders", api.StatePaused)
+	awaitState(m, "orders", status.StatePaused)
 	w.a.produce("orders", 3)
 	w.a.consume("orders", all)
 	r := awaitReadiness(func(r *failover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })

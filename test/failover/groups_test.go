@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/javaclient"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -34,14 +34,14 @@ func (s *scenario) syncingMirror(t *testing.T, name string, clustered bool, inte
 // awaitCheckpoints waits until the stored checkpoints of the mirror are at the end of the source's logs.
 func (s *scenario) awaitCheckpoints(t *testing.T, m *mirror) {
 	t.Helper()
-	s.awaitEnds(t, m, func(p api.Partition) int64 { return int64(p.Committed) })
+	s.awaitEnds(t, m, func(p status.Partition) int64 { return int64(p.Committed) })
 }
 
-func (s *scenario) awaitEnds(t *testing.T, m *mirror, offset func(api.Partition) int64) {
+func (s *scenario) awaitEnds(t *testing.T, m *mirror, offset func(status.Partition) int64) {
 	t.Helper()
 	ends, err := kadm.NewClient(s.source.Client(t)).ListEndOffsets(t.Context(), s.topics()...)
 	require.NoError(t, errors.Join(err, ends.Error()))
-	m.awaitPartitions(t, len(s.topics())*partitions, func(p api.Partition) bool { return offset(p) == ends[p.Topic][p.Partition].Offset })
+	m.awaitPartitions(t, len(s.topics())*partitions, func(p status.Partition) bool { return offset(p) == ends[p.Topic][p.Partition].Offset })
 }
 
 func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T) {
@@ -64,7 +64,7 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 		m.start(t)
 	}
 	for _, m := range killed {
-		s.awaitEnds(t, m, func(p api.Partition) int64 { return int64(p.Acked) })
+		s.awaitEnds(t, m, func(p status.Partition) int64 { return int64(p.Acked) })
 		m.kill(t)
 		m.commitInterval = "200ms"
 	}

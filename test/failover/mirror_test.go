@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -159,9 +160,9 @@ func (m *mirror) change(t *testing.T, method, path string) {
 }
 
 // awaitPartitions waits until the mirror has count partitions, and the condition is true for all of them.
-func (m *mirror) awaitPartitions(t *testing.T, count int, condition func(api.Partition) bool) []api.Partition {
+func (m *mirror) awaitPartitions(t *testing.T, count int, condition func(status.Partition) bool) []status.Partition {
 	t.Helper()
-	var list api.List[api.Partition]
+	var list api.List[status.Partition]
 	await(t, func() error {
 		body, err := m.request(t, http.MethodGet, "/api/v1/partitions")
 		if err != nil {

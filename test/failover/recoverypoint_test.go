@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -44,14 +45,14 @@ func (w *watched) produce(t *testing.T, timestamp time.Time) {
 
 func (w *watched) awaitCopied(t *testing.T, end int64) {
 	t.Helper()
-	w.awaitPartitions(t, 1, func(p api.Partition) bool { return int64(p.Committed) == end && p.RecoveryPointSeconds == 0 })
+	w.awaitPartitions(t, 1, func(p status.Partition) bool { return int64(p.Committed) == end && p.RecoveryPointSeconds == 0 })
 }
 
 // awaitAge waits for a recovery point of at least the given age. It requires that the value is not much higher than the
 // time since the given start.
 func (w *watched) awaitAge(t *testing.T, least time.Duration, start time.Time) {
 	t.Helper()
-	p := w.awaitPartitions(t, 1, func(p api.Partition) bool { return p.RecoveryPointSeconds >= least.Seconds() })[0]
+	p := w.awaitPartitions(t, 1, func(p status.Partition) bool { return p.RecoveryPointSeconds >= least.Seconds() })[0]
 	require.Less(t, p.RecoveryPointSeconds, (time.Since(start) + 10*time.Minute).Seconds())
 }
 
@@ -65,7 +66,7 @@ func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 
 	t.Log("the process starts with a backlog that it does not fetch, because the topic is paused")
 	w.change(t, http.MethodPost, "/api/v1/topics/"+w.topic+"/pause")
-	w.awaitPartitions(t, 1, func(p api.Partition) bool { return p.State == api.StatePaused && p.RecoveryPointSeconds == 0 })
+	w.awaitPartitions(t, 1, func(p status.Partition) bool { return p.State == status.StatePaused && p.RecoveryPointSeconds == 0 })
 	w.kill(t)
 	hourAgo := time.Now().Add(-time.Hour)
 	w.produce(t, hourAgo)
@@ -88,7 +89,7 @@ func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 	w.awaitAge(t, time.Second, time.Now())
 	t.Log("the backlog is spilled")
 	end := int64(6)
-	w.awaitPartitions(t, 1, func(p api.Partition) bool {
+	w.awaitPartitions(t, 1, func(p status.Partition) bool {
 		if p.SpilledBytes == 0 {
 			w.produce(t, time.Now())
 			end += 2

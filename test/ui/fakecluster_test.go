@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // fakeCluster is an in-memory api.Mirror and api.Admin. Commands take effect immediately.
@@ -33,7 +34,7 @@ type fakeCluster struct {
 
 	// mu guards all fields below.
 	mu      sync.Mutex
-	parts   []api.Partition
+	parts   []status.Partition
 	workers []controller.Load
 }
 
@@ -41,11 +42,11 @@ type fakeCluster struct {
 func (c *fakeCluster) Snapshot() api.Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return api.Snapshot{State: api.StateMirroring, Partitions: slices.Clone(c.parts)}
+	return api.Snapshot{State: status.StateMirroring, Partitions: slices.Clone(c.parts)}
 }
 
 // Excluded returns no topics.
-func (*fakeCluster) Excluded() []api.Excluded { return nil }
+func (*fakeCluster) Excluded() []status.Excluded { return nil }
 
 // WaitCaughtUp succeeds immediately.
 func (*fakeCluster) WaitCaughtUp(context.Context, string, int64) (int64, bool, error) {
@@ -71,7 +72,7 @@ func (c *fakeCluster) Loads() []controller.Load {
 }
 
 // each applies change to the matching partitions. It returns an error if none match.
-func (c *fakeCluster) each(match func(*api.Partition) bool, change func(*api.Partition)) error {
+func (c *fakeCluster) each(match func(*status.Partition) bool, change func(*status.Partition)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	found := false
@@ -87,15 +88,15 @@ func (c *fakeCluster) each(match func(*api.Partition) bool, change func(*api.Par
 	return nil
 }
 
-func only(p route.Partition) func(*api.Partition) bool {
-	return func(q *api.Partition) bool { return q.Topic == p.Topic && q.Partition == p.Partition }
+func only(p route.Partition) func(*status.Partition) bool {
+	return func(q *status.Partition) bool { return q.Topic == p.Topic && q.Partition == p.Partition }
 }
 
-func paused(on bool) func(*api.Partition) {
-	return func(p *api.Partition) {
-		p.State = api.StateMirroring
+func paused(on bool) func(*status.Partition) {
+	return func(p *status.Partition) {
+		p.State = status.StateMirroring
 		if on {
-			p.State = api.StatePaused
+			p.State = status.StatePaused
 		}
 	}
 }
@@ -110,7 +111,7 @@ func (*fakeCluster) DeadLetters(context.Context, string) ([]api.DeadLetter, erro
 
 // PauseTopic sets the state of the topic's partitions.
 func (c *fakeCluster) PauseTopic(_ context.Context, topic string, on bool) error {
-	return c.each(func(p *api.Partition) bool { return p.Topic == topic }, paused(on))
+	return c.each(func(p *status.Partition) bool { return p.Topic == topic }, paused(on))
 }
 
 // PausePartition sets the state of the partition.
@@ -120,19 +121,19 @@ func (c *fakeCluster) PausePartition(_ context.Context, p route.Partition, on bo
 
 // Retry returns the partition to the mirroring state.
 func (c *fakeCluster) Retry(_ context.Context, p route.Partition) error {
-	return c.each(only(p), func(q *api.Partition) { q.State, q.Reason = api.StateMirroring, "" })
+	return c.each(only(p), func(q *status.Partition) { q.State, q.Reason = status.StateMirroring, "" })
 }
 
 // Reset emits an event that names the requested offset.
 func (c *fakeCluster) Reset(_ context.Context, p route.Partition, to control.OffsetSpec) error {
-	return c.each(only(p), func(*api.Partition) {
+	return c.each(only(p), func(*status.Partition) {
 		c.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "offset reset by an operator: "+to.String()))
 	})
 }
 
 // Move sets the worker of the partition.
 func (c *fakeCluster) Move(_ context.Context, p route.Partition, worker string) error {
-	return c.each(only(p), func(q *api.Partition) { q.Worker = worker })
+	return c.each(only(p), func(q *status.Partition) { q.Worker = worker })
 }
 
 // AddFromSource adds three partitions.
@@ -140,7 +141,7 @@ func (c *fakeCluster) AddFromSource(_ context.Context, topic string) (int32, err
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n := range int32(3) {
-		c.parts = append(c.parts, api.Partition{Topic: topic, Partition: n, TargetTopic: topic, TargetPartition: n, State: api.StateStarting})
+		c.parts = append(c.parts, status.Partition{Topic: topic, Partition: n, TargetTopic: topic, TargetPartition: n, State: status.StateStarting})
 	}
 	return 3, nil
 }
@@ -149,7 +150,7 @@ func (c *fakeCluster) AddFromSource(_ context.Context, topic string) (int32, err
 func (c *fakeCluster) Delete(_ context.Context, topic string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.parts = slices.DeleteFunc(c.parts, func(p api.Partition) bool { return p.Topic == topic })
+	c.parts = slices.DeleteFunc(c.parts, func(p status.Partition) bool { return p.Topic == topic })
 	return nil
 }
 
@@ -200,19 +201,19 @@ func newFakeCluster(topics, partitions int, unhealthy bool) *fakeCluster {
 	for t := range topics {
 		name := fmt.Sprintf("topic-%04d", t)
 		for n := range partitions {
-			p := api.Partition{
-				Topic: name, Partition: int32(n), TargetTopic: "sjc1." + name, TargetPartition: int32(n), Worker: c.workers[(t+n)%3].ID, State: api.StateMirroring,
+			p := status.Partition{
+				Topic: name, Partition: int32(n), TargetTopic: "sjc1." + name, TargetPartition: int32(n), Worker: c.workers[(t+n)%3].ID, State: status.StateMirroring,
 				LogOffsets: api.LogOffsets{SourceEnd: 1_000_000}, Acked: 999_990, LagRecords: 10, LagSeconds: .2, RecordsPerSecond: float64(100 + t%50), BytesPerSecond: float64(40_000 + 100*t), Path: "raw",
 			}
 			switch {
 			case unhealthy && t == 1 && n == 2:
-				p.State, p.Reason, p.LagRecords, p.LagSeconds = api.StateHalted, "MESSAGE_TOO_LARGE: a batch of 1204331 bytes exceeds the target's limit of 1048588", 45_000, 340
+				p.State, p.Reason, p.LagRecords, p.LagSeconds = status.StateHalted, "MESSAGE_TOO_LARGE: a batch of 1204331 bytes exceeds the target's limit of 1048588", 45_000, 340
 				p.Acked, p.RecordsPerSecond, p.BytesPerSecond = 955_000, 0, 0
 			case unhealthy && t == 3 && n < 2:
-				p.State, p.Reason, p.LagSeconds = api.StateDegraded, "target broker 2: connection refused", 95
+				p.State, p.Reason, p.LagSeconds = status.StateDegraded, "target broker 2: connection refused", 95
 				p.Acked, p.LagRecords, p.RecordsPerSecond, p.BytesPerSecond = 991_000, 9000, 0, 0
 			case unhealthy && t == 5:
-				p.State, p.RecordsPerSecond, p.BytesPerSecond = api.StatePaused, 0, 0
+				p.State, p.RecordsPerSecond, p.BytesPerSecond = status.StatePaused, 0, 0
 			case unhealthy && t == 6 && n == 0:
 				p.SourceEnd, p.LagRecords, p.LagSeconds = -1, -1, 0
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -31,7 +32,7 @@ func TestPreserveOffsets(t *testing.T) {
 	// With such small batches, the padding cannot finish before the kill.
 	target.CreateTopic(t, topic, 1, map[string]string{"max.message.bytes": "150"})
 	mirror := s.start(t, "mirror", s.tagged(t, "start", 1)[0][0])
-	status := func() (route api.Route) {
+	status := func() (route status.Route) {
 		var body api.Status
 		_, text := fetch(t, http.MethodGet, "http://"+address+"/api/v1/status", "")
 		_ = json.Unmarshal([]byte(text), &body) // the process may still be starting

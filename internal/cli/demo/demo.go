@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const (
@@ -38,8 +39,8 @@ type Config struct {
 // Console is the output of the demo.
 type Console struct {
 	Log      hclog.Logger
-	Printf   func(format string, args ...any)                        // prints one line
-	Progress func(ctx context.Context, snapshot func() api.Snapshot) // shows the progress until ctx ends
+	Printf   func(format string, args ...any)                          // prints one line
+	Progress func(ctx context.Context, snapshot func() []status.Route) // shows the progress until ctx ends
 }
 
 // Prepare creates Dir and reports all invalid flags at once.
@@ -135,7 +136,9 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 		return 0, err
 	}
 	defer generator.Close()
-	defer inBackground(ctx, func(ctx context.Context) { out.Progress(ctx, route.Snapshot) })()
+	defer inBackground(ctx, func(ctx context.Context) {
+		out.Progress(ctx, func() []status.Route { return []status.Route{route.Status().Route} })
+	})()
 	if c.Duration == 0 {
 		return 0, generator.Run(ctx)
 	}
@@ -150,9 +153,6 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 	waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	switch lag, ok, err := route.WaitCaughtUp(waiting, "", 0); {
-	// The mirror has reached the log end offsets. Any other problem is ignored here, because the final comparison
-	// checks the records.
-	case errors.As(err, new(*api.ObstacleError)):
 	case err != nil:
 		return 0, fmt.Errorf("failed to wait for the mirror to catch up: %w", err)
 	case !ok:
