@@ -111,10 +111,8 @@ func (h *history) add(at time.Time, total *status.Route, topics []Topic) {
 	h.times[h.tick%historySamples] = at
 	full := len(h.topics) >= h.limit
 	maps.DeleteFunc(h.topics, func(_ string, r *ring) bool { return r.last <= h.tick-historySamples || full && r.last < h.tick-1 })
-	var lagSeconds float64
 	for i := range topics {
 		t := &topics[i]
-		lagSeconds = max(lagSeconds, t.LagSeconds)
 		if h.topics[t.Topic] == nil && len(h.topics) < h.limit {
 			h.topics[t.Topic] = &ring{first: h.tick}
 		}
@@ -122,7 +120,7 @@ func (h *history) add(at time.Time, total *status.Route, topics []Topic) {
 			r.put(h.tick, newSample(t.RecordsPerSecond, t.BytesPerSecond, t.LagRecords, t.LagSeconds, t.RecoveryPointSeconds))
 		}
 	}
-	h.total.put(h.tick, newSample(total.RecordsPerSecond, total.BytesPerSecond, total.LagRecords, lagSeconds, total.RecoveryPointSeconds))
+	h.total.put(h.tick, newSample(total.RecordsPerSecond, total.BytesPerSecond, total.LagRecords, total.LagSeconds, total.RecoveryPointSeconds))
 }
 
 // read returns the samples of a topic ("" means the whole route) taken at or after since, oldest first. It returns
@@ -170,7 +168,8 @@ func metricIndex(key, name string) (int, error) {
 	return metric, nil
 }
 
-// Sample records samples until ctx is canceled. A standby controller has no partition data and records nothing.
+// Sample records samples until ctx is canceled. A standby records the totals of the leader, so that the history of the
+// route survives a change of leader. It has no samples of topics.
 func (s *Server) Sample(ctx context.Context) {
 	ticker := time.NewTicker(historyInterval)
 	defer ticker.Stop()
@@ -179,11 +178,12 @@ func (s *Server) Sample(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-ticker.C:
-			if s.leads() {
-				s.history.share(len(s.deps.Routes.Hosted()))
-				current := s.deps.Mirror.Status()
-				s.history.add(now, &current.Route, totalsOfTopics(current.Partitions))
+			current := s.Status(ctx)
+			if status.Has(current.Route.Conditions, status.PartialView) { // the sums of one process would look like a drop
+				current.Route.RecordsPerSecond, current.Route.BytesPerSecond, current.partitions = -1, -1, nil
 			}
+			s.history.share(len(s.deps.Routes.Hosted()))
+			s.history.add(now, &current.Route, totalsOfTopics(current.partitions))
 		}
 	}
 }
