@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { launch } from "./launch.mjs";
-import { routeList, topologies } from "./routes.mjs";
+import { problem, routeList, topologies } from "./routes.mjs";
 
-const { DEMO, ROUTES, CLUSTER, UNHEALTHY, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
+const { DEMO, ROUTES, CLUSTER, HEALTHY, UNHEALTHY, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, CAUSEWAY_PICTURES } = process.env;
 const only = new RegExp(process.env.CAUSEWAY_CHECKS ?? ""); // runs only the checks whose names match
 const timeoutMs = 60_000; // generous, for overloaded CI machines
 
@@ -40,6 +40,7 @@ const see = (page, text) => page.getByText(text).first().waitFor();
 const dialog = (page) => page.getByRole("dialog");
 const fill = (page, field, text) => dialog(page).getByLabel(field, { exact: true }).fill(text);
 const press = (page, name, exact = true) => page.getByRole("button", { name, exact }).click();
+const nav = (page, name) => page.getByRole("navigation", { name: "Views" }).getByRole("link", { name, exact: true }).click();
 const fits = async (page) => {
   const { pageWidth, viewportWidth } = await page.evaluate(() => ({ pageWidth: document.documentElement.scrollWidth, viewportWidth: innerWidth }));
   assert.ok(pageWidth <= viewportWidth, `the page is ${pageWidth} px wide, but the viewport is only ${viewportWidth} px`);
@@ -58,7 +59,7 @@ await check("a live mirror: pause and resume", DEMO, "topics", async (page) => {
   await page.getByRole("button", { name: /^Pause/ }).click();
   await dialog(page).getByRole("button", { name: "Pause" }).click();
   await see(page, /is paused\./);
-  await page.locator(".health.warn", { hasText: "paused by an operator" }).waitFor();
+  await page.locator(".health.warn", { hasText: /partitions are paused/i }).waitFor();
   await page.getByRole("button", { name: /^Resume/ }).click();
   await dialog(page).getByRole("button", { name: "Resume" }).click();
   await page.locator(".health.good").waitFor();
@@ -73,12 +74,22 @@ await check("a live mirror: a rejected action shows the error", DEMO, "topics", 
   await see(page, /Rejected \(409\)/);
 });
 
-await check("the overview lists halted and degraded partitions", CLUSTER, "", async (page) => {
-  await page.locator(".health.bad", { hasText: "1 halted, 2 degraded" }).waitFor();
-  const row = page.locator(".problems li", { hasText: "topic-0001-2" });
-  await row.getByText("MESSAGE_TOO_LARGE").waitFor();
+await check("an incident is one line with its remedy, and its details are collapsed", CLUSTER, "", async (page) => {
+  const banner = page.locator(".health.bad", { hasText: /too large for the target \(topic-0001-2\)\. Raise the limit/ });
+  await banner.waitFor();
+  assert.ok(await banner.getByText("connection refused").isHidden());
+  await banner.getByText("Details and 2 other problems").click();
+  await banner.getByText("2 partitions: topic-0003-0, topic-0003-1").waitFor();
+  assert.equal(await page.getByText("connection refused").count(), 1);
+  await page.getByRole("region", { name: "Halted partitions" }).getByText("MESSAGE_TOO_LARGE").waitFor();
   await see(page, "partition_halted");
   await see(page, "mirror-3");
+});
+
+await check("partitions with the same error show it once", UNHEALTHY, "topics/topic-0003", async (page) => {
+  const errors = page.getByRole("region", { name: "Partitions" }).getByText("connection refused");
+  await errors.first().waitFor();
+  assert.equal(await errors.count(), 1);
 });
 
 await check("a write prompts for the token", CLUSTER, "", async (page) => {
@@ -91,7 +102,7 @@ await check("a write prompts for the token", CLUSTER, "", async (page) => {
   await fill(page, "Token", "s3cret");
   await press(page, "Retry");
   await see(page, "Retrying topic-0001-2.");
-  await page.locator(".health.warn", { hasText: "2 degraded" }).waitFor();
+  await page.locator(".health.warn", { hasText: "topic-0003-0 and 1 more" }).waitFor();
   assert.ok(!(await page.content()).includes("s3cret"));
 });
 
@@ -179,7 +190,7 @@ await check("an unknown lag is not shown as 0", CLUSTER, "topics/topic-0006", as
 });
 
 await check("keyboard navigation", CLUSTER, "", async (page) => {
-  await see(page, "Needs attention");
+  await see(page, "Halted partitions");
   const focused = () => page.evaluate(() => document.activeElement.textContent.trim());
   await page.keyboard.press("Tab");
   assert.equal(await focused(), "Skip to content");
@@ -203,31 +214,70 @@ await check("a standby serves the whole UI", STANDBY, "topics", async (page) => 
   assert.equal(await page.getByRole("link", { name: /leader/ }).count(), 0);
 });
 
-await check("without a leader the UI shows no totals", LEADERLESS, "", async (page) => {
-  await page.locator(".health.bad", { hasText: "leading controller" }).waitFor();
-  assert.equal(await page.locator(".stats").count(), 0);
+await check("without a leader the UI says that its view is partial", LEADERLESS, "", async (page) => {
+  await page.locator(".health.bad", { hasText: /Target unreachable/ }).getByText("partial view").first().waitFor();
+  await page.locator(".stat", { hasText: /Lag\s*unknown/ }).waitFor();
+  await see(page, "workers unknown");
+  await nav(page, "Failover");
+  await see(page, "A failover would not succeed now.");
 });
 
-// Overrides fields of the route in every response from /api/v1/status.
+// Overrides fields of the only route in every response from /api/v1/routes.
 const changeRoute = (page, change) =>
-  page.route(/\/api\/v1\/status/, async (r) => {
-    const status = await (await r.fetch()).json();
-    await r.fulfill({ json: { ...status, route: { ...status.route, ...change } } });
+  page.route(/\/api\/v1\/routes$/, async (r) => {
+    const list = await (await r.fetch()).json();
+    Object.assign(list.routes[0].status.route, change);
+    await r.fulfill({ json: list });
   });
 
-await check("an outage shows its reason and no lag", WORKER, "", async (page) => {
-  await changeRoute(page, { state: "degraded", reason: "source: connection refused", unreachable: "source", lag_records: -1 });
-  await page.locator(".health.bad", { hasText: "degraded: source: connection refused" }).waitFor();
+await check("a source outage shows no lag, and leads to the failover", HEALTHY, "", async (page) => {
+  await see(page, "Healthy");
+  const outage = problem("degraded", "source_unreachable", "error", "source unreachable for 26 s");
+  await changeRoute(page, { ...outage, unreachable: "source", lag_records: -1, failover: "ready with limits", failover_possible: true });
+  await page.locator(".health.bad", { hasText: "Source unreachable for 26 s" }).waitFor();
   await page.locator(".stat", { hasText: /Lag\s*unknown/ }).waitFor();
-  await page.getByText("The lag is unknown.").waitFor({ timeout: 10_000 });
+  await see(page, "The lag is unknown.");
   assert.equal(await page.getByText(/caught up|All topics lag by less/).count(), 0);
+  await page.getByRole("link", { name: "Fail over…" }).click();
+  await see(page, "A failover would succeed now.");
+  assert.equal(await page.getByLabel("Action").inputValue(), "failover");
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("a degraded partition that is not listed yet is counted", WORKER, "", async (page) => {
-  await changeRoute(page, { partitions: { mirroring: 5, degraded: 1 } });
-  const line = page.locator(".problems li", { hasText: "degraded" });
-  assert.match(await line.textContent(), /1 partition is degraded/);
+await check("a route that has failed over is not green, and can be retired", HEALTHY, "", async (page) => {
+  await changeRoute(page, { ...problem("promoted", "failed_over", "warning", "failed over, not replicated"), lag_records: 0, recovery_point_seconds: 0 });
+  await page.locator(".health.warn", { hasText: "Failed over, not replicated" }).waitFor();
+  await page.locator(".stat", { hasText: /Recovery point\s*none/ }).waitFor();
+  assert.equal(await page.locator(".good, .arrow.flows").or(page.getByText("caught up")).count(), 0);
+  await press(page, "Retire…");
+  await Promise.all([page.waitForRequest(/cutovers\/retire\?route=default$/), press(page, "Retire")]);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+await check("a running cutover is in the banner", HEALTHY, "topics", async (page) => {
+  await changeRoute(page, { conditions: [{ code: "cutover_in_progress", severity: "info", scope: "route", message: "" }] });
+  await page.locator(".health").getByRole("link", { name: "A cutover is running" }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+await check("the banner shows the verdict, whatever the partitions show", HEALTHY, "", async (page) => {
+  await page.locator(".health.good").waitFor();
+  await changeRoute(page, { healthy: false });
+  await page.locator(".health.warn").waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+await check("a report does not show an unknown loss as 0", HEALTHY, "failover?id=1", async (page) => {
+  const totals = { topics: 1, partitions: 3, groups: 0, missing: -1, missing_at_least: 0, unknown_partitions: 3 };
+  await page.route(/\/api\/v1\/cutovers\/1/, (r) => r.fulfill({ json: { kind: "failover", state: "done", source: "a", target: "b", topics: ["orders"], steps: [], totals } }));
+  await page.locator(".stat", { hasText: /^Missing on b\s*unknown$/ }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+await check("events are in time order, and repetitions are counted", HEALTHY, "events", async (page) => {
+  const event = (id, age, count) => ({ id, time: new Date(Date.now() - age), type: "type" + id, severity: "info", message: "", count });
+  await page.route(/\/api\/v1\/events/, (r) => r.fulfill({ json: { items: [event(2, 9000, 1), event(1, 1000, 12)] } }));
+  await page.locator(".event:first-child", { hasText: /type1.*12 times/ }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
@@ -245,23 +295,13 @@ await check("a worker offers no actions", WORKER, "topics/topic-0000", async (pa
 });
 
 await check("spilled bytes are shown", WORKER, "", async (page) => {
-  await page.route(/\/api\/v1\/(status|partitions)/, async (r) => {
+  await page.route(/\/api\/v1\/(routes|partitions)/, async (r) => {
     const response = await r.fetch();
     await r.fulfill({ contentType: "application/json", body: (await response.text()).replaceAll('"spilled_bytes":0', '"spilled_bytes":2500000') });
   });
   await page.locator(".stat", { hasText: /Spilled\s*2\.5 MB/ }).waitFor();
   await page.goto(`${WORKER}/ui/#/topics/topic-0000`);
   await see(page, "2.5 MB spilled to disk");
-  await page.unrouteAll({ behavior: "ignoreErrors" });
-});
-
-await check("the banner is not green while the route has a warning", WORKER, "", async (page) => {
-  await page.route(/\/api\/v1\/status/, async (r) => {
-    const status = await (await r.fetch()).json();
-    status.route.warnings = ["pattern ordrs matches no topic"];
-    await r.fulfill({ json: status });
-  });
-  await see(page, "The route has 1 warning.");
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
@@ -282,12 +322,11 @@ await check("the groups view says when group sync is off", DEMO, "groups", async
 await check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
   await page.route("**/api/v1/**", (r) => r.abort());
-  await see(page, /Status unavailable: cannot reach the server/);
+  await page.locator(".health.bad", { hasText: "Status unknown: cannot reach the server" }).waitFor();
+  assert.equal(await page.locator(".good:visible, .mirroring:visible, .stats:visible").count(), 0);
   await page.unroute("**/api/v1/**");
   await see(page, "Healthy");
 });
-
-const nav = (page, name) => page.getByRole("navigation", { name: "Views" }).getByRole("link", { name, exact: true }).click();
 
 await check("routes: add, pause, resume and remove", ROUTES, "", async (page) => {
   await see(page, "All 2 routes are healthy.");
@@ -304,7 +343,7 @@ await check("routes: add, pause, resume and remove", ROUTES, "", async (page) =>
   await press(page, "Pause route audit");
   await press(page, "Pause");
   await page.locator(".map .label.warn", { hasText: "audit" }).waitFor();
-  await see(page, "1 of 3 routes is not healthy: audit.");
+  await see(page, "1 of 3 routes is not healthy. audit: paused by an operator");
   await press(page, "Resume route audit");
   await press(page, "Resume");
   await page.locator(".map .label.good", { hasText: "audit" }).click();
@@ -330,6 +369,12 @@ await check("routes: the selector decides which route a view shows and changes",
   await see(page, "orders was resumed.");
 });
 
+await check("routes: events and workers cover all routes", ROUTES, "events", async (page) => {
+  for (const route of ["sjc1-dca1", "dca1-sjc1"]) await page.locator(".event", { hasText: route }).first().waitFor();
+  await nav(page, "Workers");
+  await page.locator("td[data-label=Partitions]", { hasText: "4" }).waitFor();
+});
+
 await check("routes: a failed route links to its runbook entry", ROUTES, "", async (page) => {
   await press(page, "Add a route");
   await fill(page, "Name", "broken");
@@ -337,10 +382,10 @@ await check("routes: a failed route links to its runbook entry", ROUTES, "", asy
   await press(page, "Add");
   await withToken(page);
   await page.locator(".map .label.bad").waitFor();
-  await page.locator("tbody tr", { hasText: "failed to start" }).getByRole("link", { name: "Runbook" }).click();
-  await page.locator("h2:focus", { hasText: "CausewayRouteFailed" }).waitFor();
-  await page.locator(".health.bad", { hasText: "failed to start" }).waitFor();
-  await see(page, "causeway status --route broken");
+  await page.locator("tbody tr", { hasText: "cannot start" }).getByRole("link", { name: "Runbook" }).click();
+  await page.locator("h3:focus", { hasText: "route_failed" }).waitFor();
+  await page.locator(".health.bad", { hasText: "cannot start" }).waitFor();
+  await see(page, "--route broken");
   await nav(page, "Routes");
   await press(page, "Remove route broken");
   await press(page, "Remove");
@@ -355,25 +400,30 @@ await check("routes: the configuration needs the token", ROUTES, "config", async
 });
 
 await check("a halted partition links to the runbook", UNHEALTHY, "overview", async (page) => {
-  await page.locator(".problems li", { hasText: "topic-0001-2" }).getByRole("link", { name: "Runbook" }).click();
-  await page.locator("h2:focus", { hasText: "CausewayPartitionHalted" }).waitFor();
+  await page.locator(".incident").getByRole("link", { name: "Runbook" }).click();
+  await page.locator("h3:focus", { hasText: "record_too_large" }).waitFor();
   assert.doesNotMatch(await page.locator(".runbook").textContent(), /\*\*|\]\(|\|-|&\w+;/, "Markdown that was not rendered");
 });
 
 await check("the runbook works without a leader", LEADERLESS, "", async (page) => {
-  await page.locator(".health").getByRole("link", { name: "Runbook" }).click();
-  await page.locator("h2:focus", { hasText: "CausewayNoLeader" }).waitFor();
+  await page.locator(".incident").getByRole("link", { name: "Runbook" }).click();
+  await page.locator("h3:focus", { hasText: "target_unreachable" }).waitFor();
 });
 
-await check("a chart is filled by two minutes of history", WORKER, "topics/topic-0000", async (page) => {
-  const items = () => Array.from({ length: 13 }, (_, i) => ({ time: new Date(Date.now() - (12 - i) * 10_000), value: 50 }));
-  await page.route(/\/api\/v1\/history/, (r) => r.fulfill({ json: { items: items() } }));
+await check("a chart is filled by its history, and has a gap for unknown and missing samples", WORKER, "topics/topic-0000", async (page) => {
+  // Of five minutes, the second has unknown values and the fourth has no samples.
+  const sample = (i) => ({ time: new Date(Date.now() - (30 - i) * 10_000), value: i >= 6 && i < 12 ? null : 50 });
+  const items = () => [...Array(31).keys()].filter((i) => i < 18 || i >= 24).map(sample);
+  await page.route(/\/api\/v1\/history/, (r) => r.fulfill({ json: { interval_seconds: 10, items: items() } }));
   await page.reload();
   await page.waitForFunction(() => {
-    const canvas = document.querySelector(".chart canvas");
+    const [canvas, plot] = [document.querySelector(".chart canvas"), document.querySelector(".chart .u-over")];
     if (!canvas?.width) return false;
-    const { data } = canvas.getContext("2d").getImageData(Math.round(canvas.width / 5), 0, 1, canvas.height);
-    return data.some((red, i) => i % 4 === 0 && data[i + 3] > 200 && data[i + 2] - red > 100); // the blue line
+    const hasLine = (share) => {
+      const { data } = canvas.getContext("2d").getImageData(Math.round(plot.offsetLeft + share * plot.offsetWidth), 0, 1, canvas.height);
+      return data.some((red, i) => i % 4 === 0 && data[i + 3] > 200 && data[i + 2] - red > 100); // blue
+    };
+    return [0.1, 0.3, 0.5, 0.7, 0.9].map(hasLine).join() === "true,false,true,false,true";
   });
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
@@ -463,10 +513,12 @@ async function fakeHistory(page) {
   const value = (metric, p, age) => {
     const noise = Math.sin(age * (1 + p.partition + Number(p.topic.slice(-1))));
     if (metric === "bytes_per_second") return (age > p.lag_seconds ? 40_000 : p.bytes_per_second) * (1 + noise / 10);
+    if (metric === "recovery_point_seconds") return Math.max(p.recovery_point_seconds - age, 0.2);
     return p.lag_seconds > 1 && age < p.lag_seconds ? p.lag_records * (1 - age / p.lag_seconds) : 10 + 5 * noise;
   };
+  const combine = (metric, a, b) => (metric === "recovery_point_seconds" ? Math.max(a, b) : a + b);
   const series = (metric, topic) =>
-    ages.map((age) => partitions.reduce((sum, p) => sum + (!topic || p.topic === topic ? value(metric, p, age) : 0), 0));
+    ages.map((age) => partitions.reduce((total, p) => combine(metric, total, !topic || p.topic === topic ? value(metric, p, age) : 0), 0));
   await page.route(/\/api\/v1\/history/, (r) => {
     const query = new URL(r.request().url()).searchParams;
     const values = series(query.get("metric"), query.get("topic"));

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -23,15 +24,18 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func TestWebUIInBrowser(t *testing.T) {
 	path := testkit.Browser(t)
 	modified, unhealthy, remote := newFakeCluster(8, 6, true), newFakeCluster(8, 6, true), newFakeCluster(1, 1, false)
+	leaderless := newFakeCluster(1, 2, false)
+	leaderless.partial, leaderless.process = true, []status.Condition{status.TargetUnreachable.OfRoute("connection refused")}
 	program := filepath.Join(t.TempDir(), "causeway")
 	require.NoError(t, testkit.Build(t.Context(), "causeway", program))
 	sites := map[string]string{
 		"DEMO":       run(t, t.TempDir(), program, "demo", "--rate", "200"),
 		"ROUTES":     severalRoutes(t, program),
 		"CLUSTER":    serve(t, modified, "controller", leader{modified}, access{token: "s3cret"}),
+		"HEALTHY":    serve(t, newFakeCluster(2, 3, false), "controller", nil, access{}),
 		"UNHEALTHY":  serve(t, unhealthy, "controller", leader{unhealthy}, access{}),
 		"STANDBY":    serve(t, newFakeCluster(0, 0, false), "controller", standby{serve(t, remote, "controller", leader{remote}, access{})}, access{}),
-		"LEADERLESS": serve(t, newFakeCluster(0, 0, false), "controller", standby{"http://127.0.0.1:1"}, access{}),
+		"LEADERLESS": serve(t, leaderless, "controller", standby{"http://127.0.0.1:1"}, access{}),
 		"WORKER":     serve(t, newFakeCluster(2, 3, false), "worker", nil, access{}),
 		"PRIVATE":    serve(t, newFakeCluster(2, 3, false), "controller", nil, access{token: "s3cret", protectReads: true}),
 		"MANY":       serve(t, newFakeCluster(2000, 10, false), "controller", nil, access{}),

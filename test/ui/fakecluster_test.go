@@ -30,7 +30,9 @@ import (
 type fakeCluster struct {
 	api.Admin // left nil; embedded so that the fake need not implement the methods that the web UI never calls
 
-	log *events.Log
+	log     *events.Log
+	process []status.Condition // the conditions of the whole route
+	partial bool               // the process has no leader
 
 	// mu guards all fields below.
 	mu      sync.Mutex
@@ -38,12 +40,28 @@ type fakeCluster struct {
 	workers []controller.Load
 }
 
-// Snapshot returns a copy of the partitions.
-func (c *fakeCluster) Snapshot() api.Snapshot {
+// Status returns the real verdict on the fake partitions.
+func (c *fakeCluster) Status() *status.Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return api.Snapshot{State: status.StateMirroring, Partitions: slices.Clone(c.parts)}
+	now := time.Now()
+	good := status.Observed(now)
+	f := status.Facts{
+		Process: status.Observed(now, c.process...), Source: good, Target: good, Topics: good, Groups: good, Inventory: good,
+		Expected: c.parts, Reports: map[string]*status.Report{},
+	}
+	if !c.partial {
+		f.CompleteAt = now
+	}
+	slices.SortFunc(c.parts, func(a, b status.Partition) int { return a.Source().Compare(b.Source()) })
+	for _, w := range c.workers {
+		f.Reports[w.ID] = &status.Report{Observation: good, Partitions: c.parts}
+	}
+	return status.Evaluate(&f, now)
 }
+
+// ConfirmTarget succeeds.
+func (*fakeCluster) ConfirmTarget(context.Context, string) error { return nil }
 
 // Excluded returns no topics.
 func (*fakeCluster) Excluded() []status.Excluded { return nil }
@@ -94,9 +112,9 @@ func only(p route.Partition) func(*status.Partition) bool {
 
 func paused(on bool) func(*status.Partition) {
 	return func(p *status.Partition) {
-		p.State = status.StateMirroring
+		p.Copying, p.Conditions = !on, nil
 		if on {
-			p.State = status.StatePaused
+			p.Add(status.PartitionPaused, "")
 		}
 	}
 }
@@ -121,7 +139,7 @@ func (c *fakeCluster) PausePartition(_ context.Context, p route.Partition, on bo
 
 // Retry returns the partition to the mirroring state.
 func (c *fakeCluster) Retry(_ context.Context, p route.Partition) error {
-	return c.each(only(p), func(q *status.Partition) { q.State, q.Reason = status.StateMirroring, "" })
+	return c.each(only(p), paused(false))
 }
 
 // Reset emits an event that names the requested offset.
@@ -141,7 +159,7 @@ func (c *fakeCluster) AddFromSource(_ context.Context, topic string) (int32, err
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n := range int32(3) {
-		c.parts = append(c.parts, status.Partition{Topic: topic, Partition: n, TargetTopic: topic, TargetPartition: n, State: status.StateStarting})
+		c.parts = append(c.parts, status.Partition{Topic: topic, Partition: n, TargetTopic: topic, TargetPartition: n})
 	}
 	return 3, nil
 }
@@ -202,18 +220,21 @@ func newFakeCluster(topics, partitions int, unhealthy bool) *fakeCluster {
 		name := fmt.Sprintf("topic-%04d", t)
 		for n := range partitions {
 			p := status.Partition{
-				Topic: name, Partition: int32(n), TargetTopic: "sjc1." + name, TargetPartition: int32(n), Worker: c.workers[(t+n)%3].ID, State: status.StateMirroring,
-				LogOffsets: api.LogOffsets{SourceEnd: 1_000_000}, Acked: 999_990, LagRecords: 10, LagSeconds: .2, RecordsPerSecond: float64(100 + t%50), BytesPerSecond: float64(40_000 + 100*t), Path: "raw",
+				Topic: name, Partition: int32(n), TargetTopic: "sjc1." + name, TargetPartition: int32(n), Worker: c.workers[(t+n)%3].ID, Copying: true,
+				SourceEnd: 1_000_000, Acked: 999_990, LagRecords: 10, LagSeconds: .2, RecordsPerSecond: float64(100 + t%50), BytesPerSecond: float64(40_000 + 100*t), Path: "raw",
 			}
 			switch {
 			case unhealthy && t == 1 && n == 2:
-				p.State, p.Reason, p.LagRecords, p.LagSeconds = status.StateHalted, "MESSAGE_TOO_LARGE: a batch of 1204331 bytes exceeds the target's limit of 1048588", 45_000, 340
+				p.Add(status.RecordTooLarge, "MESSAGE_TOO_LARGE: a batch of 1204331 bytes exceeds the target's limit of 1048588")
+				p.Copying, p.LagRecords, p.LagSeconds = false, 45_000, 340
 				p.Acked, p.RecordsPerSecond, p.BytesPerSecond = 955_000, 0, 0
 			case unhealthy && t == 3 && n < 2:
-				p.State, p.Reason, p.LagSeconds = status.StateDegraded, "target broker 2: connection refused", 95
+				p.Add(status.TargetFailing, "target broker 2: connection refused")
+				p.Copying, p.LagSeconds = false, 95
 				p.Acked, p.LagRecords, p.RecordsPerSecond, p.BytesPerSecond = 991_000, 9000, 0, 0
 			case unhealthy && t == 5:
-				p.State, p.RecordsPerSecond, p.BytesPerSecond = status.StatePaused, 0, 0
+				paused(true)(&p)
+				p.RecordsPerSecond, p.BytesPerSecond = 0, 0
 			case unhealthy && t == 6 && n == 0:
 				p.SourceEnd, p.LagRecords, p.LagSeconds = -1, -1, 0
 			}

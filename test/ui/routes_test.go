@@ -47,12 +47,13 @@ server: {auth: {token_file: token}}
 
 func TestEveryRunbookLinkHasAnEntry(t *testing.T) {
 	t.Parallel()
-	bundle, err := os.ReadFile(filepath.Join("..", "..", "internal", "api", "web", "app.js"))
+	source, err := os.ReadFile(filepath.Join("..", "..", "internal", "api", "ui", "src", "api.ts"))
 	require.NoError(t, err)
-	alerts := regexp.MustCompile(`\bCauseway[A-Z]\w+`).FindAllString(string(bundle), -1)
-	require.NotEmpty(t, alerts)
-	entries := regexp.MustCompile(`(?m)^## \w+$`).FindAllString(docs.Runbook, -1)
-	for _, alert := range alerts {
-		require.Contains(t, entries, "## "+alert)
+	union := regexp.MustCompile(`export type Code =[^;]+`).Find(source)
+	names := regexp.MustCompile(`"(\w+)"`).FindAllSubmatch(union, -1)
+	require.NotEmpty(t, names)
+	entries := regexp.MustCompile(`(?m)^### \w+$`).FindAllString(docs.Runbook, -1)
+	for _, name := range names {
+		require.Contains(t, entries, "### "+string(name[1]))
 	}
 }

@@ -1,6 +1,52 @@
 // The REST API client. Paths are relative to /ui/, so the UI also works behind a proxy that adds a path prefix.
 
-export type State = "starting" | "padding" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned" | "promoted";
+export type State = "starting" | "padding" | "mirroring" | "paused" | "suspended" | "draining" | "halted" | "degraded" | "stopped" | "unassigned" | "promoted" | "retired" | "failed";
+
+/** The codes and alerts that the UI names. A test checks that each has a runbook entry. The server also sends other codes. */
+export type Code =
+  | "CausewayDataAtRisk"
+  | "CausewayRecordsLost"
+  | "certificate_expiring"
+  | "config_conflict"
+  | "cutover_in_progress"
+  | "failed_over"
+  | "foreign_writer"
+  | "group_sync_failed"
+  | "partition_halted"
+  | "pattern_matches_nothing"
+  | "routes_unknown"
+  | "source_broker_unreachable"
+  | "source_diverged"
+  | "source_partition_offline"
+  | "source_topic_deleted"
+  | "source_topic_recreated"
+  | "source_truncated"
+  | "source_unreachable"
+  | "source_written_after_cutover"
+  | "spill_failed"
+  | "sync_failed"
+  | "target_lost_records"
+  | "transaction_stalled"
+  | "worker_suspended";
+
+export type Severity = "info" | "warning" | "error";
+
+/** A problem, or a fact that an operator should know. */
+export interface Condition {
+  code: Code;
+  severity: Severity;
+  scope: "deployment" | "route" | "topic" | "partition" | "group" | "resource";
+  subjects?: string[];
+  count?: number; // the number of all subjects
+  workers?: string[];
+  since?: string;
+  message: string;
+  summary?: string; // absent in the conditions of a partition, as is the remedy
+  remedy?: string;
+  failover?: FailoverVerdict; // the best verdict that the route can have with this condition
+}
+
+export type FailoverVerdict = "ready" | "ready with limits" | "not ready";
 
 export interface Status {
   id: string;
@@ -12,10 +58,18 @@ export interface Status {
   uptime_seconds: number;
 }
 
+/** The server's verdict on a route, with its totals. */
 export interface Route {
   name: string;
+  healthy: boolean;
+  caught_up: boolean;
+  failover: FailoverVerdict | ""; // empty if the route has ended on purpose
+  failover_possible: boolean;
+  partial: boolean; // covers only the partitions of the process that has responded
   state: State;
-  reason: string;
+  summary: string;
+  remedy: string;
+  conditions: Condition[]; // the most important first
   paused?: boolean;
   unreachable?: "source" | "target";
   delivery?: "exactly-once" | "at-least-once";
@@ -27,12 +81,12 @@ export interface Route {
   bytes_per_second: number;
   spilled_bytes: number;
   held_back_records: number;
-  warnings: string[];
   offsets?: Partial<Record<Alignment, number>>;
   padding?: { offsets: number; remaining_offsets: number; seconds_remaining: number };
 }
 
 export interface RouteList {
+  healthy: boolean;
   clusters: { name: string }[];
   routes: RouteInfo[];
   problem?: string; // why the list may be incomplete
@@ -44,9 +98,7 @@ export interface RouteInfo {
   target: string;
   origin: "file" | "api";
   paused?: boolean;
-  state: State | "failed";
-  reason?: string;
-  status?: Status; // absent if the route is not running
+  status: Status;
 }
 
 /** Whether records have the same offsets on the target as on the source. */
@@ -74,6 +126,7 @@ export interface Partition {
   worker: string;
   state: State;
   reason: string;
+  conditions?: Condition[];
   source_start: number;
   source_end: number;
   position: number;
@@ -97,9 +150,11 @@ export interface Partition {
 
 export interface MirrorEvent {
   id: number;
+  route: string;
   time: string;
   type: string;
-  severity: "info" | "warning" | "error";
+  count?: number; // how often the event has occurred
+  severity: Severity;
   topic?: string;
   partition?: number;
   worker?: string;
@@ -123,7 +178,8 @@ export interface List<T> {
 }
 
 export interface History {
-  items: { time: string; value: number }[];
+  interval_seconds: number;
+  items: { time: string; value: number | null }[];
 }
 
 /** An error response from the server, or a network error (status 0). */
@@ -151,17 +207,20 @@ export const now = (): number => Date.now() + skew;
  */
 export const selectedRoute = (): string => new URLSearchParams(location.search).get("route") ?? "";
 
-/** Returns the URL of an API path. The URL refers to the selected route, unless the path is about the routes themselves. */
+/** Returns the URL of an API path. The URL refers to the selected route, unless the path names a route or is about the routes themselves. */
 export function apiURL(path: string): string {
-  const route = /^routes\b/.test(path) ? "" : selectedRoute();
+  const route = /^routes\b|[?&]route=/.test(path) ? "" : selectedRoute();
   return "../api/v1/" + path + (route && (path.includes("?") ? "&" : "?") + "route=" + encodeURIComponent(route));
 }
 
 const requestTimeoutMs = 15_000;
 
-async function call(method: string, path: string, init: RequestInit, wait = 0): Promise<Response> {
+/** The timeout of a request that makes the leader read both clusters. */
+export const clusterTimeoutMs = 60_000;
+
+async function call(method: string, path: string, init: RequestInit, timeoutMs = requestTimeoutMs): Promise<Response> {
   let response: Response;
-  const signals = [AbortSignal.timeout(requestTimeoutMs + wait)];
+  const signals = [AbortSignal.timeout(timeoutMs)];
   if (init.signal) signals.push(init.signal);
   const token = session.token;
   const headers = { ...init.headers, ...(token !== "" && { Authorization: "Bearer " + token }) };
@@ -183,9 +242,9 @@ async function call(method: string, path: string, init: RequestInit, wait = 0): 
   throw new ApiError(response.status, message, token !== "");
 }
 
-/** Sends a GET request. For a long poll, `wait` extends the timeout by that many milliseconds. */
-export async function read<T>(path: string, signal?: AbortSignal, wait = 0): Promise<T> {
-  const response = await call("GET", path, { signal: signal ?? null }, wait);
+/** Sends a GET request. */
+export async function read<T>(path: string, signal: AbortSignal, timeoutMs?: number): Promise<T> {
+  const response = await call("GET", path, { signal }, timeoutMs);
   return (await response.json()) as T;
 }
 
@@ -198,7 +257,7 @@ export async function write(method: string, path: string, body: unknown): Promis
 
 /** Sends a POST request that may read both clusters, and returns the response. */
 export async function post<T>(path: string, body: unknown): Promise<T> {
-  const response = await call("POST", path, { headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) }, 45_000);
+  const response = await call("POST", path, { headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) }, clusterTimeoutMs);
   return (await response.json()) as T;
 }
 

@@ -8,7 +8,7 @@ import { duration, minute } from "./format";
 import { type RouteSample, recentSamples, usePoll } from "./polling";
 
 interface Props {
-  metric: "lag_records" | "lag_seconds" | "records_per_second" | "bytes_per_second";
+  metric: "lag_records" | "recovery_point_seconds" | "bytes_per_second";
   topic?: string;
   name: string;
   format: (n: number) => string;
@@ -43,33 +43,37 @@ function options(p: Props, width: number): uPlot.Options {
     ],
     series: [
       { label: "Time", value: (u, at) => newest(u, 0, at, second) },
-      { label: p.name, stroke: color("--accent"), fill: color("--accent-tint"), width: 2, points: { show: false }, value: (u, v) => newest(u, 1, v, p.format) },
+      { label: p.name, stroke: color("--accent"), fill: color("--accent-tint"), width: 2, points: { show: false, filter: isolated, size: 4 }, value: (u, v) => newest(u, 1, v, p.format) },
     ],
   };
 }
 
+/** Returns the indexes of the samples between two gaps. They have no line, so they are drawn as points. */
+function isolated(u: uPlot): number[] {
+  const known = (i: number): boolean => typeof u.data[1]![i] === "number";
+  return [...u.data[0].keys()].filter((i) => known(i) && !known(i - 1) && !known(i + 1));
+}
+
 /** Formats the value under the cursor, or the newest value if the cursor is outside the chart. */
 function newest(u: uPlot, row: number, at: number | null, format: (n: number) => string): string {
-  const value = at ?? u.data[row]!.at(-1);
-  return value === undefined || value === null ? "–" : format(value);
+  const value = at ?? u.data[row]!.at(u.cursor.idx ?? -1);
+  return value === undefined || value === null ? "unknown" : format(value);
 }
 
 function points(p: Props, history: History | undefined): uPlot.AlignedData {
   const at: number[] = [];
   const values: (number | null)[] = [];
-  for (const s of history?.items ?? []) {
-    at.push(Date.parse(s.time) / 1000);
-    values.push(s.value);
-  }
-  const last = at.at(-1) ?? 0;
-  if (p.live) {
-    for (const m of recentSamples()) {
-      if (m.at <= last) continue;
-      const value = p.live(m);
-      at.push(m.at);
-      values.push(value < 0 ? null : value); // draw an unknown lag as a gap
-    }
-  }
+  const maxStep = 2 * (history?.interval_seconds ?? 10);
+  const add = (time: number, value: number | null): void => {
+    const last = at.at(-1) ?? -Infinity;
+    if (time <= last) return;
+    // A line between two distant samples would invent the values of the time in which none were taken.
+    if (at.length > 0 && time - last > maxStep) (at.push(last + 1), values.push(null));
+    at.push(time);
+    values.push(value !== null && value >= 0 ? value : null);
+  };
+  for (const s of history?.items ?? []) add(Date.parse(s.time) / 1000, s.value);
+  if (p.live) for (const m of recentSamples()) add(m.at, p.live(m));
   return [at, values];
 }
 

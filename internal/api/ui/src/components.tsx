@@ -3,13 +3,11 @@ import type { ComponentChildren, JSX } from "preact";
 import type { MirrorEvent, ApiError, State } from "./api";
 import { clock, count, plural } from "./format";
 import { now } from "./api";
-import { RunbookLink, alertOfEvent } from "./runbook";
+import { routeLink } from "./router";
+import { RunbookLink, codeOfEvent } from "./runbook";
 
 /** Partition states, most severe first. */
-export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "padding", "draining", "paused", "promoted", "mirroring"];
-
-/** The states that need an operator's attention. */
-export const attentionStates: State[] = ["halted", "degraded", "unassigned", "suspended"];
+export const states: State[] = ["halted", "degraded", "unassigned", "suspended", "stopped", "starting", "padding", "draining", "paused", "promoted", "retired", "mirroring"];
 
 const symbols: Record<string, string> = {
   halted: "✕",
@@ -24,7 +22,10 @@ const symbols: Record<string, string> = {
   done: "✓",
   timed_out: "✕",
   ready: "✓",
-  "not ready": "!",
+  "ready with limits": "!",
+  "not ready": "✕",
+  "partial view": "?",
+  retired: "■",
   blocked: "✕",
   pending: "→",
   waiting: "…",
@@ -46,13 +47,18 @@ const symbols: Record<string, string> = {
 };
 
 /** Shows a state as a symbol and a word, so that it does not depend on color alone. */
-export function Badge({ state, n }: { state: string; n?: number | undefined }): JSX.Element {
+export function Badge({ state, n, title }: { state: string; n?: number | undefined; title?: string }): JSX.Element {
   return (
-    <span class={"badge " + state}>
+    <span class={"badge " + state.replaceAll(" ", "-")} title={title}>
       <span aria-hidden="true">{symbols[state] ?? "·"}</span> {n !== undefined && count(n) + " "}
       {state}
     </span>
   );
+}
+
+/** Shows a text of the catalogue, in which commands are in backquotes. */
+export function WithCode({ text }: { text: string }): JSX.Element {
+  return <>{text.split("`").map((part, i) => (i % 2 === 1 ? <code>{part}</code> : part))}</>;
 }
 
 export function StateCounts({ of }: { of: Partial<Record<State, number>> }): JSX.Element {
@@ -112,22 +118,24 @@ function reasons(e: MirrorEvent): string[] {
   return e.type === "rebalance_started" ? e.reason.split("; ") : [e.reason];
 }
 
-/** Renders one event as a list item. */
-export function EventLine({ of: e }: { of: MirrorEvent }): JSX.Element {
+/** Renders one event as a list item. `withRoute` adds the name of its route. */
+export function EventLine({ of: e, withRoute }: { of: MirrorEvent; withRoute?: boolean }): JSX.Element {
   return (
     <li class={"event " + e.severity}>
       <time dateTime={e.time}>{clock(e.time, new Date(now()))}</time>
       <Badge state={e.severity} />
       <span class="event-text">
+        {withRoute && <strong>{e.route} </strong>}
         <code>{e.type}</code>{" "}
         {e.topic && (
-          <a href={"#/topics/" + encodeURIComponent(e.topic)}>
+          <a {...routeLink(e.route, "#/topics/" + encodeURIComponent(e.topic))}>
             {e.topic}
             {e.partition !== undefined && "-" + e.partition}
           </a>
         )}{" "}
         {e.message}
-        {e.first_offset !== undefined && ` (offsets ${e.first_offset} to ${e.last_offset})`} <RunbookLink alert={alertOfEvent(e)} />
+        {e.first_offset !== undefined && ` (offsets ${e.first_offset} to ${e.last_offset})`}{" "}
+        {(e.count ?? 1) > 1 && <span class="badge">{plural(e.count!, "time")}</span>} <RunbookLink code={codeOfEvent(e)} route={e.route} />
         {reasons(e).map((reason) => (
           <span key={reason} class="reason">
             {reason}

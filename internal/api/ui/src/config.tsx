@@ -5,7 +5,7 @@ import { Panel, Placeholder } from "./components";
 import { Login } from "./login";
 import { usePoll } from "./polling";
 
-export function Config({ status }: { status: Status | undefined }): JSX.Element {
+export function Config({ status }: { status: Status }): JSX.Element {
   const { data, error } = usePoll<{ yaml: string }>("config", 30_000);
   return (
     <Panel title="Effective configuration" id="config">
@@ -17,7 +17,7 @@ export function Config({ status }: { status: Status | undefined }): JSX.Element 
       ) : data?.yaml ? (
         <>
           <p class="quiet">
-            The process {status?.id} uses these settings for this route, including defaults and flags. Secrets are masked. Other processes have their own configuration.
+            The process {status.id} uses these settings for this route, including defaults and flags. Secrets are masked. Other processes have their own configuration.
           </p>
           <pre tabIndex={0}>{data.yaml}</pre>
         </>

@@ -1,5 +1,5 @@
 // The API types of promote, failover and failback, and the downloads of their reports.
-import { post } from "./api";
+import { type Condition, post } from "./api";
 
 export type Kind = "promote" | "failover" | "failback";
 export type PlanState = "planned" | "running" | "done" | "timed_out" | "failed" | "canceled";
@@ -11,17 +11,13 @@ export interface CutoverRequest {
   force: boolean;
 }
 
-export interface Finding {
-  code: string;
-  message: string;
-}
-
 export interface Totals {
   topics: number;
   partitions: number;
   groups: number;
   exact_groups: number;
-  missing: number;
+  missing: number; // -1 if it is unknown for any partition
+  missing_at_least: number;
   unknown_partitions: number;
 }
 
@@ -56,8 +52,8 @@ export interface Plan {
   finished?: string;
   topics: string[];
   steps: { name: string; description: string; state: PlanState; detail: string }[];
-  blockers: Finding[] | null;
-  warnings: Finding[] | null;
+  blockers: Condition[] | null;
+  warnings: Condition[] | null;
   totals: Totals;
   partitions?: PartitionOffsets[];
   groups?: GroupOffsets[];
@@ -69,18 +65,16 @@ export interface Promotion {
   kind: Kind;
   at: string;
   reverse_route: string;
-  stranded: number;
+  retired?: string;
+  stranded: number; // -1 if unknown
   partitions: PartitionOffsets[];
 }
 
+/** The details of the failover readiness. The verdict itself is in the status of the route. */
 export interface Readiness {
-  ready: boolean;
-  recovery_point_seconds: number;
   recovery_point_records: number;
   totals: Totals;
-  promoted_topics: number;
   group_sync: boolean;
-  problems: Finding[] | null;
   groups: GroupOffsets[] | null;
   differences: { kind: string; status: string; description: string; reason: string }[] | null;
 }

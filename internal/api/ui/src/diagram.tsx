@@ -1,24 +1,21 @@
 // A diagram of the route: source, workers and target, with the current throughput.
 import type { JSX } from "preact";
-import { type RouteInfo, type Status, type Worker } from "./api";
+import type { Route, RouteInfo, Worker } from "./api";
 import { bytesPerSecond, count, perSecond, plural, records } from "./format";
 import { Badge } from "./components";
+import { partitionCount, promoted } from "./health";
+import type { PollResult } from "./polling";
 
 const maxWorkers = 6;
 
-export function RouteDiagram({ status, info, workers }: { status: Status; info: RouteInfo | undefined; workers: Worker[] }): JSX.Element {
-  const { route } = status;
-  const { source, target } = info ?? { source: "source", target: "target" };
-  const live = workers.filter((w) => w.state !== "gone");
+export function RouteDiagram({ info, workers }: { info: RouteInfo; workers: PollResult<Worker[]> }): JSX.Element {
+  const { source, target, status: { route } } = info;
+  const live = workers.data?.filter((w) => w.state !== "gone") ?? [];
   const flow = `${perSecond(route.records_per_second)}, ${bytesPerSecond(route.bytes_per_second)}`;
   return (
     <div class="diagram">
-      <div class="cluster">
-        <small>source</small>
-        <strong>{source}</strong>
-        <span>{plural(Object.values(route.partitions).reduce((a, b) => a + b, 0), "partition")}</span>
-      </div>
-      <Arrow rate={route.bytes_per_second} text={bytesPerSecond(route.bytes_per_second)} label={`from ${source} to the workers: ${flow}`} />
+      <Cluster route={route} role="source" name={source} note={plural(partitionCount(route), "partition")} />
+      <Arrow route={route} text={bytesPerSecond(route.bytes_per_second)} label={`from ${source} to the workers: ${flow}`} />
       <ul class="worker-list" aria-label="Workers">
         {live.slice(0, maxWorkers).map((w) => (
           <li key={w.id} class={w.state}>
@@ -34,26 +31,36 @@ export function RouteDiagram({ status, info, workers }: { status: Status; info: 
             <a href="#/workers">and {count(live.length - maxWorkers)} more</a>
           </li>
         )}
-        {live.length === 0 && <li class="gone">no workers</li>}
+        {live.length === 0 && <li class="quiet">{workers.data ? "no workers" : workers.error ? "workers unknown" : "Loading…"}</li>}
       </ul>
-      <Arrow rate={route.bytes_per_second} text={perSecond(route.records_per_second)} label={`from the workers to ${target}: ${flow}`} />
-      <div class="cluster">
-        <small>target</small>
-        <strong>{target}</strong>
-        <span>{lagLabel(route.lag_records)}</span>
-      </div>
+      <Arrow route={route} text={perSecond(route.records_per_second)} label={`from the workers to ${target}: ${flow}`} />
+      <Cluster route={route} role="target" name={target} note={lagLabel(route)} />
     </div>
   );
 }
 
-function lagLabel(lag: number): string {
-  if (lag < 0) return "lag unknown";
-  return lag === 0 ? "caught up" : records(lag) + " behind";
+function Cluster({ route, role, name, note }: { route: Route; role: "source" | "target"; name: string; note: string }): JSX.Element {
+  const down = route.unreachable === role;
+  return (
+    <div class={down ? "cluster bad" : "cluster"}>
+      <small>{promoted(route) && role === "source" ? "old source" : role}</small>
+      <strong>{name}</strong>
+      <span>{down ? "✕ unreachable" : note}</span>
+    </div>
+  );
 }
 
-function Arrow({ rate, text, label }: { rate: number; text: string; label: string }): JSX.Element {
+function lagLabel(route: Route): string {
+  if (promoted(route)) return "promoted";
+  if (route.caught_up) return "caught up";
+  if (route.lag_records > 0) return records(route.lag_records) + " behind";
+  return route.lag_records < 0 ? "lag unknown" : "may lack records";
+}
+
+function Arrow({ route, text, label }: { route: Route; text: string; label: string }): JSX.Element {
+  if (promoted(route)) return <div class="arrow quiet">not mirrored</div>;
   return (
-    <div class={rate > 0 ? "arrow flows" : "arrow"} role="img" aria-label={label}>
+    <div class={route.bytes_per_second > 0 && !route.unreachable ? "arrow flows" : "arrow"} role="img" aria-label={label}>
       <span>{text}</span>
       <i />
     </div>

@@ -1,13 +1,15 @@
 // The failover view: the readiness of the route, the form that starts a cutover, and the reports of earlier cutovers.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type ApiError, type List, type Status, now, post, session } from "./api";
+import { type ApiError, type List, type Route, type Status, clusterTimeoutMs, now, post, session } from "./api";
+import { retire } from "./actions";
 import { Badge, Panel, Placeholder, Stat } from "./components";
 import { type CutoverRequest, type Kind, type Plan, type Promotion, type Readiness, save, saveStranded } from "./cutover";
 import { ActionButton } from "./dialog";
-import { clock, exact, plural, records, recoveryPoint } from "./format";
+import { clock, exact, firstNames, plural, records, recoveryPoint } from "./format";
+import { ConditionLine, headline, promoted, sourceIsDown } from "./health";
 import { Login } from "./login";
-import { Explained, Findings, PlanOffsets, PlanSummary, Table, exactGroups, firstNames, planTitle } from "./plan";
+import { Explained, PlanOffsets, PlanSummary, Table, exactGroups, planTitle } from "./plan";
 import { usePoll } from "./polling";
 import { type ViewLocation, routeLink } from "./router";
 
@@ -39,37 +41,49 @@ export function Failover({ status, loc }: { status: Status; loc: ViewLocation })
   if (id) return <Report key={id} id={id} />;
   return (
     <>
-      <ReadinessPanel />
-      <CutoverForm />
-      <Promotions />
+      <ReadinessPanel route={status.route} />
+      <CutoverForm route={status.route} />
+      <Promotions route={status.route.name} />
       <History />
     </>
   );
 }
 
-function ReadinessPanel(): JSX.Element {
-  const { data: r, error } = usePoll<Readiness>("readiness", readinessPollMs);
-  const title = "If the source were lost now";
-  // An old result could claim that the route is ready, so it is not shown after an error.
-  if (!r || error || (r.totals.topics === 0 && r.promoted_topics > 0)) {
+const verdicts = {
+  ready: "Everything on the source is covered, or is ignored by the configuration.",
+  "ready with limits": "No record would be lost or skipped beyond the recovery point. The items below need attention.",
+  "not ready": "A failover would lose or skip more than the recovery point shows, or lock applications out, or the mirror cannot tell.",
+};
+
+function ReadinessPanel({ route }: { route: Route }): JSX.Element {
+  const { data: r, error } = usePoll<Readiness>(promoted(route) || route.partial ? null : "readiness", readinessPollMs, clusterTimeoutMs);
+  if (promoted(route) || route.failover === "") {
     return (
-      <Panel title={title} id="readiness">
-        <Placeholder error={error} empty={r && "All topics are promoted, so they no longer depend on the source."} />
+      <Panel title="Nothing to fail over" id="readiness">
+        <p class="quiet">All topics are promoted, so this route no longer copies them.</p>
       </Panel>
     );
   }
-  const differences = r.differences ?? [];
+  const outage = sourceIsDown(route);
+  const items = route.conditions.filter((c) => c.failover);
   return (
-    <Panel title={title} id="readiness" aside={<Badge state={r.ready ? "ready" : "not ready"} />}>
+    <Panel title={outage ? "If you fail over now" : "If the source were lost now"} id="readiness" aside={<Badge state={route.failover} />}>
+      <p class="outcome">{!route.failover_possible ? "A failover would not succeed now." : outage && "A failover would succeed now."}</p>
+      <p>{verdicts[route.failover]}</p>
       <dl class="stats">
-        <Stat name="Recovery point" value={recoveryPoint(r.recovery_point_seconds)} />
-        <Stat name="Not on the target" value={records(r.recovery_point_records)} />
-        <Stat name="Consumer groups" value={r.group_sync ? exactGroups(r.totals) : "sync is off"} />
-        <Stat name="Config and ACL differences" value={exact(differences.length)} />
+        <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} />
+        <Stat name="Not on the target" value={records(r?.recovery_point_records ?? -1)} />
+        <Stat name="Consumer groups" value={!r ? "unknown" : r.group_sync ? exactGroups(r.totals) : "sync is off"} />
+        <Stat name="Config and ACL differences" value={exact(r?.differences?.length ?? -1)} />
       </dl>
-      <Findings of={r.problems} state="warning" />
-      <Table title="Groups that would not resume exactly" head={["Group", "State"]} rows={(r.groups ?? []).map((g) => [g.group, <Explained state={g.state} reason={g.reason} />])} />
-      <Table title="Differences" head={["Difference", "Status"]} rows={differences.map((d) => [d.description, <Explained state={d.status} reason={d.reason} />])} />
+      <ul class="problems">
+        {items.map((c) => (
+          <ConditionLine key={c.code + c.scope} of={c} route={route.name} badge={c.failover!} remedy={c !== headline(route)} />
+        ))}
+      </ul>
+      {error && <p class="error-text">Failed to read the groups and the differences: {error.message}</p>}
+      <Table title="Groups that would not resume exactly" head={["Group", "State"]} rows={(r?.groups ?? []).map((g) => [g.group, <Explained state={g.state} reason={g.reason} />])} />
+      <Table title="Differences" head={["Difference", "Status"]} rows={(r?.differences ?? []).map((d) => [d.description, <Explained state={d.status} reason={d.reason} />])} />
     </Panel>
   );
 }
@@ -102,8 +116,10 @@ function useRequest(): { busy: boolean; run: (request: () => Promise<void>) => v
   return { busy, run, problem };
 }
 
-function CutoverForm(): JSX.Element {
-  const [kind, setKind] = useState<Kind>("promote");
+function CutoverForm({ route }: { route: Route }): JSX.Element {
+  // The action follows the state of the route only until the operator has used the form.
+  const [chosen, setKind] = useState<Kind>();
+  const kind = chosen ?? (promoted(route) ? "failback" : sourceIsDown(route) ? "failover" : "promote");
   // The request is kept with its plan, so that the confirmation starts exactly the cutover that is shown.
   const [shown, setShown] = useState<{ request: CutoverRequest; plan: Plan }>();
   const { busy, run, problem } = useRequest();
@@ -115,6 +131,7 @@ function CutoverForm(): JSX.Element {
     });
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
+    setKind(kind);
     const form = new FormData(event.target as HTMLFormElement);
     const pattern = String(form.get("topics")).trim();
     send({ kind, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")), force: form.has("force") }, true);
@@ -125,7 +142,7 @@ function CutoverForm(): JSX.Element {
         <fieldset class="filter" disabled={busy}>
           <label>
             Action{" "}
-            <select onChange={(e) => setKind(e.currentTarget.value as Kind)}>
+            <select value={kind} onInput={(e) => setKind(e.currentTarget.value as Kind)}>
               {Object.entries(kinds).map(([value, { verb }]) => (
                 <option key={value} value={value}>
                   {verb}
@@ -171,7 +188,7 @@ function CutoverForm(): JSX.Element {
   );
 }
 
-function Promotions(): JSX.Element | null {
+function Promotions({ route }: { route: string }): JSX.Element | null {
   const { data } = usePoll<List<Promotion>>("promotions?limit=1000", readinessPollMs);
   const { busy, run, problem } = useRequest();
   if (!data?.items.length) return null;
@@ -183,7 +200,7 @@ function Promotions(): JSX.Element | null {
   const rows = data.items.map((p) => [
     p.topic,
     `${p.kind}, ${clock(p.at, new Date(now()))}`,
-    p.reverse_route ? <a {...routeLink(p.reverse_route, "#/failover")}>{p.reverse_route}</a> : "none",
+    p.reverse_route ? <a {...routeLink(p.reverse_route, "#/failover")}>{p.reverse_route}</a> : p.retired ? "none; retired" : "none",
     <>
       {p.stranded < 0 ? "unknown" : plural(p.stranded, "offset")}{" "}
       {p.stranded > 0 && (
@@ -194,7 +211,7 @@ function Promotions(): JSX.Element | null {
     </>,
   ]);
   return (
-    <Panel title="Promoted topics" id="promotions">
+    <Panel title="Promoted topics" id="promotions" aside={data.items.some((p) => !p.retired && !p.reverse_route) && <ActionButton label="Retire" action={() => retire(route)} />}>
       <Table head={["Topic", "Cutover", "Reverse route", "Stranded on the source"]} rows={rows} />
       {data.next && <p class="quiet">Only the first {plural(rows.length, "topic")} are listed.</p>}
       {problem}
@@ -221,7 +238,7 @@ function Report({ id }: { id: string }): JSX.Element {
     if (data && data.state !== "running") setFinished(data);
   }, [data]);
   const p = finished ?? data;
-  if (!p) return <Placeholder error={error} />;
+  if (!p) return error ? <p class="error-text">Failed to read the progress: {error.message}. Retrying.</p> : <Placeholder error={undefined} />;
   const aside =
     p.state === "running" ? (
       <ActionButton
@@ -245,7 +262,6 @@ function Report({ id }: { id: string }): JSX.Element {
       <p role="status" class="outcome">
         <Badge state={p.state} /> <Outcome of={p} />
       </p>
-      {error && <p class="error-text">Failed to read the progress: {error.message}. Retrying.</p>}
       <PlanSummary of={p} />
       {p.state === "done" && <PlanOffsets of={p} />}
     </Panel>

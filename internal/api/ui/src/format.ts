@@ -56,3 +56,9 @@ export const minute = (seconds: number): string => {
 };
 
 export const plural = (n: number, one: string, many = one + "s"): string => `${whole.format(n)} ${n === 1 ? one : many}`;
+
+/** Turns a lowercase phrase into a sentence. */
+export const sentence = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1) + (/[.…]$/.test(text) ? "" : ".");
+
+/** Joins the first names of a list, and counts the others. `total` is the length of the list if `names` is only a part. */
+export const firstNames = (names: string[], total = names.length): string => names.slice(0, 10).join(", ") + (total > 10 ? ` and ${exact(total - 10)} more` : "");

@@ -50,7 +50,7 @@ const since = (time: string | undefined): string => (time === undefined ? "–" 
 function StateCell({ of }: { of: Result }): JSX.Element {
   return (
     <td data-label="State" class="whole">
-      <Badge state={of.state} /> {of.state === "failed" && <RunbookLink alert="CausewayGroupSyncStale" />}
+      <Badge state={of.state} /> {of.state === "failed" && <RunbookLink code="group_sync_failed" />}
       {of.reason && <small class="reason">{of.reason}</small>}
     </td>
   );
@@ -80,7 +80,6 @@ export function Groups({ status, loc }: { status: Status; loc: ViewLocation }): 
       </Panel>
       <Panel title="Consumer groups" id="groups">
         <Filter loc={loc} value={filter} states={states} />
-        {error && data && <Placeholder error={error} />}
         {data && data.items.length > 0 ? (
           <GroupTable groups={data.items} sort={sort} loc={loc} />
         ) : (
@@ -110,7 +109,6 @@ function Summary({ of: sync }: { of: GroupList["sync"] }): JSX.Element {
           {sync.problems.map((problem) => (
             <li key={problem}>
               <Badge state="warning" /> <span class="reason">{problem}</span>
-              <RunbookLink alert={problem.includes("matches no") ? "CausewayGroupPatternUnmatched" : "CausewayGroupSyncStale"} />
             </li>
           ))}
         </ul>
@@ -172,7 +170,6 @@ export function Group({ name }: { name: string }): JSX.Element {
   if (!group) return <Placeholder error={error} />;
   return (
     <Panel title="Offsets" id="offsets" aside={<ActionButton label="Force sync" action={() => forceSync(name)} />}>
-      {error && <Placeholder error={error} />}
       <p>
         <Badge state={group.state} /> <span class="reason">{group.reason}</span>
       </p>

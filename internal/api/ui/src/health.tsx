@@ -1,74 +1,147 @@
-// The health of a route, and of all routes together. The banner, the map and the route list share these rules.
-import type { JSX } from "preact";
-import type { RouteInfo, RouteList, Status } from "./api";
-import { attentionStates } from "./components";
-import { plural } from "./format";
-import { RunbookLink, alertOfState } from "./runbook";
+// Displays the server's verdict. Nothing here decides whether a route is healthy: it only chooses colors and layout.
+import type { ComponentChildren, JSX } from "preact";
+import { retire } from "./actions";
+import { type ApiError, type Code, type Condition, type Route, type RouteList, type Status, now } from "./api";
+import { Badge, WithCode } from "./components";
+import { ActionButton } from "./dialog";
+import { clock, duration, firstNames, plural, sentence } from "./format";
+import { routeLink } from "./router";
+import { RunbookLink } from "./runbook";
 
-/** The levels of health, worst first. */
-export const levels = ["bad", "warn", "pending", "good"] as const;
+/** The colors of a route, worst first. */
+const levels = ["bad", "warn", "pending", "ended", "good"] as const;
 export type Level = (typeof levels)[number];
-export const levelSymbols: Record<Level, string> = { bad: "✕", warn: "!", pending: "…", good: "✓" };
+export const levelSymbols: Record<Level, string> = { bad: "✕", warn: "!", pending: "…", ended: "■", good: "✓" };
 
-export interface Health {
-  level: Level;
-  text: string;
-  alert?: string | undefined; // the runbook entry for the problem
+export function levelOf(r: Route): Level {
+  if (r.healthy) return r.failover === "" ? "ended" : "good";
+  if (r.conditions.some((c) => c.severity === "error")) return "bad";
+  return r.state === "starting" ? "pending" : "warn";
 }
 
-export const byHealth = (a: Health, b: Health): number => levels.indexOf(a.level) - levels.indexOf(b.level);
+export const worstFirst = (a: Route, b: Route): number => levels.indexOf(levelOf(a)) - levels.indexOf(levelOf(b));
 
-const because = (reason: string | undefined): string => (reason ? ": " + reason : "");
+/** Returns the condition that the summary and the remedy of an unhealthy route describe. */
+export const headline = (r: Route): Condition | undefined => r.conditions.find((c) => c.severity !== "info");
 
-export function statusHealth({ route }: Status): Health {
-  const state: string = route.state;
-  const total = Object.values(route.partitions).reduce((a, b) => a + b, 0);
-  const stateText = `The route is ${state}${because(route.reason)}.`;
-  if (["halted", "degraded", "stopped", "suspended"].includes(state)) return { level: "bad", text: stateText, alert: alertOfState(state) };
-  if (route.paused) return { level: "warn", text: "The route is paused by an operator.", alert: "CausewayRoutePaused" };
-  const problems = attentionStates.filter((s) => route.partitions[s]);
-  if (problems.length > 0) {
-    const counts = problems.map((s) => `${route.partitions[s]} ${s}`).join(", ");
-    return { level: route.partitions.halted ? "bad" : "warn", text: `Partitions need attention: ${counts} (of ${total}).`, alert: alertOfState(problems[0]!) };
-  }
-  if (state !== "mirroring" && state !== "promoted") return { level: "pending", text: stateText };
-  if (route.warnings.length > 0) return { level: "warn", text: `The route has ${plural(route.warnings.length, "warning")}.`, alert: "CausewayDataAtRisk" };
-  const waiting = (route.partitions.starting ?? 0) + (route.partitions.stopped ?? 0);
-  if (waiting > 0) return { level: "pending", text: `${waiting} of ${plural(total, "partition")} not running yet.` };
-  const paused = route.partitions.paused ?? 0;
-  if (paused > 0) return { level: "warn", text: `${paused} of ${plural(total, "partition")} paused by an operator. No other problems.` };
-  if (state === "promoted") return { level: "good", text: "All topics are promoted. The route copies nothing." };
-  return { level: "good", text: `Healthy: ${plural(total, "partition")}.` };
-}
+export const partitionCount = (r: Route): number => Object.values(r.partitions).reduce((a, b) => a + b, 0);
 
-/** Returns the health of a route, even if its status is unavailable. */
-export function routeHealth(info: RouteInfo): Health {
-  if (info.state === "failed") return { level: "bad", text: `The route failed to start${because(info.reason)}.`, alert: "CausewayRouteFailed" };
-  if (info.status) return statusHealth(info.status);
-  const text = `The route is ${info.state}${because(info.reason)}.`;
-  return info.state === "starting" ? { level: "pending", text } : { level: "bad", text, alert: "CausewayNoLeader" };
-}
+export const summaryOf = (r: Route): string => r.summary || (r.healthy ? `healthy: ${plural(partitionCount(r), "partition")}` : r.state);
 
-const maxNamed = 5;
+const has = (r: Route, code: Code): boolean => r.conditions.some((c) => c.code === code);
 
-export function deploymentHealth({ routes, problem }: RouteList): Health {
-  if (problem) return { level: "bad", text: `The list of routes may be incomplete: ${problem}.`, alert: "CausewayNoLeader" };
-  if (routes.length === 0) return { level: "warn", text: "There are no routes. Nothing is mirrored." };
-  if (routes.length === 1) return routeHealth(routes[0]!);
-  const unhealthy = routes
-    .map((r) => ({ name: r.name, ...routeHealth(r) }))
-    .filter((r) => r.level !== "good")
-    .sort(byHealth);
-  if (unhealthy.length === 0) return { level: "good", text: `All ${routes.length} routes are healthy.` };
-  const names = unhealthy.slice(0, maxNamed).map((r) => r.name).join(", ") + (unhealthy.length > maxNamed ? ` and ${unhealthy.length - maxNamed} more` : "");
-  return { level: unhealthy[0]!.level, text: `${unhealthy.length} of ${routes.length} routes ${unhealthy.length === 1 ? "is" : "are"} not healthy: ${names}.` };
-}
+/** Reports whether all topics are promoted. Such a route copies nothing, so it has no lag and no recovery point. */
+export const promoted = (r: Route): boolean => r.failover === "" || r.conditions.some((c) => c.code === "failed_over" && c.scope === "route");
 
-/** A one-line summary of the health. It appears on every view. */
-export function HealthBanner({ of }: { of: Health }): JSX.Element {
+const sourceOutages: Code[] = ["source_unreachable", "source_broker_unreachable", "source_partition_offline"];
+
+/** Reports whether the route has a condition whose remedy names a failover. */
+export const sourceIsDown = (r: Route): boolean => sourceOutages.some((code) => has(r, code));
+
+/** One line that says what happened and what to do. It appears on every view. The children are collapsed. */
+function Banner(p: { level: Level; summary: string; remedy?: string; actions?: ComponentChildren; more?: string; children?: ComponentChildren }): JSX.Element {
   return (
-    <div class={"health " + of.level} role="status">
-      <span aria-hidden="true">{levelSymbols[of.level]}</span> {of.text} <RunbookLink alert={of.alert} />
+    <div class={"health " + p.level}>
+      <div class="incident">
+        <p role="status">
+          <strong>
+            <span aria-hidden="true">{levelSymbols[p.level]}</span> {sentence(p.summary)}
+          </strong>{" "}
+          <WithCode text={p.remedy ?? ""} />
+        </p>
+        {p.actions}
+      </div>
+      {p.children && (
+        <details>
+          <summary>Details{p.more}</summary>
+          {p.children}
+        </details>
+      )}
     </div>
+  );
+}
+
+export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: string }): JSX.Element {
+  const r = status.route;
+  const main = headline(r);
+  const others = r.conditions.filter((c) => c !== main && c.severity !== "info").length;
+  const failover = routeLink(r.name, "#/failover");
+  const actions = (
+    <>
+      {r.partial && <Badge state="partial view" title={`This page shows only the partitions of the process ${status.id}.`} />}
+      {has(r, "cutover_in_progress") && <a {...failover}>A cutover is running</a>}
+      {sourceIsDown(r) && r.failover_possible && (
+        <a class="button" {...failover}>
+          Fail over…
+        </a>
+      )}
+      {has(r, "failed_over") && status.role === "controller" && (
+        <>
+          <a class="button" {...failover}>
+            Fail back…
+          </a>
+          <ActionButton label="Retire…" action={() => retire(r.name)} />
+        </>
+      )}
+      <RunbookLink code={main?.code} route={r.name} />
+    </>
+  );
+  return (
+    <Banner level={levelOf(r)} summary={prefix + summaryOf(r)} remedy={r.remedy} actions={actions} more={others > 0 ? ` and ${plural(others, "other problem")}` : ""}>
+      {r.conditions.length > 0 && <Conditions of={r.conditions} route={r.name} explained={main} />}
+    </Banner>
+  );
+}
+
+/** The banner of all routes together. It describes the worst route. */
+export function DeploymentBanner({ of: { healthy, routes, problem } }: { of: RouteList }): JSX.Element {
+  if (routes.length === 1 && !problem) return <RouteBanner status={routes[0]!.status} />;
+  const unhealthy = routes.map((r) => r.status).filter((s) => !s.route.healthy);
+  const [worst] = unhealthy.sort((a, b) => worstFirst(a.route, b.route));
+  if (worst) {
+    const prefix = `${unhealthy.length} of ${plural(routes.length, "route")} ${unhealthy.length === 1 ? "is" : "are"} not healthy. ${worst.route.name}: `;
+    return <RouteBanner status={worst} prefix={prefix} />;
+  }
+  if (problem) return <Banner level="warn" summary="the list of routes may be incomplete" remedy={sentence(problem)} actions={<RunbookLink code="routes_unknown" />} />;
+  if (routes.length === 0) return <Banner level="warn" summary="there are no routes" remedy="Nothing is mirrored." />;
+  return healthy ? <Banner level="good" summary={`all ${routes.length} routes are healthy`} /> : <Banner level="warn" summary="the deployment is not healthy" />;
+}
+
+/** The banner while there is no verdict. `at` is the time of the last one, in seconds. */
+export function UnknownBanner({ error, at }: { error: ApiError | undefined; at: number | undefined }): JSX.Element {
+  if (!error) return <Banner level="pending" summary="loading…" />;
+  const age = at === undefined ? "" : ` Its last response was ${duration(now() / 1000 - at)} ago.`;
+  return <Banner level="bad" summary={"status unknown: " + error.message} remedy={"Check the process that serves this page, or open another process." + age} />;
+}
+
+/** Lists conditions with their details. The remedy of the condition `explained` is already on the page. */
+export function Conditions({ of, route, explained }: { of: Condition[]; route: string; explained?: Condition | undefined }): JSX.Element {
+  return (
+    <ul class="problems">
+      {of.map((c) => (
+        <ConditionLine key={c.code + c.scope} of={c} route={route} badge={c.severity} remedy={c !== explained} />
+      ))}
+    </ul>
+  );
+}
+
+export function ConditionLine({ of: c, route, badge, remedy }: { of: Condition; route: string; badge: string; remedy: boolean }): JSX.Element {
+  const facts = [
+    c.subjects && c.subjects.length > 1 && `${plural(c.count ?? 0, c.scope)}: ${firstNames(c.subjects, c.count)}`,
+    c.workers && "reported by " + firstNames(c.workers),
+    c.since && "since " + clock(c.since, new Date(now())),
+  ];
+  return (
+    <li>
+      <Badge state={badge} />
+      <span class="reason">
+        {sentence(c.summary ?? c.code)} {remedy && <WithCode text={c.remedy ?? ""} />}
+        <small class="reason">{c.message}</small>
+        <small class="reason">
+          <code>{c.code}</code> {facts.filter(Boolean).join("; ")}
+        </small>
+      </span>
+      {remedy && <RunbookLink code={c.code} route={route} />}
+    </li>
   );
 }

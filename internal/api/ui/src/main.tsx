@@ -3,17 +3,16 @@ import type { JSX } from "preact";
 import { render } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { ActionDialog } from "./dialog";
-import type { ApiError, List, RouteInfo, RouteList, Status, Worker } from "./api";
+import type { RouteInfo, Status, Worker } from "./api";
 import { Config } from "./config";
 import { Events } from "./events";
 import { Failover } from "./failover";
-import { duration } from "./format";
-import { type Health, HealthBanner, deploymentHealth, routeHealth, statusHealth } from "./health";
+import { DeploymentBanner, RouteBanner, UnknownBanner, partitionCount } from "./health";
 import { Group, Groups } from "./groups";
-import { type PollResult, useEvents, usePoll, useStatus } from "./polling";
+import { type PollResult, useRoutes, useWorkers } from "./polling";
 import { Login } from "./login";
 import { Overview } from "./overview";
-import { Panel, Placeholder } from "./components";
+import { Panel } from "./components";
 import { type ViewLocation, selectRoute, useLocation } from "./router";
 import { RouteSelector, RouteTable, Routes } from "./routes";
 import { Runbook } from "./runbook";
@@ -21,7 +20,7 @@ import "./style.css";
 import { Sync } from "./sync";
 import { Topic } from "./topic";
 import { Topics } from "./topics";
-import { now, selectedRoute } from "./api";
+import { selectedRoute } from "./api";
 import { Workers } from "./workers";
 
 const views: [string, string][] = [
@@ -40,23 +39,23 @@ const views: [string, string][] = [
 function Page(): JSX.Element {
   const loc = useLocation();
   const view = loc.path[0] ?? "";
-  const routes = usePoll<RouteList>("routes", 2000);
-  const all = routes.data?.routes ?? [];
+  const routes = useRoutes();
+  const list = routes.last?.list;
+  const all = list?.routes ?? [];
   // Select the only route by name. The views then keep showing that route when a second route is added.
   const only = all.length === 1 && (selectedRoute() === "" || view === "") ? all[0]!.name : undefined;
   useEffect(() => {
     if (only !== undefined && only !== selectedRoute()) selectRoute(only, location.hash, true);
   }, [only, loc]);
   const route = selectedRoute();
-  const info = all.find((r) => r.name === route);
-  const allRoutes = routes.data !== undefined && (route === "" || (view === "" && all.length !== 1));
-  const polled = useStatus(allRoutes || (route === "" && !routes.error) ? null : route);
-  const { data: status, error } = polled;
-  const denied = [routes.error, error].find((e) => e?.status === 401);
+  // The first view covers all routes, unless there is only one.
+  const info = view === "" && all.length !== 1 ? undefined : all.find((r) => r.name === route);
+  const status = (info ?? all[0])?.status;
+  const denied = routes.error?.status === 401 ? routes.error : undefined;
   const title = loc.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Not found";
   const heading = useRef<HTMLHeadingElement>(null);
   const first = useRef(true);
-  const subject = info && !allRoutes ? `${info.source} → ${info.target} · ` : "";
+  const subject = info ? `${info.source} → ${info.target} · ` : "";
   useEffect(() => {
     document.title = `${title} · ${subject}Causeway`;
   }, [title, subject]);
@@ -71,7 +70,7 @@ function Page(): JSX.Element {
       </a>
       <header class="top">
         <strong class="brand">Causeway</strong>
-        {all.length > 1 && view !== "" && <RouteSelector routes={all} loc={loc} />}
+        {all.length > 1 && view !== "" && <RouteSelector routes={all} current={!routes.error} loc={loc} />}
         {all.length === 1 && info && (
           <span class="route" title={info.name}>
             {info.source} → {info.target}
@@ -86,7 +85,15 @@ function Page(): JSX.Element {
         </nav>
       </header>
       <main id="main">
-        {denied ? <p>Enter the API token to view this mirror.</p> : <HealthBanner of={allRoutes ? healthOfAll(routes) : healthOfOne(info, polled)} />}
+        {denied ? (
+          <p>Enter the API token to view this mirror.</p>
+        ) : !routes.data ? (
+          <UnknownBanner error={routes.error} at={routes.last?.at} />
+        ) : info && !routes.data.problem ? (
+          <RouteBanner status={info.status} />
+        ) : (
+          <DeploymentBanner of={routes.data} />
+        )}
         <h1 ref={heading} tabIndex={-1} class={loc.path.length > 1 ? undefined : "visually-hidden"}>
           {title}
         </h1>
@@ -95,16 +102,11 @@ function Page(): JSX.Element {
         ) : denied ? (
           <Login rejected={denied.sentToken} />
         ) : (
-          <>
-            {view === "" && routes.data && <Routes list={routes.data} loc={loc} />}
-            {view !== "" && allRoutes && only === undefined && (
-              <Panel title="Select a route" id="select">
-                <RouteTable routes={all} writable={false} view={location.hash} />
-              </Panel>
-            )}
-            {!allRoutes && view === "config" && (route !== "" || routes.error) && <Config key={route} status={status} />}
-            {!allRoutes && view !== "config" && (status ? <View key={route} status={status} info={info} loc={loc} /> : !error && <Placeholder error={undefined} />)}
-          </>
+          // Without a verdict, the views are out of date. They are hidden and not removed, so that a form keeps its input.
+          <div hidden={!routes.data}>
+            {view === "" && list && <Routes list={list} loc={loc} />}
+            {info ? <View key={route} info={info} loc={loc} /> : view !== "" && list && only === undefined && <AllRoutes routes={all} loc={loc} />}
+          </div>
         )}
       </main>
       <footer>
@@ -120,45 +122,46 @@ function Page(): JSX.Element {
   );
 }
 
-function unavailable(error: ApiError, since?: number): Health {
-  const age = since === undefined ? "" : `; last updated ${duration((now() - since) / 1000)} ago`;
-  const alert = error.status === 0 ? "CausewayDown" : error.status === 503 ? "CausewayNoLeader" : undefined;
-  return { level: "bad", text: `Status unavailable: ${error.message}${age}.`, alert };
+/** Shows a view for all routes together, or asks for a route if the view needs one. */
+function AllRoutes({ routes, loc }: { routes: RouteInfo[]; loc: ViewLocation }): JSX.Element {
+  const running = routes.filter((r) => r.status.route.state !== "failed");
+  const names = running.map((r) => r.name);
+  const status = running[0]?.status;
+  const view = selectedRoute() === "" && status ? loc.path[0] : undefined;
+  const workers = useWorkers(view === "workers" && status?.role === "controller" ? names : []);
+  if (view === "events") return <Events routes={names} loc={loc} />;
+  if (view === "workers" && status?.role === "controller") return <Workers status={status} routes={names} workers={workers} />;
+  return (
+    <Panel title="Select a route" id="select">
+      {selectedRoute() !== "" && <p class="error-text">This process does not know the route {selectedRoute()}.</p>}
+      <RouteTable routes={routes} writable={false} view={location.hash} />
+    </Panel>
+  );
 }
 
-const healthOfAll = ({ data, error }: PollResult<RouteList>): Health => (error ? unavailable(error) : deploymentHealth(data!));
-
-/** Returns the health of the selected route. A route that failed to start has no status, so its error says less than its entry in the list. */
-function healthOfOne(info: RouteInfo | undefined, { data, error, since }: ReturnType<typeof useStatus>): Health {
-  if (info?.state === "failed" && error?.status !== 0) return routeHealth(info);
-  if (error) return unavailable(error, data && since);
-  return data ? statusHealth(data) : { level: "pending", text: "Loading…" };
-}
-
-function View({ status, info, loc }: { status: Status; info: RouteInfo | undefined; loc: ViewLocation }): JSX.Element {
-  const workers = useWorkers(status);
-  const events = useEvents();
+function View({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Element | null {
+  const { status } = info;
+  const workers = useWorkersOf(status);
   const [view = "", name] = loc.path;
-  if (view === "" || view === "overview") return <Overview status={status} info={info} events={events} workers={workers.data ?? []} />;
+  if (view === "config") return <Config status={status} />;
+  if (status.route.state === "failed") return null; // the route serves no requests, and the banner has the reason
+  if (view === "" || view === "overview") return <Overview info={info} workers={workers} />;
   if (view === "topics" && name !== undefined) return <Topic key={name} name={name} status={status} workers={workers.data ?? []} loc={loc} />;
   if (view === "topics") return <Topics status={status} loc={loc} />;
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;
   if (view === "groups") return <Groups status={status} loc={loc} />;
   if (view === "sync") return <Sync status={status} loc={loc} />;
   if (view === "failover") return <Failover status={status} loc={loc} />;
-  if (view === "events") return <Events events={events} loc={loc} />;
-  if (view === "workers") return <Workers status={status} workers={workers} events={events} />;
+  if (view === "events") return <Events routes={[info.name]} loc={loc} />;
+  if (view === "workers") return <Workers status={status} routes={[info.name]} workers={workers} />;
   return <p>This page does not exist.</p>;
 }
 
 /** Returns the deployment's workers on a controller. A worker returns only itself. */
-function useWorkers(status: Status): PollResult<Worker[]> {
-  const { data, error } = usePoll<List<Worker>>(status.role === "controller" ? "workers?limit=1000" : null);
-  if (status.role === "controller") return { data: data?.items, error };
-  const { route, leader } = status;
-  const partitions = Object.values(route.partitions).reduce((a, b) => a + b, 0);
-  const thisProcess: Worker = { id: leader, state: "active", partitions, records_per_second: route.records_per_second, bytes_per_second: route.bytes_per_second };
-  return { data: [thisProcess], error: undefined };
+function useWorkersOf({ role, route, id }: Status): PollResult<Worker[]> {
+  const workers = useWorkers(role === "controller" ? [route.name] : []);
+  if (role === "controller") return workers;
+  return { data: [{ id, state: "active", partitions: partitionCount(route), records_per_second: route.records_per_second, bytes_per_second: route.bytes_per_second }] };
 }
 
 render(<Page />, document.getElementById("app")!);

@@ -1,8 +1,8 @@
 // The map of clusters and routes. All routes from one cluster to another share an arrow, which shows their worst health.
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { RouteList } from "./api";
-import { type Health, byHealth, levelSymbols, routeHealth } from "./health";
+import type { Route, RouteList } from "./api";
+import { levelOf, levelSymbols, summaryOf, worstFirst } from "./health";
 import { type Box, arrowPaths, connect, placeClusters, placeLabel } from "./layout";
 import { routeLink } from "./router";
 
@@ -10,7 +10,7 @@ import { routeLink } from "./router";
 interface Link {
   source: string;
   target: string;
-  routes: (Health & { name: string })[];
+  routes: Route[];
 }
 
 const maxLabeled = 12; // with more arrows than this, only arrows with a problem get a label
@@ -22,20 +22,20 @@ function linksOf(list: RouteList): Link[] {
   const links = new Map<string, Link>();
   for (const r of list.routes) {
     const link = links.get(direction(r)) ?? { source: r.source, target: r.target, routes: [] };
-    link.routes.push({ name: r.name, ...routeHealth(r) });
+    link.routes.push(r.status.route);
     links.set(direction(r), link);
   }
-  for (const link of links.values()) link.routes.sort(byHealth);
-  return [...links.values()].sort((a, b) => byHealth(a.routes[0]!, b.routes[0]!));
+  for (const link of links.values()) link.routes.sort(worstFirst);
+  return [...links.values()].sort((a, b) => worstFirst(a.routes[0]!, b.routes[0]!));
 }
 
 const shorten = (text: string, length: number): string => (text.length > length ? text.slice(0, length - 1) + "…" : text);
 
 function labelOf({ routes }: Link): string {
   const worst = routes[0]!;
-  const unhealthy = routes.filter((r) => r.level !== "good").length;
+  const unhealthy = routes.filter((r) => !r.healthy).length;
   const text = routes.length === 1 ? shorten(worst.name, 24) : unhealthy > 0 ? `${unhealthy} of ${routes.length} routes` : `${routes.length} routes`;
-  return `${levelSymbols[worst.level]} ${text}`;
+  return `${levelSymbols[levelOf(worst)]} ${text}`;
 }
 
 export function RouteMap({ list }: { list: RouteList }): JSX.Element {
@@ -53,13 +53,13 @@ export function RouteMap({ list }: { list: RouteList }): JSX.Element {
   // route can name a cluster that is no longer configured.
   const names = [...new Set([...list.routes.flatMap((r) => [r.source, r.target]), ...list.clusters.map((c) => c.name)])];
   const hub = links.length < 5 ? undefined : names.find((name) => links.every((l) => l.source === name || l.target === name));
-  const unreachable = new Set(list.routes.map((r) => (r.status?.route.unreachable ? r[r.status.route.unreachable] : "")));
+  const unreachable = new Set(list.routes.map((r) => (r.status.route.unreachable ? r[r.status.route.unreachable] : "")));
   const { width, height, boxes } = placeClusters(names, hub, available);
   const taken = [...boxes.values()];
   const arrows = links.map((link) => {
     const twoWay = links.some((l) => l.source === link.target && l.target === link.source);
     const curve = connect(boxes.get(link.source)!, boxes.get(link.target)!, twoWay ? (links.length > maxLabeled ? 10 : 20) : 0);
-    const level = link.routes[0]!.level;
+    const level = levelOf(link.routes[0]!);
     const label = level === "good" && links.length > maxLabeled ? undefined : placeLabel(curve, 22 + 7.6 * labelOf(link).length, taken, width);
     if (label) taken.push(label);
     return { link, level, label, ...arrowPaths(curve) };
@@ -97,7 +97,7 @@ export function RouteMap({ list }: { list: RouteList }): JSX.Element {
 /** An arrow of one route opens that route. An arrow of several routes filters the route list. */
 const linkProps = (link: Link) => (link.routes.length === 1 ? routeLink(link.routes[0]!.name) : { href: "#/?filter=" + encodeURIComponent(direction(link)) });
 
-const describe = (link: Link): string => [direction(link), ...link.routes.slice(0, 10).map((r) => `${r.name}: ${r.text}`)].join("\n");
+const describe = (link: Link): string => [direction(link), ...link.routes.slice(0, 10).map((r) => `${r.name}: ${summaryOf(r)}`)].join("\n");
 
 const Rectangle = ({ of, radius }: { of: Box; radius: number }): JSX.Element => (
   <rect x={of.x - of.width / 2} y={of.y - of.height / 2} width={of.width} height={of.height} rx={radius} />

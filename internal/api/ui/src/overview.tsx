@@ -1,32 +1,35 @@
 // The overview: current problems first, then the route's totals, charts and recent events.
 import type { JSX } from "preact";
 import { ActionButton } from "./dialog";
-import { type MirrorEvent, type List, type Partition, type RouteInfo, type Status, type Topic, type Worker } from "./api";
+import type { List, Partition, RouteInfo, Topic, Worker } from "./api";
 import { Chart } from "./chart";
 import { capabilities, retryPartition } from "./actions";
-import { bytes, bytesPerSecond, count, duration, perSecond, plural, records, recoveryPoint } from "./format";
-import { type PollResult, usePoll } from "./polling";
-import { Badge, EventLine, Stat, Placeholder, Panel, StateBar, attentionStates } from "./components";
+import { bytes, bytesPerSecond, count, duration, perSecond, records, recoveryPoint } from "./format";
+import { partitionCount, promoted } from "./health";
+import { type PollResult, useEvents, usePoll } from "./polling";
+import { EventLine, Stat, Placeholder, Panel, StateBar } from "./components";
 import { RouteDiagram } from "./diagram";
-import { RunbookLink, alertOfState } from "./runbook";
 
-interface Props {
-  status: Status;
-  info: RouteInfo | undefined;
-  events: PollResult<MirrorEvent[]>;
-  workers: Worker[];
-}
-
-export function Overview({ status, info, events, workers }: Props): JSX.Element {
+export function Overview({ info, workers }: { info: RouteInfo; workers: PollResult<Worker[]> }): JSX.Element {
+  const { status } = info;
   const { route } = status;
+  const events = useEvents([info.name], 50);
+  const ratesNote = route.partial ? "of this process only" : undefined;
   return (
     <>
-      <Problems status={status} />
+      {route.partitions.halted ? <Halted n={route.partitions.halted} can={capabilities(status).topics} /> : null}
       <Panel title="Route" id="route">
-        <RouteDiagram status={status} info={info} workers={workers} />
+        <RouteDiagram info={info} workers={workers} />
         <dl class="stats">
-          <Stat name="Lag" value={records(route.lag_records)} />
-          <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} note="age of the oldest missing record" />
+          {promoted(route) ? (
+            <Stat name="Recovery point" value="none" note="this route copies nothing" />
+          ) : (
+            <>
+              <Stat name="Lag" value={records(route.lag_records)} />
+              <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} note="age of the oldest missing record" />
+              <Stat name="Failover" value={route.failover} />
+            </>
+          )}
           {route.held_back_records > 0 && <Stat name="Held back" value={records(route.held_back_records)} note="by open transactions on the source" />}
           {route.padding && (
             <Stat
@@ -35,22 +38,25 @@ export function Overview({ status, info, events, workers }: Props): JSX.Element 
               note={route.padding.seconds_remaining >= 0 ? `about ${duration(route.padding.seconds_remaining)}` : undefined}
             />
           )}
-          {route.offsets && (
+          {route.offsets && !promoted(route) && (
             <Stat
               name="Identical offsets"
-              value={`${count(route.offsets.identical ?? 0)} of ${count(Object.values(route.partitions).reduce((sum, n) => sum + n, 0))}`}
+              value={`${count(route.offsets.identical ?? 0)} of ${count(partitionCount(route))}`}
               note="partitions"
             />
           )}
           {route.delivery === "at-least-once" && <Stat name="Delivery" value="at-least-once" note="records can be stored twice" />}
           {route.throttled && <Stat name="Quota" value="throttled" note={route.throttled} />}
           {route.spilled_bytes > 0 && <Stat name="Spilled" value={bytes(route.spilled_bytes)} note="on disk, waiting for the target" />}
-          <Stat name="Records" value={perSecond(route.records_per_second)} />
-          <Stat name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note="compressed size" />
+          <Stat name="Records" value={perSecond(route.records_per_second)} note={ratesNote} />
+          <Stat name="Bytes" value={bytesPerSecond(route.bytes_per_second)} note={ratesNote ?? "compressed size"} />
           <Stat name="Uptime" value={duration(status.uptime_seconds)} note={`${status.role} ${status.version}`} />
         </dl>
       </Panel>
-      <div class="columns">
+      <div class="columns three">
+        <Panel title="Recovery point" id="recovery-point">
+          <Chart metric="recovery_point_seconds" name="Recovery point" format={recoveryPoint} live={(m) => m.recoveryPoint} />
+        </Panel>
         <Panel title="Lag" id="lag">
           <Chart metric="lag_records" name="Lag (records)" format={count} live={(m) => m.lag} />
         </Panel>
@@ -61,7 +67,7 @@ export function Overview({ status, info, events, workers }: Props): JSX.Element 
       <div class="columns">
         <Panel title="Partitions" id="partitions">
           <StateBar of={route.partitions} />
-          {route.lag_records < 0 ? <p class="quiet">The lag is unknown.</p> : <HighestLag />}
+          {!promoted(route) && (route.lag_records < 0 ? <p class="quiet">The lag is unknown.</p> : <HighestLag />)}
         </Panel>
         <Panel title="Recent events" id="recent" aside={<a href="#/events">All events</a>}>
           {events.data && events.data.length > 0 ? (
@@ -79,73 +85,33 @@ export function Overview({ status, info, events, workers }: Props): JSX.Element 
   );
 }
 
-const maxListed = 10; // partitions listed per state
+const maxListed = 10;
 
-/** Lists the partitions that need attention, with their reasons, and the route's warnings. It is hidden if there are none. */
-function Problems({ status }: { status: Status }): JSX.Element | null {
-  const kinds = attentionStates.filter((s) => status.route.partitions[s]);
-  const { warnings } = status.route;
-  if (kinds.length === 0 && warnings.length === 0) return null;
+/** Lists the halted partitions, so that they can be retried. Partitions with the same reason share one line. */
+function Halted({ n, can }: { n: number; can: boolean }): JSX.Element {
+  // The filter also matches topic names. This sort order puts the halted partitions first.
+  const { data, error } = usePoll<List<Partition>>(`partitions?filter=halted&sort=state&limit=${maxListed}`);
+  const found = data?.items.filter((p) => p.state === "halted") ?? [];
   return (
-    <Panel title="Needs attention" id="problems">
+    <Panel title="Halted partitions" id="halted" aside={n > found.length && <a href="#/topics?filter=halted">All {count(n)}</a>}>
+      {!data && <Placeholder error={error} />}
       <ul class="problems">
-        {kinds.map((s) => (
-          <PartitionsInState key={s} state={s} n={status.route.partitions[s] ?? 0} can={capabilities(status).topics} />
-        ))}
-        {warnings.map((warning) => (
-          <li key={warning}>
-            <Badge state="warning" />
-            <span class="reason">{warning}</span>
-            <RunbookLink alert="CausewayDataAtRisk" />
+        {[...new Set(found.map((p) => p.reason))].map((reason) => (
+          <li key={reason}>
+            <span class="reason">{reason}</span>
+            {found.filter((p) => p.reason === reason).map((p) => (
+              <span key={`${p.topic}-${p.partition}`}>
+                <a href={"#/topics/" + encodeURIComponent(p.topic)}>
+                  {p.topic}-{p.partition}
+                </a>{" "}
+                {can && <ActionButton label="Retry" of={`${p.topic}-${p.partition}`} action={() => retryPartition(p)} />}
+              </span>
+            ))}
           </li>
         ))}
       </ul>
     </Panel>
   );
-}
-
-function PartitionsInState({ state, n, can }: { state: (typeof attentionStates)[number]; n: number; can: boolean }): JSX.Element {
-  // The filter also matches topic names. This sort order puts the partitions that are in the state first.
-  const order = state === "halted" || state === "degraded" ? "state" : "-state";
-  const { data, error } = usePoll<List<Partition>>(`partitions?filter=${state}&sort=${order}&limit=${maxListed}`);
-  const found = data?.items.filter((p) => p.state === state) ?? [];
-  return (
-    <>
-      {found.map((p) => (
-        <li key={p.topic + "/" + p.partition}>
-          <Badge state={state} />
-          <a href={"#/topics/" + encodeURIComponent(p.topic)}>
-            {p.topic}-{p.partition}
-          </a>
-          <span class="reason">
-            {p.reason || p.last_error || "unknown reason"}
-            {p.recovery_point_seconds > 0 && `; recovery point ${recoveryPoint(p.recovery_point_seconds)}`}
-            {p.worker && `; on ${p.worker}`}
-          </span>
-          <RunbookLink alert={p.risk && p.risk === p.reason ? "CausewayDataAtRisk" : alertOfState(state)} />
-          {can && state === "halted" && <ActionButton label="Retry" of={`${p.topic}-${p.partition}`} action={() => retryPartition(p)} />}
-        </li>
-      ))}
-      {!data && (
-        <li>
-          <Placeholder error={error} />
-        </li>
-      )}
-      {n > found.length && data && (
-        <li>
-          {found.length === 0 && <Badge state={state} />}
-          <a href={"#/topics?filter=" + state}>{unlisted(state, n, found.length)}</a>
-          {found.length === 0 && <RunbookLink alert={alertOfState(state)} />}
-        </li>
-      )}
-    </>
-  );
-}
-
-/** Describes the partitions that are counted but not listed. The count and the list come from separate requests, so the list may be empty. */
-function unlisted(state: string, n: number, listed: number): string {
-  const rest = `${n - listed === 1 ? "is" : "are"} ${state}`;
-  return listed === 0 ? `${plural(n, "partition")} ${rest}` : `and ${count(n - listed)} more that ${rest}`;
 }
 
 /** Lists the topics with the highest recovery points. An unknown recovery point counts as the highest. */

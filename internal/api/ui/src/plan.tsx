@@ -1,9 +1,11 @@
 // Shows a cutover: first its plan, then its progress, and finally its report.
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
+import { type Condition, selectedRoute } from "./api";
 import { Badge, Pager, Stat } from "./components";
-import type { Finding, Plan, Totals } from "./cutover";
-import { exact, plural } from "./format";
+import type { Plan, Totals } from "./cutover";
+import { exact, firstNames, plural } from "./format";
+import { ConditionLine } from "./health";
 
 const pageSize = 25;
 
@@ -15,13 +17,10 @@ export function planTitle(p: Plan): string {
 
 export const exactGroups = (t: Totals): string => (t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`);
 
-/** Joins the first names of a list, and counts the others. */
-export const firstNames = (names: string[]): string => names.slice(0, 10).join(", ") + (names.length > 10 ? ` and ${exact(names.length - 10)} more` : "");
-
 /** Shows the totals, the steps, the blockers and the warnings. */
 export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
   const { totals } = p;
-  const unknown = totals.unknown_partitions > 0 ? `unknown in ${plural(totals.unknown_partitions, "partition")}` : undefined;
+  const atLeast = totals.missing_at_least > 0 ? `at least ${plural(totals.missing_at_least, "offset")}` : undefined;
   return (
     <>
       <dl class="stats">
@@ -30,8 +29,8 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
         {p.kind !== "failback" && <Stat name="Consumer groups" value={exactGroups(totals)} />}
         <Stat
           name={p.kind === "failback" ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" ? "Lag" : `Missing on ${p.target}`}
-          value={plural(totals.missing, "offset")}
-          note={unknown ?? (p.kind === "failover" ? `${p.source} may have more` : undefined)}
+          value={totals.missing < 0 ? "unknown" : plural(totals.missing, "offset")}
+          note={totals.missing < 0 ? atLeast : undefined}
         />
         {p.reverse_route && <Stat name="Reverse route" value={p.reverse_route} />}
       </dl>
@@ -49,17 +48,12 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
   );
 }
 
-export function Findings({ of, state }: { of: Finding[] | null; state: string }): JSX.Element | null {
+function Findings({ of, state }: { of: Condition[] | null; state: string }): JSX.Element | null {
   if (!of?.length) return null;
   return (
     <ul class="problems">
-      {of.map((f) => (
-        <li key={f.code + f.message}>
-          <Badge state={state} />
-          <span class="reason">
-            {f.message} <code>{f.code}</code>
-          </span>
-        </li>
+      {of.map((c) => (
+        <ConditionLine key={c.code + c.message} of={c} route={selectedRoute()} badge={state} remedy />
       ))}
     </ul>
   );

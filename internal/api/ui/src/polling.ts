@@ -1,10 +1,11 @@
 // Hooks that poll the API while the browser tab is visible.
-import { useEffect, useState } from "preact/hooks";
-import { type MirrorEvent, type List, now, read, ApiError, type Status } from "./api";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { type ApiError, type List, type MirrorEvent, type RouteList, type Worker, now, read, selectedRoute } from "./api";
 
+/** The result of the last request. An error discards the earlier data, because it could show a good state that has ended. */
 export interface PollResult<T> {
-  data: T | undefined; // the last successful response, even if a later request failed
-  error: ApiError | undefined; // set if the last request failed
+  data?: T | undefined;
+  error?: ApiError | undefined;
 }
 
 const refreshers = new Set<() => void>();
@@ -41,121 +42,91 @@ function useLoop(poll: (signal: AbortSignal) => Promise<void>, every: number, ke
   }, keys);
 }
 
-/** Polls an API path and returns the latest result. A null path disables polling. */
-export function usePoll<T>(path: string | null, every = 3000): PollResult<T> {
-  const [result, setResult] = useState<PollResult<T> & { path: string | null }>({ path, data: undefined, error: undefined });
+/** Calls `load` repeatedly and returns the latest result. `key` identifies what is loaded. A null key disables polling. */
+function useLoaded<T>(key: string | null, every: number, load: (signal: AbortSignal) => Promise<T>): PollResult<T> {
+  const [result, setResult] = useState<PollResult<T>>({});
   useLoop(
     async (signal) => {
-      if (path === null) return;
-      try {
-        const data = await read<T>(path, signal);
-        setResult({ path, data, error: undefined });
-      } catch (err) {
-        if (signal.aborted) return;
-        const error = err as ApiError;
-        setResult((old) => ({ path, data: old.path === path ? old.data : undefined, error }));
-      }
+      if (key === null) return;
+      const next = await load(signal).then(
+        (data) => ({ data }),
+        (error: ApiError) => ({ error }),
+      );
+      if (!signal.aborted) setResult(next);
     },
     every,
-    [path, every],
+    [key, every],
   );
-  return path === null ? { data: undefined, error: undefined } : result;
+  return key === null ? {} : result;
 }
 
+/** Polls an API path and returns the latest result. A null path disables polling. */
+export const usePoll = <T>(path: string | null, every = 3000, timeoutMs?: number): PollResult<T> =>
+  useLoaded(path, every, (signal) => read<T>(path!, signal, timeoutMs));
+
+/** Polls a list of each route, and joins the lists. If only some requests fail, the result has both data and an error. */
+function useLists<T>(path: string, routes: string[]): PollResult<(T & { route: string })[]> {
+  const { data } = useLoaded(routes.length > 0 ? `${path} ${routes.join()}` : null, 3000, async (signal) => {
+    const one = async (route: string) => (await read<List<T>>(`${path}&route=${encodeURIComponent(route)}`, signal)).items.map((item) => ({ ...item, route }));
+    const results = await Promise.allSettled(routes.map(one));
+    const lists = results.filter((r) => r.status === "fulfilled");
+    return { data: lists.length > 0 ? lists.flatMap((r) => r.value) : undefined, error: results.find((r) => r.status === "rejected")?.reason as ApiError | undefined };
+  });
+  return data ?? {};
+}
+
+/** Returns the recent events of the routes, newest first. */
+export function useEvents(routes: string[], limit: number): PollResult<MirrorEvent[]> {
+  const { data, error } = useLists<MirrorEvent>(`events?sort=-id&limit=${Math.ceil(limit / routes.length)}`, routes);
+  // The IDs are in the order of arrival at the leader, which differs from the order of time for the events of workers.
+  return { data: data?.sort((a, b) => Date.parse(b.time) - Date.parse(a.time)), error };
+}
+
+/** Returns the workers, each with its total load from the routes. */
+export function useWorkers(routes: string[]): PollResult<Worker[]> {
+  const { data, error } = useLists<Worker>("workers?limit=1000", routes);
+  if (!data || error) return { error };
+  const workers = new Map<string, Worker>();
+  for (const w of data) {
+    const sum = workers.get(w.id) ?? { ...w, partitions: 0, records_per_second: 0, bytes_per_second: 0 };
+    if (sum.state === "standby" || (sum.state === "active" && w.state !== "standby")) sum.state = w.state;
+    sum.partitions += w.partitions;
+    sum.records_per_second += w.records_per_second;
+    sum.bytes_per_second += w.bytes_per_second;
+    workers.set(w.id, sum);
+  }
+  return { data: [...workers.values()] };
+}
+
+/** The metrics of a route at one time. An unknown value is negative. */
 export interface RouteSample {
+  route: string;
   at: number; // seconds
   lag: number;
-  records: number;
+  recoveryPoint: number;
   bytes: number;
 }
 
-const recent: RouteSample[] = []; // finer-grained than the server's history
+let recent: RouteSample[] = []; // finer-grained than the server's history
 
-/** Returns the route metrics that this tab has polled in the last 90 seconds. */
-export const recentSamples = (): readonly RouteSample[] => recent;
+/** Returns the metrics of the selected route that this tab has polled in the last 90 seconds. */
+export const recentSamples = (): RouteSample[] => recent.filter((m) => m.route === selectedRoute());
 
-/**
- * Polls the status of the selected route every two seconds. `route` is its name, or null to disable polling. `since` is
- * the time of the last successful response.
- */
-export function useStatus(route: string | null): PollResult<Status> & { since: number } {
-  const empty = { route, data: undefined, error: undefined, since: now() };
-  const [result, setResult] = useState<PollResult<Status> & { route: string | null; since: number }>(empty);
-  useEffect(() => void recent.splice(0), [route]);
-  useLoop(
-    async (signal) => {
-      if (route === null) return;
-      try {
-        const data = await read<Status>("status", signal);
-        if (signal.aborted) return;
-        const at = now() / 1000;
-        const { lag_records: lag, records_per_second: records, bytes_per_second: bytes } = data.route;
-        recent.push({ at, lag, records, bytes });
-        while (recent.length > 0 && recent[0]!.at < at - 90) recent.shift();
-        setResult({ route, data, error: undefined, since: now() });
-      } catch (err) {
-        if (!signal.aborted) setResult((old) => ({ ...(old.route === route ? old : empty), error: err as ApiError }));
-      }
-    },
-    2000,
-    [route],
-  );
-  return result.route === route ? result : empty; // never show the status of the previously selected route
-}
+// A server that hangs must not leave a good verdict on the page for long. The server waits 5 s for the leader.
+const verdictTimeoutMs = 8000;
 
-/**
- * Tracks one period in which the tab is visible: `begins` resolves when the tab is shown, and `signal` aborts when it
- * is hidden. Browsers allow only a few connections per host, so a hidden tab must not keep a long poll open.
- */
-function visiblePeriod(unmounted: AbortSignal): { begins: Promise<void>; signal: AbortSignal; end: () => void } {
-  const hidden = new AbortController();
-  let resolve = (): void => undefined;
-  const begins = new Promise<void>((r) => (resolve = r));
-  let begun = false;
-  const check = (): void => {
-    if (unmounted.aborted || (begun && document.hidden)) hidden.abort();
-    if (document.hidden && !unmounted.aborted) return;
-    begun = true;
-    resolve();
-  };
-  const end = (): void => {
-    document.removeEventListener("visibilitychange", check);
-    unmounted.removeEventListener("abort", check);
-  };
-  document.addEventListener("visibilitychange", check);
-  unmounted.addEventListener("abort", check);
-  check();
-  return { begins, signal: hidden.signal, end };
-}
-
-const maxEvents = 1000;
-
-/** Returns events, newest first. It loads the most recent events, and then long-polls for new ones. */
-export function useEvents(): PollResult<MirrorEvent[]> {
-  const [result, setResult] = useState<PollResult<MirrorEvent[]>>({ data: undefined, error: undefined });
-  useEffect(() => {
-    const unmounted = new AbortController();
-    void (async () => {
-      let newest = -1;
-      while (!unmounted.signal.aborted) {
-        const period = visiblePeriod(unmounted.signal);
-        try {
-          await period.begins;
-          const path = newest < 0 ? "events?sort=-id&limit=500" : `events?since=${newest}&limit=500&wait=25s`;
-          const { items } = await read<List<MirrorEvent>>(path, period.signal, 25_000);
-          if (newest >= 0) items.reverse();
-          newest = Math.max(newest, 0, ...items.map((e) => e.id));
-          setResult((old) => ({ data: [...items, ...(old.data ?? [])].slice(0, maxEvents), error: undefined }));
-        } catch (err) {
-          if (period.signal.aborted) continue;
-          setResult((old) => ({ ...old, error: err as ApiError }));
-          await new Promise((wake) => setTimeout(wake, 2000));
-        } finally {
-          period.end();
-        }
-      }
-    })();
-    return () => unmounted.abort();
-  }, []);
-  return result;
+/** Polls the routes with their verdicts. `last` is the last successful response, which is only good for the names. */
+export function useRoutes(): PollResult<RouteList> & { last: { list: RouteList; at: number } | undefined } {
+  const last = useRef<{ list: RouteList; at: number } | undefined>(undefined);
+  const result = useLoaded("routes", 2000, async (signal) => {
+    const list = await read<RouteList>("routes", signal, verdictTimeoutMs);
+    const at = now() / 1000;
+    last.current = { list, at };
+    recent = recent.filter((m) => m.at > at - 90);
+    for (const { name, status: { route: r, role } } of list.routes) {
+      recent.push({ route: name, at, lag: r.lag_records, recoveryPoint: r.recovery_point_seconds, bytes: r.partial && role !== "worker" ? -1 : r.bytes_per_second });
+    }
+    return list;
+  });
+  return { ...result, last: last.current };
 }

@@ -4,7 +4,7 @@ import { type RouteInfo, type RouteList, selectedRoute } from "./api";
 import { Badge, Panel } from "./components";
 import { type Action, ActionButton } from "./dialog";
 import { bytesPerSecond, count, recoveryPoint } from "./format";
-import { byHealth, levelSymbols, routeHealth } from "./health";
+import { headline, levelOf, levelSymbols, promoted, summaryOf, worstFirst } from "./health";
 import { RouteMap, direction } from "./map";
 import { type ViewLocation, routeLink, selectRoute, setQuery } from "./router";
 import { RunbookLink } from "./runbook";
@@ -65,15 +65,15 @@ const removeRoute = (r: RouteInfo): Action => ({
 const minFiltered = 8; // a shorter list needs no filter
 
 export function Routes({ list, loc }: { list: RouteList; loc: ViewLocation }): JSX.Element {
-  const writable = !list.routes.some((r) => r.status?.role === "worker");
+  const writable = !list.routes.some((r) => r.status.role === "worker");
   const filter = loc.query.get("filter") ?? "";
   const add = writable && <ActionButton label="Add a route" action={() => addRoute(list.clusters.map((c) => c.name))} />;
   const matches = (r: RouteInfo): boolean =>
-    filter.includes("→") ? direction(r) === filter : `${r.name} ${direction(r)} ${r.state}`.toLowerCase().includes(filter.toLowerCase());
+    filter.includes("→") ? direction(r) === filter : `${r.name} ${direction(r)} ${r.status.route.state}`.toLowerCase().includes(filter.toLowerCase());
   const found = list.routes.filter(matches);
   return (
     <Panel title="Clusters and routes" id="routes" aside={add}>
-      <RouteMap list={list} />
+      {list.routes.length !== 1 && <RouteMap list={list} />}
       {(filter !== "" || list.routes.length >= minFiltered) && (
         <div class="filter">
           <label>
@@ -92,7 +92,7 @@ export function Routes({ list, loc }: { list: RouteList; loc: ViewLocation }): J
 /** Lists routes, worst health first. The name of a route opens the given view for that route. */
 export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; writable: boolean; view: string }): JSX.Element {
   if (routes.length === 0) return <p class="quiet">No routes.</p>;
-  const rows = routes.map((r) => ({ r, health: routeHealth(r) })).sort((a, b) => byHealth(a.health, b.health));
+  const rows = routes.map((r) => ({ r, route: r.status.route })).sort((a, b) => worstFirst(a.route, b.route));
   return (
     <div class="scroll">
       <table class="wide routes">
@@ -106,24 +106,26 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
           </tr>
         </thead>
         <tbody>
-          {rows.map(({ r, health }) => (
+          {rows.map(({ r, route }) => (
             <tr key={r.name}>
               <th scope="row" class="name">
                 <a {...routeLink(r.name, view)}>{r.name}</a>
                 <small>{direction(r)}</small>
               </th>
               <td class="whole">
-                <Badge state={r.state === "mirroring" ? { good: "healthy", pending: "starting", warn: "warning", bad: "error" }[health.level] : r.state} />{" "}
-                <span class="reason">{health.text.replace(/^Healthy: /, "")}</span> <RunbookLink alert={health.alert} route={r.name} />
+                <span class={"badge " + levelOf(route)}>
+                  <span aria-hidden="true">{levelSymbols[levelOf(route)]}</span> {route.state}
+                </span>{" "}
+                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.code} route={r.name} />
               </td>
               <td data-label="Recovery point" class="number">
-                {recoveryPoint(r.status?.route.recovery_point_seconds ?? -1)}
+                {promoted(route) ? "–" : recoveryPoint(route.recovery_point_seconds)}
               </td>
               <td data-label="Lag" class="number">
-                {count(r.status?.route.lag_records ?? -1)}
+                {promoted(route) ? "–" : count(route.lag_records)}
               </td>
               <td data-label="Throughput" class="number">
-                {r.status ? bytesPerSecond(r.status.route.bytes_per_second) : "–"}
+                {bytesPerSecond(route.bytes_per_second)}
               </td>
               {writable && (
                 <td class="whole number">
@@ -139,8 +141,8 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
   );
 }
 
-/** Selects the route that all views except the map refer to. */
-export function RouteSelector({ routes, loc }: { routes: RouteInfo[]; loc: ViewLocation }): JSX.Element {
+/** Selects the route that all views except the map refer to. `current` is false if the verdicts are out of date. */
+export function RouteSelector({ routes, current, loc }: { routes: RouteInfo[]; current: boolean; loc: ViewLocation }): JSX.Element {
   const known = routes.some((r) => r.name === selectedRoute());
   // Keep the view, but not a topic or a page of the previous route.
   const view = "#/" + (loc.path[0] ?? "overview");
@@ -148,14 +150,10 @@ export function RouteSelector({ routes, loc }: { routes: RouteInfo[]; loc: ViewL
     <label class="route">
       Route{" "}
       <select value={known ? selectedRoute() : ""} onChange={(e) => selectRoute(e.currentTarget.value, view)}>
-        {!known && (
-          <option value="" disabled>
-            Select…
-          </option>
-        )}
+        <option value="">All routes</option>
         {routes.map((r) => (
           <option key={r.name} value={r.name}>
-            {levelSymbols[routeHealth(r).level]} {r.name} ({direction(r)})
+            {current ? levelSymbols[levelOf(r.status.route)] : "?"} {r.name} ({direction(r)})
           </option>
         ))}
       </select>

@@ -3,57 +3,42 @@
 import { Lexer, type MarkedToken, type Token } from "marked";
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type MirrorEvent, selectedRoute } from "./api";
+import { type Code, type MirrorEvent, selectedRoute } from "./api";
 import { routeLink } from "./router";
 
-const stateAlerts: Record<string, string> = {
-  halted: "CausewayPartitionHalted",
-  degraded: "CausewayRouteDegraded",
-  unassigned: "CausewayPartitionUnmirrored",
-  suspended: "CausewaySuspended",
-  stopped: "CausewayDown",
+const eventCodes: Record<string, Code> = {
+  range_skipped: "CausewayRecordsLost",
+  target_changed: "target_lost_records",
+  source_diverged: "source_diverged",
+  source_truncated: "source_truncated",
+  topic_recreated: "source_topic_recreated",
+  topic_deleted: "source_topic_deleted",
+  checkpoint_missing: "CausewayDataAtRisk",
+  duplicates_possible: "CausewayDataAtRisk",
+  foreign_writer: "foreign_writer",
+  partition_halted: "partition_halted",
+  transaction_stalled: "transaction_stalled",
+  config_conflict: "config_conflict",
+  pattern_matches_nothing: "pattern_matches_nothing",
+  acl_sync_failed: "sync_failed",
+  group_sync_failed: "group_sync_failed",
+  source_written_after_cutover: "source_written_after_cutover",
+  lease_lost: "worker_suspended",
+  disk_full: "CausewayDataAtRisk",
+  spill_failed: "spill_failed",
+  spill_corrupt: "spill_failed",
+  spill_set_aside: "spill_failed",
+  certificate_expiring: "certificate_expiring",
 };
 
-/** Returns the runbook entry for a state of a route or a partition, if that state is a problem. */
-export const alertOfState = (state: string): string | undefined => stateAlerts[state];
+/** Returns the name of the runbook entry for an event, if the event is a problem that has an entry. */
+export const codeOfEvent = (e: MirrorEvent): Code | undefined => (e.severity === "info" ? undefined : eventCodes[e.type]);
 
-const eventAlerts: Record<string, string> = {
-  range_skipped: "CausewayDataSkipped",
-  target_changed: "CausewayTargetChanged",
-  source_diverged: "CausewaySourceChanged",
-  source_truncated: "CausewaySourceChanged",
-  topic_recreated: "CausewaySourceChanged",
-  topic_deleted: "CausewaySourceChanged",
-  checkpoint_missing: "CausewaySourceChanged",
-  foreign_writer: "CausewayForeignWriter",
-  duplicates_possible: "CausewayDuplicatesPossible",
-  partition_halted: "CausewayPartitionHalted",
-  route_degraded: "CausewayRouteDegraded",
-  transaction_stalled: "CausewayTransactionStalled",
-  config_conflict: "CausewayDataAtRisk",
-  pattern_matches_nothing: "CausewayDataAtRisk",
-  acl_sync_failed: "CausewaySyncStale",
-  group_sync_failed: "CausewayGroupSyncStale",
-  source_written_after_cutover: "CausewaySourceWrittenAfterCutover",
-  worker_lost: "CausewayWorkerLost",
-  lease_lost: "CausewaySuspended",
-  spill_failed: "CausewaySpillFails",
-  spill_corrupt: "CausewaySpillFails",
-  spill_set_aside: "CausewaySpillFails",
-  certificate_expiring: "CausewayCertificateExpires",
-};
-
-/** Returns the runbook entry for an event, if the event is a problem that has an entry. */
-export function alertOfEvent(e: MirrorEvent): string | undefined {
-  if (e.type === "disk_full") return e.severity === "error" ? "CausewayDiskFull" : "CausewaySpillFull";
-  return e.severity === "info" ? undefined : eventAlerts[e.type];
-}
-
-/** Links to the runbook entry of an alert, for the given route or else the selected one. It renders nothing without an alert. */
-export function RunbookLink({ alert, route }: { alert: string | undefined; route?: string }): JSX.Element | null {
-  if (!alert) return null;
+/** Links to the runbook entry of a code, for the given route or else the selected one. It renders nothing without a code. */
+export function RunbookLink({ code, route }: { code: Code | undefined; route?: string }): JSX.Element | null {
+  if (!code) return null;
   return (
-    <a class="runbook-link" {...routeLink(route ?? selectedRoute(), "#/runbook?entry=" + alert.toLowerCase())} title={"Runbook entry " + alert}>
+    <a class="runbook-link" {...routeLink(route ?? selectedRoute(), "#/runbook?entry=" + code.toLowerCase())} title={"Runbook entry " + code}>
       Runbook
     </a>
   );
@@ -80,9 +65,13 @@ export function Runbook({ entry }: { entry: string }): JSX.Element {
 function render(tokens: Token[]): ComponentChildren {
   return (tokens as MarkedToken[]).map((t) => {
     switch (t.type) {
-      case "heading":
+      case "heading": {
         if (t.depth === 1) return null; // the page has its own title
-        return t.depth > 2 ? <h3>{t.text}</h3> : <h2 id={"entry-" + t.text.toLowerCase()} tabIndex={-1}>{t.text}</h2>;
+        const Heading = t.depth > 2 ? "h3" : "h2";
+        return <Heading id={"entry-" + t.text.toLowerCase().replaceAll(" ", "-")} tabIndex={-1}>{t.text}</Heading>;
+      }
+      case "html": // the comments that mark the generated part
+        return null;
       case "paragraph":
         return <p>{render(t.tokens)}</p>;
       case "list": {

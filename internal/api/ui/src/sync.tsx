@@ -1,6 +1,6 @@
 // The sync view: the differences in topic configs and ACLs between the clusters, and what sync does about each.
 import type { JSX } from "preact";
-import { type List, type Status, now } from "./api";
+import { type List, type Status, clusterTimeoutMs, now } from "./api";
 import { Badge, Pager, Panel, Placeholder, Stat } from "./components";
 import { duration } from "./format";
 import { usePoll } from "./polling";
@@ -36,7 +36,7 @@ export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JS
   const filter = loc.query.get("filter") ?? "";
   const pages = (loc.query.get("after") ?? "").split("\n").filter(Boolean); // cursors of the pages visited so far
   const query = new URLSearchParams({ limit: String(size), filter, sort: "status", after: pages.at(-1) ?? "" });
-  const { data, error } = usePoll<Plan>(status.role === "worker" ? null : "sync/plan?" + query.toString(), pollMs);
+  const { data, error } = usePoll<Plan>(status.role === "worker" ? null : "sync/plan?" + query.toString(), pollMs, clusterTimeoutMs);
   if (status.role === "worker") return <p class="quiet">This is one worker of a deployment. Open a controller's web UI to see the sync plan.</p>;
   const empty = filter ? "No differences match the filter." : "No differences were found.";
   return (
@@ -57,8 +57,7 @@ export function Sync({ status, loc }: { status: Status; loc: ViewLocation }): JS
           <input type="search" defaultValue={filter} placeholder="text, then Enter" onChange={(e) => setQuery(loc, { filter: e.currentTarget.value, after: "" }, true)} />
         </label>
       </div>
-      {data && error && <p class="error-text">Failed to refresh the plan: {error.message}. Retrying.</p>}
-      {data && data.items.length > 0 ? <Changes plan={data} /> : <Placeholder error={data ? undefined : error} empty={data && empty} />}
+      {data && data.items.length > 0 ? <Changes plan={data} /> : <Placeholder error={error} empty={data && empty} />}
       <Pager
         back={pages.length > 0}
         next={Boolean(data?.next)}
@@ -78,7 +77,7 @@ function ReadError({ name, of }: { name: string; of: SyncState }): JSX.Element |
   if (!of.error) return null;
   return (
     <p class={of.enabled ? "error-text" : "quiet"}>
-      {name} cannot be compared: {of.error} {of.enabled && <RunbookLink alert="CausewaySyncStale" />}
+      {name} cannot be compared: {of.error} {of.enabled && <RunbookLink code="sync_failed" />}
     </p>
   );
 }
@@ -102,7 +101,7 @@ function Changes({ plan }: { plan: Plan }): JSX.Element {
               <th scope="row">{c.kind === "acls" ? "ACL" : "Topic " + c.topic}</th>
               <td data-label="Change">{describe(c)}</td>
               <td data-label="Status">
-                <Badge state={c.status} /> {c.status === "blocked" && <RunbookLink alert="CausewaySyncBlocked" />}
+                <Badge state={c.status} /> {c.status === "blocked" && <RunbookLink code="sync_failed" />}
                 <small class="reason">{c.reason || (plan[c.kind].enabled ? "" : "applied if sync is enabled")}</small>
               </td>
             </tr>

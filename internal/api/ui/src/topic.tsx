@@ -4,12 +4,12 @@ import { ActionButton } from "./dialog";
 import type { List, Partition, Status, Topic as TopicTotals, Worker } from "./api";
 import { Chart } from "./chart";
 import * as actions from "./actions";
-import { bytes, bytesPerSecond, count, exact, perSecond, records, recoveryPoint } from "./format";
+import { bytes, bytesPerSecond, count, exact, firstNames, perSecond, plural, records, recoveryPoint } from "./format";
 import { usePoll } from "./polling";
 import { Badge, Stat, Placeholder, Pager, Panel, StateBar } from "./components";
 import { Header } from "./topics";
 import { type ViewLocation, setQuery } from "./router";
-import { RunbookLink, alertOfState } from "./runbook";
+import { RunbookLink } from "./runbook";
 
 const size = 100;
 
@@ -33,6 +33,7 @@ export function Topic({ name, status, workers, loc }: { name: string; status: St
   const { data: topic, error: topicError } = usePoll<List<TopicTotals>>("topics?topic=" + encodeURIComponent(name));
   const totals = topic?.items[0];
   if (topic && !totals) return <Placeholder error={topicError} empty={`Topic “${name}” is not mirrored here.`} />;
+  const shared = sharedReasons(data?.items ?? []);
   return (
     <>
       <Panel title="Topic" id="topic" aside={<TopicActions name={name} can={can} />}>
@@ -42,7 +43,7 @@ export function Topic({ name, status, workers, loc }: { name: string; status: St
         <Chart key={name} metric="lag_records" topic={name} name="Lag (records)" format={count} />
       </Panel>
       <Panel title="Partitions" id="partitions">
-        {error && data && <Placeholder error={error} />}
+        <SharedReasons of={shared} />
         {data ? (
           <div class="scroll">
             <table class="wide">
@@ -57,7 +58,7 @@ export function Topic({ name, status, workers, loc }: { name: string; status: St
               </thead>
               <tbody>
                 {data.items.map((p) => (
-                  <Row key={p.partition} of={p} can={can} workers={workers} />
+                  <Row key={p.partition} of={p} can={can} workers={workers} shared={shared} />
                 ))}
               </tbody>
             </table>
@@ -102,8 +103,31 @@ function Totals({ of: t }: { of: TopicTotals }): JSX.Element {
   );
 }
 
-function Row({ of: p, can, workers }: { of: Partition; can: actions.Capabilities; workers: Worker[] }): JSX.Element {
-  const problem = [...new Set([p.reason, p.last_error])].filter(Boolean).join("; last error: ");
+/** Returns the texts that explain the state of a partition. */
+const reasons = (p: Partition): string[] => [...new Set([p.reason, p.risk, p.reason.includes(p.last_error) ? "" : "last error: " + p.last_error])].filter(Boolean);
+
+/** Returns the texts that several partitions have, each with the numbers of these partitions. */
+function sharedReasons(partitions: Partition[]): Map<string, string[]> {
+  const found = new Map<string, string[]>();
+  for (const p of partitions) for (const text of reasons(p)) found.set(text, [...(found.get(text) ?? []), String(p.partition)]);
+  return new Map([...found].filter(([, numbers]) => numbers.length > 1));
+}
+
+function SharedReasons({ of }: { of: Map<string, string[]> }): JSX.Element {
+  return (
+    <ul class="problems">
+      {[...of].map(([text, numbers]) => (
+        <li key={text}>
+          <span class="reason">
+            <strong>{plural(numbers.length, "partition")}</strong> ({firstNames(numbers)}): {text}
+          </span>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Row({ of: p, can, workers, shared }: { of: Partition; can: actions.Capabilities; workers: Worker[]; shared: Map<string, string[]> }): JSX.Element {
   return (
     <tr>
       <th scope="row">
@@ -111,9 +135,8 @@ function Row({ of: p, can, workers }: { of: Partition; can: actions.Capabilities
         {p.target_partition !== p.partition && <small>→ {p.target_partition}</small>}
       </th>
       <td data-label="State" class="whole">
-        <Badge state={p.state} /> <RunbookLink alert={p.risk && p.state !== "halted" ? "CausewayDataAtRisk" : alertOfState(p.state)} />
-        {problem && <small class="reason">{problem}</small>}
-        {p.risk && p.risk !== p.reason && <small class="reason">{p.risk}</small>}
+        <Badge state={p.state} /> <RunbookLink code={p.conditions?.find((c) => c.severity !== "info")?.code} />
+        {reasons(p).map((text) => !shared.has(text) && <small key={text} class="reason">{text}</small>)}
         {p.held_back_records > 0 && <small class="reason">{records(p.held_back_records)} held back by an open transaction</small>}
         {p.padding && <progress aria-label={`Padding of partition ${p.partition}`} value={p.padding.reached - p.padding.from} max={p.padding.to - p.padding.from} />}
         {p.offsets && <small class="reason">offsets: {[p.offsets, p.offsets_reason].filter(Boolean).join("; ")}</small>}

@@ -31,7 +31,6 @@ export function Topics({ status, loc }: { status: Status; loc: ViewLocation }): 
   return (
     <Panel title="Topics" id="topics" aside={capabilities(status).topics && <ActionButton label="Add a topic" action={addTopic} />}>
       <Filter loc={loc} value={filter} states={states} />
-      {error && data && <Placeholder error={error} />}
       {data && data.items.length > 0 ? (
         <Table loc={loc} sort={sort} topics={data.items} />
       ) : (

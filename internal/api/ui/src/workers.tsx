@@ -1,22 +1,23 @@
 // The workers view: the load of each worker, and recent membership changes and rebalances.
 import type { JSX } from "preact";
 import { ActionButton } from "./dialog";
-import type { MirrorEvent, Status, Worker } from "./api";
+import type { Status, Worker } from "./api";
 import { drainWorker, enableWorker, capabilities, rebalance } from "./actions";
 import { bytesPerSecond, count, perSecond } from "./format";
-import type { PollResult } from "./polling";
+import { type PollResult, useEvents } from "./polling";
 import { Badge, EventLine, Placeholder, Panel } from "./components";
 
 const membershipEvents = new Set(["rebalance_started", "rebalance_finished", "worker_joined", "worker_lost", "leader_changed", "lease_lost", "drain_incomplete"]);
 const shown = 50;
 
-export function Workers({ status, workers, events }: { status: Status; workers: PollResult<Worker[]>; events: PollResult<MirrorEvent[]> }): JSX.Element {
+export function Workers({ status, routes, workers }: { status: Status; routes: string[]; workers: PollResult<Worker[]> }): JSX.Element {
+  const events = useEvents(routes, 500);
   const can = capabilities(status).workers;
   const recent = (events.data ?? []).filter((e) => membershipEvents.has(e.type)).slice(0, shown);
   const maxPartitions = Math.max(1, ...(workers.data ?? []).map((w) => w.partitions));
   return (
     <>
-      <Panel title="Workers" id="workers" aside={can && <ActionButton label="Rebalance" action={rebalance} />}>
+      <Panel title="Workers" id="workers" aside={can && routes.length === 1 && <ActionButton label="Rebalance" action={rebalance} />}>
         {workers.data && workers.data.length > 0 ? (
           <div class="scroll">
             <table class="wide">
@@ -32,7 +33,10 @@ export function Workers({ status, workers, events }: { status: Status; workers: 
               <tbody>
                 {workers.data.map((w) => (
                   <tr key={w.id}>
-                    <th scope="row">{w.id}</th>
+                    <th scope="row">
+                      {w.id}
+                      {routes.length === 1 && w.id === status.leader && status.role === "controller" && <small>leader</small>}
+                    </th>
                     <td data-label="State">
                       <Badge state={w.state} />
                     </td>
@@ -65,7 +69,7 @@ export function Workers({ status, workers, events }: { status: Status; workers: 
           {recent.length > 0 ? (
             <ul class="events">
               {recent.map((e) => (
-                <EventLine key={e.id} of={e} />
+                <EventLine key={e.route + e.id} of={e} withRoute={routes.length > 1} />
               ))}
             </ul>
           ) : (
