@@ -217,7 +217,8 @@ func TestPodSettingsAreConsistent(t *testing.T) {
 			require.Len(t, pod.Containers, 1)
 			c := pod.Containers[0]
 			require.Equal(t, "/healthz", c.LivenessProbe.HTTPGet.Path)
-			require.Equal(t, "/healthz", c.ReadinessProbe.HTTPGet.Path, "an outage of Kafka must not block node drains or hide the API")
+			require.Equal(t, "/startupz", c.ReadinessProbe.HTTPGet.Path)
+			require.Nil(t, c.StartupProbe, "a pod that starts during an outage must not be restarted")
 			require.Equal(t, c.Ports[0].Name, c.LivenessProbe.HTTPGet.Port.StrVal)
 			require.Equal(t, c.LivenessProbe.HTTPGet.Scheme, c.ReadinessProbe.HTTPGet.Scheme)
 			require.NotEqual(t, values["tls"] != nil, c.LivenessProbe.HTTPGet.Scheme == core.URISchemeHTTP)

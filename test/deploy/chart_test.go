@@ -89,6 +89,16 @@ func (h host) run(t *testing.T, line []string) string {
 	return string(out)
 }
 
+// startPod starts a command, and waits until the chart's readiness probe succeeds.
+func (h host) startPod(t *testing.T, name string, line []string) {
+	t.Helper()
+	start(t, name, h.command(t, line)...)
+	eventually(t, name+" is ready", func() bool {
+		status, _ := get(t, h.environ["CAUSEWAY_API"]+"/startupz")
+		return status == http.StatusOK
+	})
+}
+
 // The test runs the commands of the chart's pods in each mode: first the `helm test` check,
 // then the mirror.
 func TestChartCommandsMirrorRecords(t *testing.T) {
@@ -99,20 +109,20 @@ func TestChartCommandsMirrorRecords(t *testing.T) {
 	output := cluster.localHost(t, together, "check-0").run(t, cluster.commands["check"])
 	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(output, -1), 2, output)
 	require.Equal(t, 2, strings.Count(output, "warning  coordination.auth "), "these values leave ZooKeeper open")
-	for _, name := range []string{"controller", "worker"} {
-		start(t, name, cluster.localHost(t, together, name+"-0").command(t, cluster.commands[name])...)
+	for _, name := range []string{"controller", "worker"} { // the controller must be ready without a worker
+		cluster.localHost(t, together, name+"-0").startPod(t, name, cluster.commands[name])
 	}
 
 	single, alone := newRenderedChart(t, "standalone"), newLab(t, "charted-alone")
 	require.ElementsMatch(t, []string{"check", "standalone"}, slices.Collect(maps.Keys(single.commands)))
 	only := []string{"/var/lib/causeway/", t.TempDir() + "/"}
 	require.NotRegexp(t, `(?m)^(warning|error) `, single.localHost(t, alone, "check-0", only...).run(t, single.commands["check"]))
-	start(t, "standalone", single.localHost(t, alone, "standalone-0", only...).command(t, single.commands["standalone"])...)
+	single.localHost(t, alone, "standalone-0", only...).startPod(t, "standalone", single.commands["standalone"])
 
 	for _, values := range []string{"run", "routes"} {
 		deployment, onKafka := newRenderedChart(t, values), newLab(t, "charted-"+values)
 		deployment.localHost(t, onKafka, "check-0").run(t, deployment.commands["check"])
-		start(t, values, deployment.localHost(t, onKafka, "run-0").command(t, deployment.commands["run"])...)
+		deployment.localHost(t, onKafka, "run-0").startPod(t, values, deployment.commands["run"])
 		onKafka.requireMirrored(t)
 	}
 	together.requireMirrored(t)
@@ -168,7 +178,7 @@ func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 	require.DirExists(t, filepath.Join(volume, "spill"))
 }
 
-// A pod that cannot reach Kafka passes its probes, and still serves the web UI.
+// A pod that has never reached Kafka is alive and serves the web UI, but it is not ready.
 func TestChartPodServesTheWebUIDuringAnOutage(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -184,4 +194,6 @@ func TestChartPodServesTheWebUIDuringAnOutage(t *testing.T) {
 		status, _ := get(t, api+path)
 		require.Equal(t, http.StatusOK, status, path)
 	}
+	status, _ := get(t, api+"/startupz")
+	require.Equal(t, http.StatusServiceUnavailable, status)
 }

@@ -93,6 +93,8 @@ func (s sites) testRunMode(t *testing.T) {
 	require.ErrorContains(t, err, "route.topics.exclude[0]")
 	require.Equal(t, first, r.awaitPods(3))
 
+	r.requireRolloutStops(first)
+
 	pause := f.pauseDuring("the rolling upgrade", func() {
 		r.helm("upgrade", "--set=config.worker.streams=2")
 		require.NotContains(t, r.awaitPods(3), first[0])
@@ -121,7 +123,7 @@ func (s sites) testRunMode(t *testing.T) {
 			}
 			return nil
 		})
-		// The disruption budget allows the second eviction only after the first pod's replacement is ready.
+		// The first pod's replacement is not ready during the outage. It must not block the second eviction.
 		r.evict(pods[0])
 		r.evict(pods[1])
 	})
@@ -130,6 +132,19 @@ func (s sites) testRunMode(t *testing.T) {
 		t.Errorf("the rolling upgrade paused a partition for %s, which is more than %s", pause, maxPause)
 	}
 	r.kubectl("delete", "deployments", "--all")
+}
+
+// requireRolloutStops upgrades to a wrong source address without the check that Argo CD would skip too. The old pods
+// must keep running.
+func (r release) requireRolloutStops(old []string) {
+	r.t.Helper()
+	r.helm("upgrade", "--no-hooks", "--set=config.route.source.bootstrap={"+nodeAddress+":1}")
+	_, err := try(r.t.Context(), "", r.line("kubectl", "rollout", "status", "deployments", "--timeout=45s")...)
+	require.Error(r.t, err)
+	r.await("deployments", "{.items[0].status.updatedReplicas}", "1")
+	for _, pod := range old {
+		r.await("pod/"+pod, "{.status.containerStatuses[0].ready}", "true")
+	}
 }
 
 // The pods use TLS between them, with a certificate that does not have their addresses.

@@ -179,11 +179,11 @@ env:
     periodSeconds: 10
     timeoutSeconds: 5
     failureThreshold: 6
-  # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
-  # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
+  # A pod is ready after it has reached its clusters and joined once, so a rollout with a wrong address stops at the
+  # first pod. /readyz would fail on all pods during a later outage. As a startupProbe, /startupz would restart a
+  # process that starts during a source outage, although a failover needs that process.
   readinessProbe:
-    httpGet: {path: /healthz, port: http, scheme: {{ include "causeway.scheme" .root }}}
-    initialDelaySeconds: 10
+    httpGet: {path: /startupz, port: http, scheme: {{ include "causeway.scheme" .root }}}
     periodSeconds: 5
     timeoutSeconds: 5
   {{- with .resources }}
@@ -214,9 +214,13 @@ spec:
   replicas: {{ .replicas }}
   {{- end }}
   {{- if eq $kind "Deployment" }}
+  # An old pod stops only after its replacement has joined, and has kept running for 10 seconds.
   strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  minReadySeconds: 10
   {{- else }}
   serviceName: {{ include "causeway.fullname" $root }}-peers
+  # A rollout still replaces one pod at a time, and stops at a pod that is not ready. With OrderedReady, that pod would
+  # also block the corrected upgrade, and an outage would keep the pods after the first one from starting.
   podManagementPolicy: Parallel
   {{- end }}
   selector:

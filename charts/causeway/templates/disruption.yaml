@@ -3,6 +3,8 @@
 {{- if include "causeway.gateway.on" . }}
 {{- $components = append $components "gateway" }}
 {{- end }}
+{{- $workers := ternary .Values.worker.autoscaling.minReplicas .Values.worker.replicas .Values.worker.autoscaling.enabled }}
+{{- $replicas := dict "run" $workers "worker" $workers "controller" .Values.controller.replicas }}
 {{- range $component := $components }}
 ---
 apiVersion: policy/v1
@@ -11,8 +13,13 @@ metadata:
   name: {{ include "causeway.fullname" $ }}-{{ $component }}
   labels: {{- include "causeway.labels" $ | nindent 4 }}
 spec:
+  {{- if gt (get $replicas $component | int) 1 }}
+  # During an outage of Kafka, the replacement of an evicted pod is not ready. maxUnavailable would then block the drain.
+  minAvailable: 1
+  {{- else }}
   maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
+  {{- end }}
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that is not ready must not block a node drain
   selector:
     matchLabels:
       {{- include "causeway.selector" $ | nindent 6 }}

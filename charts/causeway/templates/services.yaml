@@ -10,6 +10,8 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  # A pod that starts during a source outage is not ready, but it can run the failover.
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: {{ .Values.service.port }}, targetPort: http}
   selector:

@@ -41,8 +41,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
+  # During an outage of Kafka, the replacement of an evicted pod is not ready. maxUnavailable would then block the drain.
+  minAvailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that is not ready must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
@@ -61,8 +62,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
+  # During an outage of Kafka, the replacement of an evicted pod is not ready. maxUnavailable would then block the drain.
+  minAvailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that is not ready must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
@@ -82,7 +84,7 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that is not ready must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
@@ -432,6 +434,8 @@ metadata:
 spec:
   replicas: 3
   serviceName: sjc1-dca1-peers
+  # A rollout still replaces one pod at a time, and stops at a pod that is not ready. With OrderedReady, that pod would
+  # also block the corrected upgrade, and an outage would keep the pods after the first one from starting.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -581,11 +585,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
-          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
+          # A pod is ready after it has reached its clusters and joined once, so a rollout with a wrong address stops at the
+          # first pod. /readyz would fail on all pods during a later outage. As a startupProbe, /startupz would restart a
+          # process that starts during a source outage, although a failover needs that process.
           readinessProbe:
-            httpGet: {path: /healthz, port: http, scheme: HTTPS}
-            initialDelaySeconds: 10
+            httpGet: {path: /startupz, port: http, scheme: HTTPS}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -619,6 +623,8 @@ metadata:
     app.kubernetes.io/component: worker
 spec:
   serviceName: sjc1-dca1-peers
+  # A rollout still replaces one pod at a time, and stops at a pod that is not ready. With OrderedReady, that pod would
+  # also block the corrected upgrade, and an outage would keep the pods after the first one from starting.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -768,11 +774,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
-          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
+          # A pod is ready after it has reached its clusters and joined once, so a rollout with a wrong address stops at the
+          # first pod. /readyz would fail on all pods during a later outage. As a startupProbe, /startupz would restart a
+          # process that starts during a source outage, although a failover needs that process.
           readinessProbe:
-            httpGet: {path: /healthz, port: http, scheme: HTTPS}
-            initialDelaySeconds: 10
+            httpGet: {path: /startupz, port: http, scheme: HTTPS}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -837,6 +843,8 @@ metadata:
     example.com/internal: "true"
 spec:
   type: LoadBalancer
+  # A pod that starts during a source outage is not ready, but it can run the failover.
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 443, targetPort: http}
   selector:

@@ -12,7 +12,7 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that is not ready must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway

@@ -11,8 +11,9 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that cannot start must not block a node drain
+  # During an outage of Kafka, the replacement of an evicted pod is not ready. maxUnavailable would then block the drain.
+  minAvailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # a pod that is not ready must not block a node drain
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
@@ -33,7 +34,9 @@ metadata:
     app.kubernetes.io/component: run
 spec:
   replicas: 3
+  # An old pod stops only after its replacement has joined, and has kept running for 10 seconds.
   strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  minReadySeconds: 10
   selector:
     matchLabels:
       app.kubernetes.io/name: causeway
@@ -116,11 +119,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
-          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
+          # A pod is ready after it has reached its clusters and joined once, so a rollout with a wrong address stops at the
+          # first pod. /readyz would fail on all pods during a later outage. As a startupProbe, /startupz would restart a
+          # process that starts during a source outage, although a failover needs that process.
           readinessProbe:
-            httpGet: {path: /healthz, port: http, scheme: HTTP}
-            initialDelaySeconds: 10
+            httpGet: {path: /startupz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -160,6 +163,8 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
+  # A pod that starts during a source outage is not ready, but it can run the failover.
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:

@@ -42,6 +42,8 @@ metadata:
 spec:
   replicas: 1
   serviceName: mirror-causeway-peers
+  # A rollout still replaces one pod at a time, and stops at a pod that is not ready. With OrderedReady, that pod would
+  # also block the corrected upgrade, and an outage would keep the pods after the first one from starting.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -125,11 +127,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # /readyz would fail during an outage of Kafka, which would block node drains and rollouts and hide the API. The
-          # delay lets the process join, or exit if it is refused, before a rollout stops the next pod.
+          # A pod is ready after it has reached its clusters and joined once, so a rollout with a wrong address stops at the
+          # first pod. /readyz would fail on all pods during a later outage. As a startupProbe, /startupz would restart a
+          # process that starts during a source outage, although a failover needs that process.
           readinessProbe:
-            httpGet: {path: /healthz, port: http, scheme: HTTP}
-            initialDelaySeconds: 10
+            httpGet: {path: /startupz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
@@ -163,6 +165,8 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
+  # A pod that starts during a source outage is not ready, but it can run the failover.
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:
