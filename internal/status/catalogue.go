@@ -37,6 +37,7 @@ type Entry struct {
 	Severity Severity `json:"severity" yaml:"severity"`
 	Summary  string   `json:"summary"  yaml:"summary"` // a lowercase phrase
 	Remedy   string   `json:"remedy"   yaml:"remedy"`  // whole sentences, with commands in backquotes
+	Details  string   `json:"-" yaml:"details"`        // optional Markdown that only the runbook shows
 	// State is the state that is shown while this is the most important condition. It is empty if the code does not
 	// change the state.
 	State State `json:"state,omitempty" yaml:"state"`

@@ -8,6 +8,9 @@
   remedy: >-
     Correct the error, which concerns the configuration of this process. The process retries every 10 seconds. Remove a
     route that is no longer needed with `causeway routes remove`, or from the configuration file.
+  details: >-
+    Each process starts a route from its own configuration. Typical causes are a cluster that is missing from
+    `clusters`, and credentials or a state directory that cannot be read. The other routes are not affected.
   state: failed
   records: true
   failover: not ready
@@ -28,6 +31,11 @@
   remedy: >-
     Restore the target cluster or the connection to it, or correct its address and credentials; `causeway check` tests
     them. Mirroring resumes by itself. No record is lost while the source retains it.
+  details: >-
+    By default, `causeway run` keeps its state topic and its group on the target. The route then has no leader during
+    the outage, and each process shows a partial view. Do not restart the processes or change the state topic.
+    Credential files are read again for each connection. For a long outage, see
+    [Spill](operations.md#spill-during-a-target-outage).
   state: degraded
   records: true
   failover: not ready
@@ -40,6 +48,9 @@
   remedy: >-
     Restore the source cluster or the connection to it, or correct its address and credentials. Mirroring resumes by
     itself. If the source is lost, run `causeway failover --dry-run` and then `causeway failover`.
+  details: >-
+    Consumer groups keep their last synced offsets on the target. The recovery point shows how much a
+    [failover](disaster-recovery.md#fail-over) could lose. Credential files are read again for each connection.
   state: degraded
   records: true
   failover: ready with limits
@@ -51,6 +62,10 @@
   remedy: >-
     Repair the cluster that holds the state topic, the state directory or ZooKeeper, as the message says. Checkpoints
     cannot be stored and partitions cannot move until then.
+  details: >-
+    With `causeway run`, the state is in a topic on the cluster `coordination.kafka.cluster`; see [Repair the state
+    topic](run.md#repair-the-state-topic). With a state directory, check its disk. With separate controllers and
+    workers, check ZooKeeper. A restart with old checkpoints takes longer, but creates no duplicates.
   state: degraded
   records: true
   failover: not ready
@@ -70,6 +85,9 @@
   remedy: >-
     Repair ZooKeeper or the connection to it. The worker copies nothing until it has confirmed that it still owns its
     partitions.
+  details: >-
+    If all workers are suspended, check the quorum and the disks of ZooKeeper. If one worker is suspended, check the
+    network of its host. Do not restart the workers; they resume by themselves.
   state: suspended
   records: true
   failover: not ready
@@ -78,6 +96,11 @@
   summary: no process leads the route
   remedy: >-
     An election takes a few seconds. If this lasts, check that a controller is running, and read its log.
+  details: >-
+    The partitions of a failed worker do not move, and commands that change something fail. The processes of `causeway
+    run` elect their leader through a Kafka group on the cluster of the state topic, so check that cluster's group
+    coordinator and the [ACLs](run.md#prerequisites). Separate controllers elect it through ZooKeeper. Another process
+    takes over within `coordination.session_timeout`.
   state: starting
   records: true
   failover: not ready
@@ -87,6 +110,9 @@
   summary: partitions have no worker
   remedy: >-
     Start a worker, or enable a drained one with `causeway workers enable`. `causeway workers list` shows the workers.
+  details: >-
+    Separate workers must have the same `coordination.zookeeper` and `coordination.cluster` as the controllers. The
+    `/readyz` of a running worker shows what it is waiting for.
   state: unassigned
   records: true
   failover: not ready
@@ -108,6 +134,9 @@
   remedy: >-
     These records are not mirrored. Move the producers to the target, and save the records with `causeway failback
     --dry-run --export-stranded FILE`.
+  details: >-
+    Either a producer still writes there, or the source has returned after a failover with records that the mirror had
+    not seen. Revoke the producers' Write ACL on the old source.
   records: true
   failover: not ready
 - code: failed_over
@@ -133,6 +162,9 @@
   summary: halted, because an ACL is missing
   remedy: >-
     Grant the ACL that the message names. `causeway check` lists all missing ACLs.
+  details: >-
+    See the [list of ACLs](security.md#acls). If the target cannot grant Read or has no idempotent producers, see
+    [Restricted targets](restricted-targets.md).
   state: halted
   records: true
   failover: not ready
@@ -142,6 +174,10 @@
   summary: halted, because a record is too large for the target
   remedy: >-
     Raise the limit that the message names, or set `route.on.oversized`.
+  details: >-
+    The limit is usually `max.message.bytes` of the target topic. With `REQUEST_TOO_LARGE`, it is
+    `socket.request.max.bytes` of the target brokers, and no policy applies; see [Request size
+    limits](troubleshooting.md#request-size-limits).
   state: halted
   records: true
   failover: not ready
@@ -151,6 +187,9 @@
   summary: halted, because the target rejects a record
   remedy: >-
     Change the target topic config that the message names, or choose a policy in `route.on`.
+  details: >-
+    The target rejects a timestamp outside its `message.timestamp.…` limits, and a record without a key in a compacted
+    topic. The [policy](guarantees.md#policies) is `route.on.refused`.
   state: halted
   records: true
   failover: not ready
@@ -179,6 +218,9 @@
   remedy: >-
     The source lost records that were already copied. Choose the offset at which to continue with `causeway partitions
     reset`.
+  details: >-
+    The cause is an unclean leader election on the source. Compare the clusters with `causeway verify`, and decide which
+    has the correct records.
   state: halted
   records: true
   failover: not ready
@@ -197,6 +239,11 @@
   summary: halted, because the target has lost records
   remedy: >-
     Copy the records again with `causeway partitions reset --to target`.
+  details: >-
+    First find out what happened. The target topic was recreated, there was an unclean leader election, or the bootstrap
+    address now points to another cluster. In the last case, correct the address instead. Read [Copying lost records
+    again](guarantees.md#copying-lost-records-again) before the reset. To continue without the lost records, reset each
+    partition to its committed offset.
   state: halted
   records: true
   failover: not ready
@@ -206,6 +253,9 @@
   summary: halted, because another producer writes to the target partition
   remedy: >-
     Stop the other producer, or allow it in `route.on`.
+  details: >-
+    The mirrored records are complete and in order, but consumers also see the other records. Identify the producer from
+    the target's audit log or ACLs, and revoke its Write ACL.
   state: halted
   records: true
   failover: not ready
@@ -215,6 +265,9 @@
   summary: halted, because the target topic is missing or unsuitable
   remedy: >-
     Create or change the target topic as the message says.
+  details: >-
+    If the target topic has fewer partitions than the source, add partitions, let the mirror add them (`--create-topics`
+    and the Alter ACL), or set `route.topics.partition_mismatch: modulo`.
   state: halted
   records: true
   failover: not ready
@@ -223,6 +276,10 @@
   summary: halted, because the checkpoint is missing
   remedy: >-
     Restore the state, or continue after the last record of the target with `--start target`.
+  details: >-
+    If all partitions are affected, the process may have started with an empty state directory, or with another
+    `coordination.name` or `offsets.group`. See [Recover from lost
+    checkpoints](operations.md#recover-from-lost-checkpoints).
   state: halted
   records: true
   failover: not ready
@@ -239,6 +296,8 @@
   summary: halted, because the topic would be mirrored in a loop
   remedy: >-
     Exclude the topic from one of the routes, or give its copy another name.
+  details: >-
+    See [Replication loops](events.md#replication-loops), also if the other route no longer exists.
   state: halted
   records: true
   failover: not ready
@@ -321,6 +380,10 @@
   summary: requests to the target fail
   remedy: >-
     Repair the target cluster as the error in the message suggests. Mirroring resumes by itself.
+  details: >-
+    `NOT_ENOUGH_REPLICAS` means that followers on the target are lagging or down. `NOT_LEADER_OR_FOLLOWER` means that
+    partition leaders keep changing. `REQUEST_TIMED_OUT` points to the network or the brokers' disks. Rejected batches
+    are retried in order.
   state: degraded
   records: true
   failover: not ready
@@ -330,6 +393,10 @@
   remedy: >-
     Let its producer commit or abort. End a hanging transaction with `kafka-transactions.sh abort` (KIP-664). If long
     transactions are normal, raise `route.transaction_stall_timeout`.
+  details: >-
+    The broker holds back all later records of the partition, and they do not count as lag. Find the producer with
+    `kafka-transactions.sh describe-producers`. A transaction that is older than its `transaction.timeout.ms` is
+    hanging; `kafka-transactions.sh find-hanging` lists those.
   state: degraded
   records: true
   failover: not ready
@@ -338,6 +405,8 @@
   summary: a config of the target topic puts records at risk
   remedy: >-
     Change the config that the message names. `causeway sync plan` lists all differences.
+  details: >-
+    See [Topic configs](topic-configs.md#existing-topics).
   state: degraded
   records: true
   failover: not ready
@@ -354,6 +423,8 @@
   summary: paused by an operator
   remedy: >-
     Run `causeway routes resume`. Records that the source deletes during the pause are never copied.
+  details: >-
+    A route stays paused across restarts. The [audit log](security.md#audit-log) has the request.
   state: paused
   records: true
   failover: not ready
@@ -376,6 +447,9 @@
   summary: the spill files cannot be used
   remedy: >-
     Free disk space or repair the directory in `worker.spill`. The records stay on the source until then.
+  details: >-
+    Never delete files in `worker.spill.dir`, because the source may no longer have those records. Keep the files that
+    an event names until `causeway verify` confirms that the copy is complete.
 
 # Facts that are not known yet, or no longer.
 - code: route_starting
@@ -434,6 +508,8 @@
   remedy: >-
     Select topics with `--topics` or `causeway topics add`. `causeway topics list --excluded` shows why a topic is
     skipped.
+  details: >-
+    A pattern must match the whole name of a topic.
   records: true
   failover: not ready
 - code: partition_unknown
@@ -497,23 +573,34 @@
   summary: consumer groups cannot be synced
   remedy: >-
     `causeway groups list` shows the reason for each group.
+  details: >-
+    Mirroring continues. The [list of problems](consumer-groups.md#states) has the remedy for each reason.
   failover: not ready
 - code: sync_failed
   severity: warning
   summary: topic configs or ACLs cannot be synced
   remedy: >-
     `causeway sync plan` shows the reason.
+  details: >-
+    Mirroring continues, but a permission that was revoked on the source may still exist on the target. For a `blocked`
+    change, grant the missing ACL, allow the value on the target, or make the change manually. If a config should
+    differ, add it to `route.sync.configs.overrides` or `route.sync.configs.exclude`.
   failover: ready with limits
 - code: certificate_expiring
   severity: warning
   summary: a client certificate has expired or expires soon
   remedy: >-
     Renew the certificate. The process reads the new file without a restart.
+  details: >-
+    Write the new certificate to a temporary file, and rename that file to [replace the old one](security.md#rotation).
 - code: cutover_in_progress
   severity: info
   summary: a cutover is running
   remedy: >-
     Wait for it, or end it with `causeway cutovers cancel`.
+  details: >-
+    After the topics have been stopped, a cutover has no timeout. Its running step names what it is waiting for: usually
+    a worker that does not respond, a target partition without a leader, or the stored state.
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
 - code: inventory_incomplete
@@ -535,6 +622,10 @@
   summary: consumer groups would not resume at their position
   remedy: >-
     `causeway groups describe GROUP` shows the reason for each partition.
+  details: >-
+    With `target_offset_wins`, another client has committed an offset on the target. If the group still runs on the
+    source, run `causeway groups sync GROUP --force`. If it has moved, promote its topics, or add it to
+    `route.sync.groups.exclude`.
   failover: not ready
   ignorable: true
 - code: group_lacks_commit
