@@ -188,8 +188,11 @@ func uses(expr string) (all []use, grouped []string) {
 func requireServed(t *testing.T, listed map[string]metric, where, expr string) {
 	t.Helper()
 	all, grouped := uses(expr)
-	require.NotEmpty(t, all, "%s references no metric", where)
+	require.True(t, len(all) > 0 || strings.Contains(expr, "ALERTS{"), "%s references no metric", where)
 	known := []string{"route", "job", "instance", "le"}
+	if strings.Contains(expr, `, "reason", `) { // set by label_replace
+		known = append(known, "reason")
+	}
 	for _, u := range all {
 		own := []string{"route", "job", "instance"}
 		if strings.HasPrefix(u.name, "causeway_") {

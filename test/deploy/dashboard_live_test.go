@@ -147,31 +147,31 @@ func TestDashboardInPrometheus(t *testing.T) {
 	eventually(t, "both processes have joined", func() bool {
 		return d.query(t, "max by (route) (causeway_workers)", "", "route")["a-b"] == 2
 	})
-	d.await(t, "Routes", ".*", "name", map[string]float64{"a-b": 0, "b-a": 0})
-	for _, title := range []string{"Routes that are not healthy", "Halted partitions", "Halted topics", "Produce errors"} {
-		d.await(t, title, "b-a", "", map[string]float64{"": 0})
+	for _, title := range []string{"Verdict", "Failover readiness"} {
+		d.await(t, title, ".*", "route", map[string]float64{"a-b": 1, "b-a": 1})
+		d.await(t, title, "not-scraped", "route", map[string]float64{})
 	}
-	d.await(t, "Oldest missing record", "b-a", "", map[string]float64{"": 0})
+	d.await(t, "Conditions", ".*", "code", map[string]float64{})
+	d.await(t, "Recovery point", "b-a", "route", map[string]float64{"b-a": 0})
 	for _, route := range []string{".*", "a-b"} {
 		empty := d.emptyPanels(t, route)
 		for deadline := time.Now().Add(waitTimeout); len(empty) > 0 && time.Now().Before(deadline); empty = d.emptyPanels(t, route) {
 			require.NoError(t, pause(t.Context())) // a rate needs two scrapes
 		}
-		require.Empty(t, empty, "use orZero or absent in test/cmd/dashboard; route %s", route)
+		require.Empty(t, empty, "use absent in test/cmd/dashboard; route %s", route)
 	}
 	for where, expr := range expressions(t) { // also the annotations and the variables
 		eventually(t, where, func() bool { return len(d.query(t, expr, ".*", "")) > 0 || !strings.HasPrefix(where, "variable") })
 	}
-	d.await(t, "Halted partitions", "not-scraped", "", map[string]float64{}) // 0 would be a false all-clear
 
 	causeway("routes pause b-a")
 	causeway("routes add c-a --source c --target a --topics audit")
 	// The target topic would have a name of more than 249 characters.
 	causeway("routes add halted --source a --target b --topics payments --rename {topic}" + strings.Repeat("x", 245))
-	d.await(t, "Routes", ".*", "name", map[string]float64{"a-b": 0, "halted": 1, "b-a": 2, "c-a": 4})
-	d.await(t, "Routes that are not healthy", ".*", "", map[string]float64{"": 3})
+	d.await(t, "Verdict", ".*", "route", map[string]float64{"a-b": 1, "halted": 0, "b-a": 0, "c-a": 0})
+	d.await(t, "Conditions", "b-a", "code", map[string]float64{"route_paused": 1})
 	d.await(t, "Halted topics", ".*", "topic", map[string]float64{"payments": 4})
-	d.await(t, "Oldest missing record", ".*", "", map[string]float64{"": -1}) // unknown, because the source of c-a is down
+	d.await(t, "Recovery point", "c-a", "route", map[string]float64{"c-a": -1}) // unknown, because its source is down
 	for _, expr := range expressions(t) {
 		d.query(t, expr, ".*", "")
 	}

@@ -65,6 +65,7 @@ func TestDashboardQueriesUseDocumentedMetrics(t *testing.T) {
 	for where, expr := range all {
 		expr = strings.NewReplacer("$__rate_interval", "1m", "$route", ".*", "$process", ".*", "$topic", ".*").Replace(expr)
 		require.NotContains(t, expr, "$", where)
+		require.NotRegexp(t, `\bvector\(|\b0 \*`, expr, "%s: an absent series must not be shown as 0", where)
 		requireServed(t, listed, where, expr)
 		records = append(records, map[string]string{"record": fmt.Sprintf("query:%d", len(records)), "expr": expr})
 	}

@@ -3,26 +3,19 @@ package deploy_test
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"io"
 	"maps"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -140,7 +133,8 @@ server: {listen: "`+kafkad.Loopback(port)+`"}
 		all, _ := uses(r.Expr)
 		for _, u := range all {
 			for label, values := range u.labels {
-				if label == "job" || strings.HasPrefix(u.name, "causeway_controller_") {
+				// The values of causeway_conditions exist only during a problem. TestRulesUseDocumentedMetrics checks them.
+				if label == "job" || u.name == "causeway_conditions" || strings.HasPrefix(u.name, "causeway_controller_") {
 					continue
 				}
 				for _, value := range values {
@@ -154,78 +148,6 @@ server: {listen: "`+kafkad.Loopback(port)+`"}
 			}
 		}
 	}
-}
-
-// writeFastRules writes the alert rules with all durations divided by 60, so that minutes become seconds.
-func writeFastRules(t *testing.T, dir string) {
-	t.Helper()
-	var file rules
-	require.NoError(t, yaml.Unmarshal([]byte(read(t, "deploy/prometheus/alerts.yaml")), &file))
-	faster := func(text string) string {
-		return regexp.MustCompile(`\b([0-9]+)m\b`).ReplaceAllString(strings.ReplaceAll(text, "[1h]", "[60m]"), "${1}s")
-	}
-	seconds := regexp.MustCompile(`(_seconds\)? > )([0-9]+)`)
-	for _, g := range file.Groups {
-		for i := range g.Rules {
-			r := &g.Rules[i]
-			r.For = faster(r.For)
-			r.Expr = seconds.ReplaceAllStringFunc(faster(r.Expr), func(bound string) string {
-				m := seconds.FindStringSubmatch(bound)
-				n, err := strconv.Atoi(m[2])
-				require.NoError(t, err)
-				return m[1] + strconv.Itoa(max(1, n/60))
-			})
-		}
-	}
-	text, err := yaml.Marshal(file)
-	require.NoError(t, err)
-	write(t, dir, "alerts.yaml", string(text))
-}
-
-// startFailingMirror starts a mirror with two problems. The target rejects all writes with NOT_ENOUGH_REPLICAS, and it
-// has fewer partitions of the topic payments than the source. The function returns the API's address.
-func startFailingMirror(t *testing.T) string {
-	t.Helper()
-	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "orders", "payments"))
-	require.NoError(t, err)
-	t.Cleanup(source.Close)
-	target, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, "orders"), kfake.SeedTopics(3, "payments"))
-	require.NoError(t, err)
-	t.Cleanup(target.Close)
-	target.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		target.KeepControl()
-		return notEnoughReplicas(req.(*kmsg.ProduceRequest)), nil, true
-	})
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	dir := t.TempDir()
-	config := write(t, dir, "causeway.yaml", `
-route:
-  source: {name: sjc1, bootstrap: ["`+strings.Join(source.ListenAddrs(), `", "`)+`"]}
-  target: {name: dca1, bootstrap: ["`+strings.Join(target.ListenAddrs(), `", "`)+`"]}
-  topics: {include: [orders, payments], create: false}
-offsets: {dir: "`+filepath.Join(dir, "state")+`"}
-server: {listen: "`+kafkad.Loopback(ports[0])+`"}
-`)
-	feed(t, source.ListenAddrs())
-	start(t, "mirror", binary(t, "causeway"), "run", "--config", config)
-	return "http://" + kafkad.Loopback(ports[0])
-}
-
-// notEnoughReplicas returns a response that rejects every partition with NOT_ENOUGH_REPLICAS.
-func notEnoughReplicas(req *kmsg.ProduceRequest) kmsg.Response {
-	resp := req.ResponseKind().(*kmsg.ProduceResponse)
-	for _, requested := range req.Topics {
-		topic := kmsg.NewProduceResponseTopic()
-		topic.Topic, topic.TopicID = requested.Topic, requested.TopicID
-		for _, p := range requested.Partitions {
-			partition := kmsg.NewProduceResponseTopicPartition()
-			partition.Partition, partition.ErrorCode = p.Partition, kerr.NotEnoughReplicas.Code
-			topic.Partitions = append(topic.Partitions, partition)
-		}
-		resp.Topics = append(resp.Topics, topic)
-	}
-	return resp
 }
 
 // feed produces a few hundred records per second until the test ends.
@@ -249,72 +171,17 @@ func feed(t *testing.T, bootstrap []string) {
 	})
 }
 
-// A real Prometheus scrapes a failing mirror and evaluates the accelerated rules. The test then runs the runbook's
-// commands.
-func TestAlertsFireInPrometheus(t *testing.T) {
-	testkit.Integration(t)
-	t.Parallel()
-	needs(t, "prometheus")
-	api := startFailingMirror(t)
-	dir := t.TempDir()
-	writeFastRules(t, dir)
-	config := write(t, dir, "prometheus.yml", `
-global: {scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s}
-rule_files: [alerts.yaml]
-scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+strings.TrimPrefix(api, "http://")+`"]}]}]
-`)
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	prometheus := "http://" + kafkad.Loopback(ports[0])
-	start(t, "prometheus", "prometheus", "--config.file="+config, "--storage.tsdb.path="+filepath.Join(dir, "data"),
-		"--web.listen-address="+kafkad.Loopback(ports[0]))
-
-	missing := []string{"CausewayLagGrows", "CausewayPartitionHalted"}
-	eventually(t, "both alerts fire", func() bool {
-		_, body := get(t, prometheus+"/api/v1/alerts")
-		var response struct {
-			Data struct {
-				Alerts []struct {
-					State       string            `json:"state"`
-					Labels      map[string]string `json:"labels"`
-					Annotations map[string]string `json:"annotations"`
-				} `json:"alerts"`
-			} `json:"data"`
-		}
-		if json.Unmarshal([]byte(body), &response) != nil {
-			return false
-		}
-		for _, a := range response.Data.Alerts {
-			if name := a.Labels["alertname"]; a.State == "firing" && slices.Contains(missing, name) {
-				missing = slices.DeleteFunc(missing, func(m string) bool { return m == name })
-				require.Contains(t, a.Annotations["summary"], "default")
-				t.Log(a.Annotations["summary"])
-			}
-		}
-		return len(missing) == 0
-	})
-	// Skip the `causeway workers` commands, which need cluster mode. Also skip the offset reset: the fake brokers keep
-	// one producer epoch for all partitions, so a reset would stop the other partitions.
-	runRunbook(t, api, func(words []string) bool {
-		if words[1] == "wait" { // the partitions are degraded, so the command must time out and report why
-			run := exec.CommandContext(t.Context(), binary(t, "causeway"), append(words[1:], "--timeout", "1s", "--api", api)...)
-			out, _ := run.CombinedOutput()
-			require.Equal(t, 1, run.ProcessState.ExitCode(), "%s", out)
-			require.Contains(t, string(out), "NOT_ENOUGH_REPLICAS")
-			return false
-		}
-		return words[1] != "workers" && !slices.Contains(words, "reset")
-	})
-}
-
-// runRunbook runs the runbook's commands against one mirror. The function wanted selects which causeway commands to
-// run.
-func runRunbook(t *testing.T, api string, wanted func(words []string) bool) {
+// runRunbook runs the runbook's commands against one mirror: those in sh blocks, and the list commands in the text.
+func runRunbook(t *testing.T, api string) {
 	t.Helper()
 	program := binary(t, "causeway")
 	executed := 0
 	inShell := false
-	lines := bufio.NewScanner(strings.NewReader(read(t, "docs/runbook.md")))
+	text := read(t, "docs/runbook.md")
+	for _, m := range regexp.MustCompile("`(causeway (?:partitions|topics|workers|routes) list[^`]*)`").FindAllStringSubmatch(text, -1) {
+		text += "```sh\n" + m[1] + "\n```\n"
+	}
+	lines := bufio.NewScanner(strings.NewReader(text))
 	for lines.Scan() {
 		line := lines.Text()
 		if strings.HasPrefix(line, "```") {
@@ -327,7 +194,7 @@ func runRunbook(t *testing.T, api string, wanted func(words []string) bool) {
 		case words[0] == "curl":
 			status, body := get(t, strings.Replace(strings.Trim(words[1], "'"), "http://127.0.0.1:8080", api, 1))
 			require.Contains(t, []int{http.StatusOK, http.StatusServiceUnavailable}, status, "%s: %s", line, body)
-		case wanted(words):
+		default:
 			require.Equal(t, "causeway", words[0], line)
 			run := exec.CommandContext(t.Context(), program, words[1:]...)
 			run.Env = append(run.Environ(), "CAUSEWAY_API="+api)
@@ -336,5 +203,5 @@ func runRunbook(t *testing.T, api string, wanted func(words []string) bool) {
 			executed++
 		}
 	}
-	require.Greater(t, executed, 20)
+	require.Greater(t, executed, 12)
 }

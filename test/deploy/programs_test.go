@@ -239,12 +239,7 @@ func TestComposeClusterMirrorsRecords(t *testing.T) {
 			require.True(t, found.has(name), name)
 		}
 	}
-	runRunbook(t, leader, func(words []string) bool {
-		if at := slices.Index(words, "mirror-1"); at > 0 {
-			words[at] = "worker-1"
-		}
-		return true
-	})
+	runRunbook(t, leader)
 }
 
 // The test runs the commands of the systemd units: a single process, and a controller with a worker.

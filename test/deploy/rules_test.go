@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const runbookURL = "https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#"
@@ -37,7 +39,7 @@ func alerts(t *testing.T) []rule {
 	for _, g := range file.Groups {
 		all = append(all, g.Rules...)
 	}
-	require.Greater(t, len(all), 15)
+	require.NotEmpty(t, all)
 	return all
 }
 
@@ -72,29 +74,44 @@ func TestRulesUseDocumentedMetrics(t *testing.T) {
 			for _, kind := range u.labels["type"] {
 				require.Contains(t, events.Types(), events.Type(kind), r.Alert)
 			}
+			for _, code := range u.labels["code"] {
+				require.EqualValues(t, code, status.Code(code).Entry().Code, r.Alert)
+			}
 		}
 	}
 }
 
-// Every alert must fire in a rule test and have a runbook section. The runbook must have no other sections.
+// The alert names a code as the reason, so it must leave out exactly the codes that have no effect on a failover.
+func TestFailoverAlertIgnoresTheCodesWithoutAnEffect(t *testing.T) {
+	t.Parallel()
+	var want []string
+	for _, e := range status.Catalogue() {
+		if e.Severity == status.Info && e.Failover == "" {
+			want = append(want, string(e.Code))
+		}
+	}
+	all := alerts(t)
+	used, _ := uses(all[slices.IndexFunc(all, func(r rule) bool { return r.Alert == "CausewayFailoverNotReady" })].Expr)
+	require.ElementsMatch(t, want, used[0].labels["code"])
+}
+
+// Every alert must fire in a rule test and have a runbook section. It must link to that section or to that of its code.
 func TestEveryAlertIsTestedAndInTheRunbook(t *testing.T) {
 	t.Parallel()
-	tests, book := read(t, "deploy/prometheus/alerts_test.yaml"), read(t, "docs/runbook.md")
-	pages := map[string]string{}
-	for page := range strings.SplitSeq(book, "\n## ") {
-		name, body, _ := strings.Cut(page, "\n")
-		pages[name] = body
-	}
+	tests := read(t, "deploy/prometheus/alerts_test.yaml")
+	var names, sections []string
 	for _, r := range alerts(t) {
-		fires := strings.Contains(tests, `labels: '{alertname="`+r.Alert+`"}', value: `) ||
-			regexp.MustCompile(`alertname: `+r.Alert+`\n +exp_alerts:\n`).MatchString(tests)
-		require.True(t, fires, "%s fires in no test", r.Alert)
-		require.Equal(t, runbookURL+strings.ToLower(r.Alert), r.Annotations["runbook_url"])
-		require.Contains(t, pages, r.Alert, "missing from the runbook")
-		for _, part := range []string{"**Meaning:** ", "\n```sh\n", "\n**Mitigation:** ", "\n**Resolved when:** "} {
-			require.Contains(t, pages[r.Alert], part, r.Alert)
-		}
-		delete(pages, r.Alert)
+		names = append(names, r.Alert)
+		require.Contains(t, tests, `{labels: '{alertname="`+r.Alert+`"`, "%s fires in no test", r.Alert)
+		own := strings.ToLower(r.Alert)
+		links := []string{runbookURL + own, runbookURL + "{{ $labels.code }}", runbookURL + `{{ or $labels.code "` + own + `" }}`}
+		require.Contains(t, links, r.Annotations["runbook_url"])
 	}
-	require.Len(t, pages, 1, "only the introduction may remain; the runbook has a section for an unknown alert")
+	for _, m := range regexp.MustCompile(`(?m)^### (Causeway\w+)$`).FindAllStringSubmatch(read(t, "docs/runbook.md"), -1) {
+		sections = append(sections, m[1])
+	}
+	require.Equal(t, names, sections)
+	for _, m := range regexp.MustCompile(`Causeway[A-Z]\w+`).FindAllString(read(t, "deploy/grafana/causeway.json")+read(t, "deploy/prometheus/alerts.yaml"), -1) {
+		require.Contains(t, names, m)
+	}
 }

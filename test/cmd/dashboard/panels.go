@@ -1,5 +1,10 @@
 package main
 
+import (
+	"cmp"
+	"strings"
+)
+
 // row is a titled group of panels.
 type row struct {
 	title  string
@@ -16,8 +21,7 @@ type panel struct {
 	stacked       bool
 	steps         []object // color thresholds; if empty, each series has its own color
 	labels        object   // texts that replace values
-	columns       []column // of a table; may be empty
-	zero          bool     // see orZero
+	valueTitle    string   // the title of a table's value column
 	noValue       string   // see absent
 }
 
@@ -36,7 +40,7 @@ const (
 )
 
 func stat(title, unit, expr, help string, steps ...object) panel {
-	return panel{kind: "stat", title: title, help: help, unit: unit, width: 6, height: 4, queries: []query{{expr, ""}}, steps: steps}
+	return panel{kind: "stat", title: title, help: help, unit: unit, width: 8, height: 4, queries: []query{{expr, ""}}, steps: steps}
 }
 
 func graph(title, unit, help string, queries ...query) panel {
@@ -53,6 +57,16 @@ func (p panel) wide() panel {
 	return p
 }
 
+// noneReported is the text of a panel whose series exist only while there is something to count. A query never turns an
+// absent series into 0, because the series is also absent if its process is not scraped.
+const noneReported = "None reported"
+
+// absent sets the text that a panel shows if it has no series.
+func (p panel) absent(text string) panel {
+	p.noValue = text
+	return p
+}
+
 // from returns a color threshold that starts at value.
 func from(value any, color string) object { return object{"value": value, "color": color} }
 
@@ -62,16 +76,11 @@ func rows() []row {
 }
 
 func overview() row {
-	good, bad := from(nil, "green"), from(1, "red")
 	return row{"Overview", []panel{
-		stat("Lag", "short", "sum(causeway_lag_records"+ofRoute+")", "Records that the target has not acknowledged yet.", good),
+		stat("Lag", "short", "sum(causeway_lag_records"+ofRoute+")", "Records that the target has not acknowledged yet, in the partitions that scraped workers report.", from(nil, "blue")),
 		stat("Records per second", "short", "sum(rate(causeway_records_total"+ofRoute+rate+"))", "Records acknowledged by the target.", from(nil, "blue")),
 		stat("Bytes per second", "Bps", "sum(rate(causeway_bytes_total"+ofRoute+rate+"))", "Size of the mirrored batches on the wire, after compression.", from(nil, "blue")),
-		stat("Degraded routes", "short",
-			`count(max by (route) (causeway_route_degraded{route=~"$route"}) > 0) or `+zero,
-			"Routes that cannot reach a cluster or are making no progress. Alert: CausewayRouteDegraded.", good, bad),
-		graph("Rejected configuration reloads", "short", "1 while a process runs with its old configuration because the last reload failed.",
-			query{"1 - min by (instance) (causeway_config_last_reload_successful" + ofInstance + ")", "{{instance}}"}),
+		graph("Conditions over time", "short", "The number of subjects of each condition.", query{conditions, "{{code}} ({{route}})"}).absent(noneReported),
 		graph("Partitions by state", "short", "Number of partitions in each state, as reported by the workers.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
 		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
 			query{"sum by (route) (causeway_lag_records" + ofRoute + ")", "{{route}}"},
@@ -93,19 +102,19 @@ func topics() row {
 		graph("Partitions with an unknown recovery point", "short", "The panel Recovery point omits these partitions. Alert: CausewayRecoveryPointUnknown.",
 			query{"max by (route) (causeway_recovery_point_unknown_partitions" + ofRoute + ")", "{{route}}"}),
 		graph("Time lag", "s", "Time since a lagging partition last caught up. Shows the worst partition of each of the top ten topics.", query{"topk(10, max by (route, topic) (causeway_lag_seconds" + ofTopic + "))", "{{topic}} ({{route}})"}),
-		graph("Records blocked by open transactions", "short", "Records that wait for an open transaction on the source, for the top ten topics. Alert: CausewayTransactionStalled.",
-			query{"topk(10, sum by (route, topic) (causeway_held_back_records" + ofTopic + "))", "{{topic}} ({{route}})"}).orZero(),
+		graph("Records blocked by open transactions", "short", "Records that wait for an open transaction on the source, for the top ten topics.",
+			query{"topk(10, sum by (route, topic) (causeway_held_back_records" + ofTopic + "))", "{{topic}} ({{route}})"}).absent(noneReported),
 		graph("Offsets left to pad", "short", "With route.preserve_offsets, the filler records that are still to be written before a topic is copied.",
-			query{"topk(10, sum by (route, topic) (causeway_padding_remaining_offsets" + ofTopic + "))", "{{topic}} ({{route}})"}).orZero(),
+			query{"topk(10, sum by (route, topic) (causeway_padding_remaining_offsets" + ofTopic + "))", "{{topic}} ({{route}})"}).absent(noneReported),
 		graph("Partitions with identical offsets", "short", "With route.preserve_offsets, partitions by whether their records have the same offsets on the target.",
 			query{"sum by (offsets) (causeway_preserved_offsets_partitions" + ofTopic + ")", "{{offsets}}"}).absent("preserve_offsets is off"),
-		graph("Partitions at risk", "short", "Partitions whose data on the target is at risk. Alert: CausewayDataAtRisk.",
-			query{"sum by (route, topic, kind) (causeway_partitions_at_risk" + ofTopic + ")", "{{topic}} ({{route}}): {{kind}}"}).orZero(),
+		graph("Partitions at risk", "short", "Partitions whose data on the target is at risk.",
+			query{"sum by (route, topic, kind) (causeway_partitions_at_risk" + ofTopic + ")", "{{topic}} ({{route}}): {{kind}}"}).absent(noneReported),
 		graph("Records per second", "short", "The top ten topics.", query{"topk(10, sum by (route, topic) (rate(causeway_records_total" + ofTopic + rate + ")))", "{{topic}} ({{route}})"}),
 		graph("Bytes per second", "Bps", "The top ten topics.", query{"topk(10, sum by (route, topic) (rate(causeway_bytes_total" + ofTopic + rate + ")))", "{{topic}} ({{route}})"}),
 		graph("Share of batches forwarded raw", "percentunit", "Raw batches are forwarded without decompression. The others are rewritten, which costs about ten times as much.",
 			query{`sum by (route, topic) (rate(causeway_batches_total{route=~"$route",topic=~"$topic",path="raw"}` + rate + `)) / (sum by (route, topic) (rate(causeway_batches_total` + ofTopic + rate + `)) > 0)`, "{{topic}} ({{route}})"}).absent("No traffic"),
-		graph("Skipped offsets", "short", "Source offsets that were not mirrored, by reason. Alert: CausewayDataSkipped.",
+		graph("Skipped offsets", "short", "Source offsets that were not mirrored, by reason. Alert: CausewayRecordsLost.",
 			query{"sum by (route, topic, reason) (increase(causeway_skipped_records_total" + ofTopic + rate + ")) > 0", "{{topic}} ({{route}}): {{reason}}"}),
 		graph("Records filtered in two-way topics", "short", "Records per second that are not mirrored back because the reverse route wrote them. This rate should match the reverse route's throughput.",
 			query{"topk(10, sum by (route, topic) (rate(causeway_returned_records_total" + ofTopic + rate + ")))", "{{topic}} ({{route}})"}),
@@ -121,7 +130,7 @@ func workers() row {
 		graph("Mirroring partitions", "short", "By worker.", query{`sum by (instance) (causeway_partitions{route=~"$route",instance=~"$process",state="mirroring"})`, "{{instance}}"}).stack(),
 		graph("Records per second", "short", "By worker.", query{"sum by (instance) (rate(causeway_records_total" + ofProcess + rate + "))", "{{instance}}"}).stack(),
 		graph("Partitions in other states", "short", "By worker and state. Paused partitions were paused by an operator.",
-			query{`sum by (instance, state) (causeway_partitions{route=~"$route",instance=~"$process",state!="mirroring"}) > 0`, "{{instance}}: {{state}}"}).orZero().stack(),
+			query{`sum by (instance, state) (causeway_partitions{route=~"$route",instance=~"$process",state!="mirroring"}) > 0`, "{{instance}}: {{state}}"}).absent(noneReported).stack(),
 	}}
 }
 
@@ -135,11 +144,11 @@ func dataPath() row {
 		graph("Produce errors", "short", "Batches per second that the target did not acknowledge.", query{"sum by (route, error) (rate(causeway_produce_errors_total" + ofProcess + rate + "))", "{{error}} ({{route}})"}),
 		graph("Throttling", "s", "Throttle time per second that brokers report because of a quota, summed over all connections.",
 			query{"sum by (route, side) (rate(causeway_throttle_seconds_total" + ofProcess + rate + "))", "{{side}} ({{route}})"}),
-		graph("In-flight requests", "short", "By target broker.", query{"sum by (route, broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}} ({{route}})"}).orZero(),
+		graph("In-flight requests", "short", "By target broker.", query{"sum by (route, broker) (causeway_in_flight_requests" + ofProcess + ")", "broker {{broker}} ({{route}})"}).absent(noneReported),
 		graph("Buffers", "bytes", "Memory reserved for batches, and the lowest limit of a route in the process.",
 			query{"sum by (instance) (causeway_buffer_bytes" + ofProcess + ")", "{{instance}}"},
 			query{"min by (instance) (causeway_buffer_limit_bytes" + ofProcess + ")", "{{instance}} limit"}),
-		graph("Checkpoint commit age", "s", "Age of the oldest checkpoint that has not been stored yet. Alert: CausewayCommitOld.", query{"max by (route) (causeway_commit_age_seconds" + ofProcess + ")", "{{route}}"}),
+		graph("Checkpoint commit age", "s", "Age of the oldest checkpoint that has not been stored yet.", query{"max by (route) (causeway_commit_age_seconds" + ofProcess + ")", "{{route}}"}),
 		graph("Duplicates avoided", "short", "Records that were not sent again after an interruption, because the target already had them.",
 			query{"sum by (instance) (increase(causeway_duplicates_avoided_total" + ofProcess + rate + "))", "{{instance}}"}).wide(),
 		graph("Slow partitions", "short", "Partitions that were moved to a separate connection because their responses were slow.",
@@ -149,10 +158,10 @@ func dataPath() row {
 
 func metaSync() row {
 	return row{"Topic config and ACL sync", []panel{
-		graph("Sync age", "s", "Time since the last successful round. Alert: CausewaySyncStale.",
+		graph("Sync age", "s", "Time since the last successful round.",
 			query{"max by (route, kind) (causeway_sync_age_seconds" + ofRoute + ")", "{{route}}: {{kind}}"}).absent("Sync is off"),
-		graph("Remaining differences", "short", "By status. Blocked changes need an operator. Alert: CausewaySyncBlocked.",
-			query{"sum by (kind, status) (causeway_sync_pending_changes" + ofRoute + ")", "{{kind}}: {{status}}"}).orZero(),
+		graph("Remaining differences", "short", "By status. Blocked changes need an operator.",
+			query{"sum by (kind, status) (causeway_sync_pending_changes" + ofRoute + ")", "{{kind}}: {{status}}"}).absent(noneReported),
 		graph("Sync changes and failures", "short", "Applied changes and failed rounds per interval.",
 			query{"sum by (kind) (increase(causeway_sync_changes_total" + ofRoute + rate + "))", "{{kind}}: changes"},
 			query{"sum by (kind) (increase(causeway_sync_failures_total" + ofRoute + rate + "))", "{{kind}}: failed rounds"}),
@@ -162,7 +171,7 @@ func metaSync() row {
 func spill() row {
 	return row{"Spill", []panel{
 		graph("Spill size", "bytes", "Data on disk that is waiting for the target, including quarantined data. The limit is worker.spill.max_bytes.",
-			query{"sum by (instance) (causeway_spill_bytes" + ofProcess + ")", "{{instance}}"}).orZero(),
+			query{"sum by (instance) (causeway_spill_bytes" + ofProcess + ")", "{{instance}}"}).absent(noneReported),
 		graph("Batches per second", "short", "Batches written to the spill queue on disk and drained from it. The queue shrinks while more are drained than written.",
 			query{"sum(rate(causeway_spill_put_items_total" + ofProcess + rate + "))", "written"},
 			query{"sum(rate(causeway_spill_taken_items_total" + ofProcess + rate + "))", "drained"}),
@@ -189,14 +198,14 @@ func gateway() row {
 
 func groupSync() row {
 	return row{"Consumer group sync", []panel{
-		graph("Group sync age", "s", "The longest time for which a group has not been handled without a failure. Alert: CausewayGroupSyncStale.",
+		graph("Group sync age", "s", "The longest time for which a group has not been handled without a failure.",
 			query{"max by (route) (causeway_group_sync_age_seconds" + ofRoute + ")", "{{route}}"}).absent("Group sync is off"),
 		graph("Groups by state", "short", "Groups in the state exact continue on the target with their next record.",
 			query{"sum by (state) (causeway_group_sync_groups" + ofRoute + ")", "{{state}}"}).absent("Group sync is off").stack(),
-		graph("Group sync failures", "short", "Failures per interval by reason, and patterns that match no group. Alert: CausewayGroupPatternUnmatched.",
+		graph("Group sync failures", "short", "Failures per interval by reason, and patterns that match no group.",
 			query{"sum by (reason) (increase(causeway_group_sync_failures_total" + ofRoute + rate + "))", "{{reason}}"},
 			query{"sum(causeway_group_sync_unmatched_patterns" + ofRoute + ")", "unmatched patterns"},
-			query{"sum(causeway_group_sync_target_offset_wins_groups" + ofRoute + ")", "groups whose target offset wins"}).orZero(),
+			query{"sum(causeway_group_sync_target_offset_wins_groups" + ofRoute + ")", "groups whose target offset wins"}).absent(noneReported),
 		graph("Synced offsets per second", "short", "Offsets committed on the target.",
 			query{"sum by (route) (rate(causeway_group_sync_commits_total" + ofRoute + rate + "))", "{{route}}"}).wide(),
 		graph("Group sync round duration", "s", "A round should take less than the sync interval.",
@@ -206,12 +215,12 @@ func groupSync() row {
 
 func cutover() row {
 	return row{"Promoted topics", []panel{
-		graph("Promoted topics and running cutovers", "short", "A promoted topic is no longer mirrored. Alert: CausewayCutoverStalled.",
+		graph("Promoted topics and running cutovers", "short", "A promoted topic is no longer mirrored.",
 			query{"max by (route) (causeway_promoted_topics" + ofRoute + ")", "topics of {{route}}"},
 			query{"max by (route) (causeway_cutover_running" + ofRoute + ")", "cutovers of {{route}}"}),
 		graph("Stranded records", "short", "Offsets on the old source that were not mirrored.",
 			query{"max by (route, topic) (causeway_stranded_records" + ofRoute + ")", "{{topic}} ({{route}})"}).absent("No topic is promoted"),
-		graph("Written after the cutover", "short", "Growth on the old source. Alert: CausewaySourceWrittenAfterCutover.",
+		graph("Written after the cutover", "short", "Growth on the old source.",
 			query{"max by (route, topic) (causeway_source_written_after_cutover_records" + ofRoute + ")", "{{topic}} ({{route}})"}).absent("No topic is promoted"),
 	}}
 }
@@ -222,15 +231,15 @@ func coordination() row {
 			query{"sum by (route) (causeway_controller_leader" + ofRoute + ")", "leaders of {{route}}"}, query{"max by (route) (causeway_workers" + ofRoute + ")", "workers of {{route}}"}),
 		graph("Partition moves", "short", "By reason.", query{"sum by (reason) (increase(causeway_rebalance_moves_total" + ofRoute + rate + "))", "{{reason}}"}).stack(),
 		graph("Offline and failed partitions", "short", "Partitions that the workers report in the Helix state OFFLINE or ERROR.",
-			query{`sum by (state) (causeway_controller_partitions{route=~"$route",state=~"offline|error"})`, "{{state}}"}).orZero(),
+			query{`sum by (state) (causeway_controller_partitions{route=~"$route",state=~"offline|error"})`, "{{state}}"}).absent(noneReported),
 		graph("State transitions per second", "short", "Helix state transitions on the workers, by result.", query{"sum by (result) (rate(causeway_helix_transitions_total" + ofRoute + rate + "))", "{{result}}"}),
-		graph("Suspended workers", "short", "Workers that have lost contact with ZooKeeper. Alert: CausewaySuspended.", query{"sum by (route) (causeway_helix_suspended" + ofRoute + ")", "{{route}}"}).orZero(),
-		graph("Failed controller tasks", "short", "Failures of the leader's background tasks. Alert: CausewayControllerTaskFails.",
+		graph("Suspended workers", "short", "Workers that have lost contact with ZooKeeper.", query{"sum by (route) (causeway_helix_suspended" + ofRoute + ")", "{{route}}"}).absent(noneReported),
+		graph("Failed controller tasks", "short", "Failures of the leader's background tasks.",
 			query{"sum by (route, task) (increase(causeway_controller_job_errors_total" + ofRoute + rate + "))", "{{task}} ({{route}})"}),
 		graph("Rebalance duration", "s", "Time from the decision to rebalance until the new assignment is written. Only rebalances that moved partitions are counted.",
 			query{"histogram_quantile(0.99, sum by (le) (rate(causeway_rebalance_seconds_bucket" + ofRoute + rate + "))) >= 0", "p99"}).absent("No rebalance").wide(),
 		graph("Topics in error state", "short", "Topics for which the workers do not report all partitions.",
-			query{`sum by (route) (causeway_controller_topics{route=~"$route",state="error"})`, "{{route}}"}).orZero().wide(),
+			query{`sum by (route) (causeway_controller_topics{route=~"$route",state="error"})`, "{{route}}"}).absent(noneReported).wide(),
 	}}
 }
 
@@ -239,8 +248,13 @@ func process() row {
 		graph("CPU", "percentunit", "Cores in use.", query{`rate(process_cpu_seconds_total{instance=~"$process"}` + rate + `) and on (instance) causeway_route_info` + ofProcess, "{{instance}}"}),
 		graph("Memory", "bytes", "Resident memory.", query{`process_resident_memory_bytes{instance=~"$process"} and on (instance) causeway_route_info` + ofProcess, "{{instance}}"}),
 		graph("Goroutines", "short", "", query{`go_goroutines{instance=~"$process"} and on (instance) causeway_route_info` + ofProcess, "{{instance}}"}),
-		graph("HTTP requests per second", "short", "By status code.", query{"sum by (code) (rate(causeway_http_requests_total" + ofInstance + rate + "))", "{{code}}"}).orZero(),
-		graph("Time until certificate expiry", "s", "The client certificates for the clusters, and the API's server certificate. Alert: CausewayCertificateExpires.",
+		graph("HTTP requests per second", "short", "By status code.", query{"sum by (code) (rate(causeway_http_requests_total" + ofInstance + rate + "))", "{{code}}"}).absent(noneReported),
+		graph("Rejected configuration reloads", "short", "1 while a process runs with its old configuration because the last reload failed.",
+			query{"1 - min by (instance) (causeway_config_last_reload_successful" + ofInstance + ")", "{{instance}}"}),
+		graph("Failed and paused routes", "short", "The processes in which a route has failed to start, and 1 for a paused route.",
+			query{"sum by (route) (1 - causeway_route_running" + ofProcess + ")", "{{route}} failed"},
+			query{"max by (route) (causeway_route_paused" + ofRoute + ")", "{{route}} paused"}),
+		graph("Time until certificate expiry", "s", "The client certificates for the clusters, and the API's server certificate.",
 			query{"min by (cluster) (causeway_certificate_expiry_seconds" + ofProcess + ")", "{{cluster}}"},
 			query{"min(causeway_server_certificate_expiry_seconds" + ofInstance + ")", "API"}).absent("No certificates"),
 		graph("Free space on the checkpoint disk", "bytes", "Alert: CausewayDiskFull.", query{"min by (instance) (causeway_state_free_bytes" + ofProcess + ")", "{{instance}}"}).absent("No state directory"),
@@ -258,7 +272,10 @@ func refID(i int) string { return string(rune('A' + i)) }
 func (p panel) json() object {
 	var targets []object
 	for i, q := range p.queries {
-		target := object{"refId": refID(i), "datasource": source(), "expr": p.expr(q), "legendFormat": q.legend}
+		target := object{"refId": refID(i), "datasource": source(), "expr": q.expr, "legendFormat": q.legend}
+		if strings.Contains(q.expr, "_total{") { // many counters have no series before their first increase
+			p.noValue = cmp.Or(p.noValue, noneReported)
+		}
 		if p.kind != "timeseries" {
 			target["instant"] = true
 		}
@@ -283,16 +300,17 @@ func (p panel) json() object {
 	}
 	switch p.kind {
 	case "stat":
-		shown["options"] = object{"colorMode": "background", "graphMode": "area", "reduceOptions": object{"calcs": []string{"lastNotNull"}}}
+		shown["options"] = object{"colorMode": "background", "graphMode": "none", "reduceOptions": object{"calcs": []string{"last"}}}
+		if p.queries[0].legend != "" {
+			shown["options"] = object{"colorMode": "value", "textMode": "value_and_name", "reduceOptions": object{"calcs": []string{"last"}}}
+		}
 	case "table":
 		hidden := object{"Time": true, "__name__": true}
 		shown["options"] = object{"showHeader": true}
-		shown["transformations"] = []object{{"id": "organize", "options": object{"excludeByName": hidden}}}
-		if len(p.columns) > 0 {
-			addColumns(shown, p.columns)
-		}
+		shown["transformations"] = []object{{"id": "organize", "options": object{"excludeByName": hidden, "renameByName": object{"Value": cmp.Or(p.valueTitle, "value")}}}}
+		shown["fieldConfig"] = object{"defaults": defaults, "overrides": runbookLinks()}
 	default:
-		custom := object{"fillOpacity": 10, "showPoints": "never"}
+		custom := object{"fillOpacity": 10, "showPoints": "never", "spanNulls": false}
 		if p.stacked {
 			custom["stacking"], custom["fillOpacity"] = object{"mode": "normal", "group": "A"}, 40
 		}
