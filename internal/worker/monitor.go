@@ -73,8 +73,8 @@ func (c *certificates) Collect(ch chan<- prometheus.Metric) {
 }
 
 const (
-	// expiryNotice is how long before a certificate expires the warnings start. It matches the alert
-	// CausewayCertificateExpires.
+	// expiryNotice is how long before a certificate expires the warnings start. The alert for the API's
+	// certificate uses the same period.
 	expiryNotice = 14 * 24 * time.Hour
 	// expiryTick is the interval between checks of certificate expiry, and between repeated warnings.
 	expiryTick = 24 * time.Hour
