@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // effect is the severity of a finding. The constants are in ascending order.
@@ -23,79 +24,84 @@ const (
 	fails                 // the plan does not start; a running plan ends
 )
 
-// rule is a kind of finding. Its message has the form "problem: examples; advice".
+// rule is a kind of finding. Its texts are those of the catalogue, unless the cutover knows more specific ones.
 type rule struct {
-	code            Code
+	code            status.Code
 	effect          effect
 	forceable       bool
-	problem, advice string
+	summary, remedy string
 }
 
-// findings collects the subjects of each rule.
-type findings struct {
-	rules    []rule // in the order of their first occurrence
-	subjects map[rule][]string
-	examples map[rule][]string
+// findings collects the subjects of each rule, in the order in which the rules first occur.
+type findings []finding
+
+type finding struct {
+	rule
+	condition status.Condition
+	examples  []string
 }
 
 // maxExamples is the number of subjects that a message names.
 const maxExamples = 10
 
-// add records a subject, and a detail about it. Both may be empty.
-func (f *findings) add(r rule, subject, detail string) {
-	if f.subjects == nil {
-		f.subjects, f.examples = map[rule][]string{}, map[rule][]string{}
+// add records a finding of the whole route. detail may be empty.
+func (f *findings) add(r rule, detail string) { f.addSubject(r, status.ScopeRoute, "", detail) }
+
+func (f *findings) addTopic(r rule, topic, detail string) {
+	f.addSubject(r, status.ScopeTopic, topic, detail)
+}
+
+func (f *findings) addPartition(r rule, p route.Partition, detail string) {
+	f.addSubject(r, status.ScopePartition, p.String(), detail)
+}
+
+func (f *findings) addSubject(r rule, scope status.Scope, subject, detail string) {
+	i := slices.IndexFunc(*f, func(known finding) bool { return known.rule == r })
+	if i < 0 {
+		i, *f = len(*f), append(*f, finding{rule: r, condition: r.code.OfRoute("")})
 	}
-	if !slices.Contains(f.rules, r) {
-		f.rules = append(f.rules, r)
-	}
-	example := cmp.Or(subject, detail)
-	if subject != "" {
-		f.subjects[r] = append(f.subjects[r], subject)
+	one, example := &(*f)[i], cmp.Or(subject, detail)
+	if c := &one.condition; subject != "" {
+		if c.Scope, c.Count = scope, c.Count+1; c.Count <= status.MaxSubjects {
+			c.Subjects = append(c.Subjects, subject)
+		}
 		if detail != "" {
 			example += " (" + detail + ")"
 		}
 	}
-	if example != "" && len(f.examples[r]) < maxExamples {
-		f.examples[r] = append(f.examples[r], example)
+	if example != "" && len(one.examples) < maxExamples {
+		one.examples = append(one.examples, example)
 	}
 }
 
 // list returns the findings whose effect is in the range from lowest to highest, inclusive. With force, a forceable
-// finding has the effect warns.
+// finding has the effect warns, and no remedy.
 func (f *findings) list(lowest, highest effect, force bool) []Finding {
 	all := []Finding{}
-	for _, r := range f.rules {
-		e := r.effect
-		if force && r.forceable {
-			e = warns
+	for _, one := range *f {
+		c, e, entry := one.condition, one.effect, one.code.Entry()
+		c.Summary, c.Remedy = cmp.Or(one.summary, entry.Summary), cmp.Or(one.remedy, entry.Remedy)
+		if force && one.forceable {
+			e, c.Remedy = warns, ""
 		}
-		if e < lowest || e > highest {
-			continue
+		if c.Message = strings.Join(one.examples, ", "); c.Count > maxExamples {
+			c.Message += fmt.Sprintf(" and %d more", c.Count-maxExamples)
 		}
-		subjects, message := f.subjects[r], r.problem
-		if len(f.examples[r]) > 0 {
-			message += ": " + strings.Join(f.examples[r], ", ")
+		if e >= lowest && e <= highest {
+			all = append(all, Finding{c, one.forceable})
 		}
-		if len(subjects) > maxExamples {
-			message += fmt.Sprintf(" and %d more", len(subjects)-maxExamples)
-		}
-		if r.advice != "" && e == r.effect {
-			message += "; " + r.advice
-		}
-		all = append(all, Finding{Code: r.code, Message: message, Subjects: subjects[:min(len(subjects), MaxSubjects)], Forceable: r.forceable})
 	}
 	return all
 }
 
 // checkTarget checks that the target is reachable, and that it is the cluster to which the route has written.
 func (f *findings) checkTarget(o *observation) bool {
-	unreachable := rule{TargetUnreachable, refuses, false, "the target cluster is unreachable", ""}
+	unreachable := rule{code: status.TargetUnreachable, effect: refuses}
 	switch {
 	case o.target.err != nil:
-		f.add(unreachable, "", o.target.err.Error())
+		f.add(unreachable, o.target.err.Error())
 	case o.route.TargetCluster != "" && o.route.TargetCluster != o.target.clusterID:
-		f.add(unreachable, "", "its address leads to cluster "+o.target.clusterID+", but the route has written to cluster "+o.route.TargetCluster)
+		f.add(unreachable, "its address leads to cluster "+o.target.clusterID+", but the route has written to cluster "+o.route.TargetCluster)
 	default:
 		return true
 	}
@@ -103,13 +109,15 @@ func (f *findings) checkTarget(o *observation) bool {
 }
 
 // checkSource is like checkTarget, for the source.
-func (f *findings) checkSource(o *observation, advice string) bool {
+func (f *findings) checkSource(o *observation, remedy string) bool {
 	switch {
 	case o.source.err != nil:
-		f.add(rule{SourceUnreachable, refuses, false, "the source cluster is unreachable", advice}, "", o.source.err.Error())
+		f.add(rule{code: status.SourceUnreachable, effect: refuses, remedy: remedy}, o.source.err.Error())
 	case o.route.SourceCluster != "" && o.route.SourceCluster != o.source.clusterID:
-		f.add(rule{TopicRecreated, fails, false, "the source cluster was replaced, so the recorded offsets are invalid", ""}, "",
-			"its cluster ID is "+o.source.clusterID+", and the checkpoints have "+o.route.SourceCluster)
+		f.add(rule{
+			code: status.TopicRecreated, effect: fails, summary: "the source cluster was replaced, so the recorded offsets are invalid",
+			remedy: "Correct the address of the source, or copy the topics in full with a new route (`causeway routes add`).",
+		}, "its cluster ID is "+o.source.clusterID+", and the checkpoints have "+o.route.SourceCluster)
 	default:
 		return true
 	}
@@ -119,40 +127,41 @@ func (f *findings) checkSource(o *observation, advice string) bool {
 // checkPromote checks that the target has every record of the source.
 func checkPromote(o *observation) *findings {
 	f := &findings{}
-	if source, target := f.checkSource(o, "if it is lost, use `causeway failover`"), f.checkTarget(o); !source || !target {
+	if source, target := f.checkSource(o, ""), f.checkTarget(o); !source || !target {
 		return f
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
 		if n, mirrored := len(o.source.topics[name].Partitions), o.topics[name].Partitions; n > int(mirrored) {
-			f.add(rule{NotStarted, waits, false, "topics have partitions that are not mirrored yet", ""}, name, fmt.Sprintf("%d of %d are mirrored", mirrored, n))
+			f.addTopic(rule{code: status.PartitionNotStarted, effect: waits}, name, fmt.Sprintf("%d of %d partitions are mirrored", mirrored, n))
 		}
 	}
 	for _, p := range o.parts {
 		if r, detail := promoteObstacle(o, p); r.code != "" {
-			f.add(r, p.String(), detail)
+			f.addPartition(r, p, detail)
 		}
 	}
 	return f
 }
 
 func promoteObstacle(o *observation, p route.Partition) (rule, string) {
-	status, log := o.status[p], o.source.of(p)
+	s, log := o.reported(p), o.source.of(p)
+	paused, risk := s.State == status.StatePaused, riskOf(s)
 	c, started := o.started(p)
 	switch changed, detail := logChange(o, p); {
-	case status.Halted:
-		return rule{PartitionHalted, fails, false, "partitions are halted", "resolve the cause, and promote again"}, status.Reason
+	case halted(s):
+		return rule{code: status.PartitionHalted, effect: fails, summary: "partitions are halted"}, s.Reason
 	case changed.code != "":
 		return changed, detail
 	case log.Err != nil || o.target.of(o.targetOf(p)).Err != nil && started:
-		return rule{Lagging, waits, false, "the log end offsets are unknown", ""}, cmp.Or(log.Err, o.target.of(o.targetOf(p)).Err).Error()
-	case status.Paused && (!started || c.SourceOffset < log.End):
-		return rule{PartitionPaused, refuses, false, "paused partitions have records that are not mirrored", "resume them first"}, ""
-	case !started || !status.Running && !status.Paused:
-		return rule{NotStarted, waits, false, "partitions are not being mirrored", ""}, status.Reason
+		return rule{code: status.Lagging, effect: waits}, "the log end offset is unknown: " + cmp.Or(log.Err, o.target.of(o.targetOf(p)).Err).Error()
+	case paused && (!started || c.SourceOffset < log.End):
+		return rule{code: status.PartitionPaused, effect: refuses, summary: "paused partitions have records that are not mirrored"}, ""
+	case !started || !sending(s) && !paused:
+		return rule{code: status.PartitionNotStarted, effect: waits}, s.Reason
 	case c.SourceOffset < log.End:
-		return rule{Lagging, waits, false, "partitions are lagging", ""}, fmt.Sprintf("%d records", log.End-c.SourceOffset)
-	case status.Risk != "":
-		return rule{RecordsMissing, waits, true, "the target may lack records", "resolve the cause, or add --force"}, status.Risk
+		return rule{code: status.Lagging, effect: waits}, fmt.Sprintf("%d records", log.End-c.SourceOffset)
+	case risk != "":
+		return rule{code: status.RecordsMissing, effect: waits, forceable: true}, risk
 	}
 	return rule{}, ""
 }
@@ -163,8 +172,8 @@ func logChange(o *observation, p route.Partition) (rule, string) {
 	c, started := o.started(p)
 	to := o.targetOf(p)
 	source, target := o.source.of(p), o.target.of(to)
-	recreated := rule{TopicRecreated, fails, false, "topics were deleted or recreated after their last checkpoint", ""}
-	truncated := rule{LogTruncated, fails, false, "logs end before their checkpoints", ""}
+	recreated := rule{code: status.TopicRecreated, effect: fails}
+	truncated := rule{code: status.LogTruncated, effect: fails}
 	switch {
 	case !started:
 	case o.source.missing(p) || c.SourceTopicID.Differs(o.source.topics[p.Topic].ID):
@@ -183,18 +192,19 @@ func logChange(o *observation, p route.Partition) (rule, string) {
 func (f *findings) checkStandby(o *observation) {
 	for _, p := range o.parts {
 		_, started := o.started(p)
+		s := o.reported(p)
 		switch changed, detail := logChange(o, p); {
-		case o.status[p].Halted:
-			f.add(rule{PartitionHalted, warns, false, "partitions are halted", ""}, p.String(), o.status[p].Reason)
+		case halted(s):
+			f.addPartition(rule{code: status.PartitionHalted, effect: warns, summary: "partitions are halted"}, p, s.Reason)
 		case changed.code != "":
 			changed.effect = warns
-			f.add(changed, p.String(), detail)
-		case o.status[p].Paused:
-			f.add(rule{PartitionPaused, warns, false, "partitions are paused", ""}, p.String(), "")
-		case o.status[p].Risk != "":
-			f.add(rule{RecordsMissing, warns, false, "the target may lack records", ""}, p.String(), o.status[p].Risk)
+			f.addPartition(changed, p, detail)
+		case s.State == status.StatePaused:
+			f.addPartition(rule{code: status.PartitionPaused, effect: warns}, p, "")
+		case sending(s) && riskOf(s) != "":
+			f.addPartition(rule{code: status.RecordsMissing, effect: warns}, p, riskOf(s))
 		case !started:
-			f.add(rule{NotStarted, warns, false, "partitions have no checkpoint, so their records may all be missing", ""}, p.String(), "")
+			f.addPartition(rule{code: status.PartitionNotStarted, effect: warns}, p, "no checkpoint, so all its records may be missing")
 		}
 	}
 }
@@ -203,15 +213,21 @@ func (f *findings) checkStandby(o *observation) {
 func checkFailover(o *observation) *findings {
 	f := &findings{}
 	if o.source.err == nil {
-		f.add(rule{
-			SourceReachable, refuses, true, "the source cluster is reachable",
-			"use `causeway promote`, which leaves no record on the source, or add --force",
-		}, "", "")
+		f.add(rule{code: status.SourceReachable, effect: refuses, forceable: true}, "")
 	}
 	f.checkTarget(o)
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
 		if o.topics[name].Target == "" {
-			f.add(rule{NotStarted, refuses, false, "the target topics are unknown", "give the controller the topic mapping file"}, name, "")
+			f.addTopic(rule{
+				code: status.PartitionNotStarted, effect: refuses, summary: "the target topics are unknown",
+				remedy: "Give the controller the topic mapping file.",
+			}, name, "")
+		}
+	}
+	for _, p := range o.parts { // the step "record" would wait for these partitions, and cannot be canceled
+		_, started := o.started(p)
+		if to := o.targetOf(p); started && o.target.err == nil && !o.target.missing(to) && o.target.of(to).Err != nil {
+			f.addPartition(rule{code: status.TargetPartitionOffline, effect: waits, forceable: true}, p, o.target.of(to).Err.Error())
 		}
 	}
 	f.checkStandby(o)
@@ -231,10 +247,7 @@ func (f *findings) checkEarlyWrites(o *observation) {
 			from = max(from, r.Starts[p.Partition])
 		}
 		if n := c.ForeignOffsets(from); n > 0 {
-			f.add(rule{
-				TargetWritten, warns, false, "the target has records of other producers or duplicates before the cutover, which a failback does not copy",
-				"copy the records of other producers yourself before you give up the target",
-			}, p.String(), fmt.Sprintf("at least %d offsets", n))
+			f.addPartition(rule{code: status.TargetWritten, effect: warns}, p, fmt.Sprintf("at least %d offsets", n))
 		}
 	}
 }
@@ -264,20 +277,13 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 		}
 		a.ends[p] = log.End
 		if now.Sub(a.grew[p]) < quiet {
-			f.add(rule{SourceStillWritten, waits, forceable, "producers are still writing to the source", "stop them first"}, p.String(), "")
+			f.addPartition(rule{code: status.SourceStillWritten, effect: waits, forceable: forceable}, p, "")
 		}
 		if log.LastStable < log.End {
-			f.add(openTransaction(waits, forceable), p.String(), fmt.Sprintf("from offset %d", log.LastStable))
+			f.addPartition(rule{code: status.OpenTransaction, effect: waits, forceable: forceable}, p, fmt.Sprintf("from offset %d", log.LastStable))
 		}
 	}
 	return now.Sub(a.since) >= quiet
-}
-
-func openTransaction(e effect, forceable bool) rule {
-	return rule{
-		OpenTransaction, e, forceable, "source partitions have an open transaction",
-		"let its producer commit or abort it, or wait for transaction.timeout.ms",
-	}
 }
 
 // openTransactions returns the last stable offsets of the partitions that have an open transaction.
@@ -293,34 +299,34 @@ func openTransactions(o *observation) map[route.Partition]route.Offset {
 
 // checkGroups checks that the groups can continue on the target. After a promotion their offsets are no longer synced,
 // so a promote waits for a group that could still make progress on the source.
-func (f *findings) checkGroups(status *groupsync.Status, o *observation, kind Kind) {
-	if status == nil {
-		f.add(rule{GroupSyncOff, warns, false, "consumer group sync is off, so no group gets offsets on the target", "set route.sync.groups.include (--groups)"}, "", "")
+func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Kind) {
+	if synced == nil {
+		f.add(rule{code: status.GroupSyncOff, effect: warns}, "")
 		return
 	}
-	failed := rule{GroupNotSynced, waits, true, "consumer groups cannot be synced", "resolve the cause, or add --force"}
-	inexact := rule{GroupNotSynced, warns, false, "consumer groups do not resume exactly", ""}
-	if status.Error != "" && kind == Promote {
-		f.add(failed, "", status.Error)
+	failed := rule{
+		code: status.GroupNotSynced, effect: waits, forceable: true, summary: "consumer groups cannot be synced",
+		remedy: "`causeway groups describe` shows the cause. Resolve it, or add `--force`.",
 	}
-	for _, pattern := range status.Unmatched {
-		f.add(rule{GroupNotSynced, warns, false, "a group pattern has no effect", ""}, "", pattern)
+	inexact := rule{code: status.GroupNotSynced, effect: warns, summary: "consumer groups do not resume exactly"}
+	if synced.Error != "" && kind == Promote {
+		f.add(failed, synced.Error)
 	}
-	for i := range status.Groups {
-		g := &status.Groups[i]
+	for _, pattern := range synced.Unmatched {
+		f.add(rule{code: status.GroupPatternUnmatched, effect: warns}, pattern)
+	}
+	for i := range synced.Groups {
+		g := &synced.Groups[i]
 		worst, relevant := worstResult(g, o.topics, kind == Promote)
 		retriable := worst.Problem == groupsync.TargetUnavailable || worst.Problem == groupsync.CheckpointsUnavailable
 		switch {
 		case !relevant:
 		case worst.State == groupsync.Failed && (kind == Promote || retriable):
-			f.add(failed, g.Group, worst.Reason)
+			f.addSubject(failed, status.ScopeGroup, g.Group, worst.Reason)
 		case kind == Promote && g.ActiveOnSource && hasUnread(g, o):
-			f.add(rule{
-				GroupActive, waits, true, "consumer groups are still reading the source",
-				"stop them or let them catch up, or add --force to let them repeat records on the target",
-			}, g.Group, "")
+			f.addSubject(rule{code: status.GroupActive, effect: waits, forceable: true}, status.ScopeGroup, g.Group, "")
 		case worst.State != groupsync.Exact:
-			f.add(inexact, g.Group, worst.Reason)
+			f.addSubject(inexact, status.ScopeGroup, g.Group, worst.Reason)
 		}
 	}
 }
@@ -336,30 +342,29 @@ func hasUnread(g *groupsync.Group, o *observation) bool {
 // checkFailback checks that both logs still contain the cutover offsets.
 func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 	f := &findings{}
-	if source, target := f.checkSource(o, "a failback writes to it, so wait until it is back"), f.checkTarget(o); !source || !target {
+	if source, target := f.checkSource(o, "A failback writes to the old source, so wait until it is back."), f.checkTarget(o); !source || !target {
 		return f
 	}
 	f.checkEarlyWrites(o)
 	f.checkLateCopies(o)
-	recreated := rule{
-		TopicRecreated, fails, false, "topics were deleted or recreated after the cutover, so the cutover offsets are invalid",
-		"copy such a topic completely, with a new route (`causeway routes add`)",
-	}
+	recreated := rule{code: status.TopicRecreated, effect: fails}
 	for _, name := range slices.Sorted(maps.Keys(promoted)) {
 		switch one := promoted[name]; {
 		case o.source.missing(route.Partition{Topic: name}) || one.SourceID.Differs(o.source.topics[name].ID):
-			f.add(recreated, name, "on the source")
+			f.addTopic(recreated, name, "on the source")
 		case o.target.missing(route.Partition{Topic: one.Target}) || one.TargetID.Differs(o.target.topics[one.Target].ID):
-			f.add(recreated, name, "on the target")
+			f.addTopic(recreated, name, "on the target")
 		default:
 			if n := len(o.source.topics[name].Partitions); n > len(one.Partitions) {
-				f.add(rule{StrandedRecords, warns, false, "topics have partitions on the source that were never mirrored", "the report and the export omit them"},
-					name, fmt.Sprintf("from partition %d on", len(one.Partitions)))
+				f.addTopic(rule{
+					code: status.StrandedRecords, effect: warns, summary: "topics have partitions on the source that were never mirrored",
+					remedy: "The report and the export omit them. Read them with a consumer.",
+				}, name, fmt.Sprintf("from partition %d on", len(one.Partitions)))
 			}
 			for n, c := range one.Partitions {
 				p := route.Partition{Topic: name, Partition: int32(n)}
 				if r, detail := failbackObstacle(c, p.Partition, o.source.of(p), o.target.of(route.Partition{Topic: one.Target, Partition: p.Partition})); r.code != "" {
-					f.add(r, p.String(), detail)
+					f.addPartition(r, p, detail)
 				}
 			}
 		}
@@ -370,33 +375,28 @@ func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 func failbackObstacle(c cutover, n int32, source, target wire.LogOffsets) (rule, string) {
 	switch {
 	case c.TargetPartition != n:
-		return rule{RouteConflict, fails, false, "partitions were mirrored to a partition with another number, which cannot be reversed", ""}, ""
+		return rule{
+			code: status.RouteConflict, effect: fails, summary: "partitions were mirrored to a partition with another number, which cannot be reversed",
+			remedy: "Copy such a topic in full, with a new route (`causeway routes add`).",
+		}, ""
 	case source.Err != nil || target.Err != nil:
-		return rule{NotStarted, waits, false, "the log end offsets are unknown", ""}, cmp.Or(source.Err, target.Err).Error()
+		return rule{code: status.PartitionNotStarted, effect: waits, summary: "the log end offsets are unknown"}, cmp.Or(source.Err, target.Err).Error()
 	case target.End < c.Target:
-		return rule{LogTruncated, fails, false, "the target has lost records from before the cutover", ""},
+		return rule{code: status.LogTruncated, effect: fails, summary: "the target has lost records from before the cutover"},
 			fmt.Sprintf("it ends at offset %d, and the cutover is at %d", target.End, c.Target)
 	case source.End < c.mirrored():
 		return rule{
-			LogTruncated, fails, true, "the source has lost records that had been mirrored, or its topic was recreated",
-			"add --force to copy the records after its log end offset back",
+			code: status.LogTruncated, effect: fails, forceable: true,
+			summary: "the source has lost records that had been mirrored, or its topic was recreated",
+			remedy:  "Add `--force` to copy the records after its log end offset back.",
 		}, fmt.Sprintf("it ends at offset %d, and the cutover is at %d", source.End, c.mirrored())
 	case target.Start > c.Target:
-		return rule{LogTruncated, fails, true, "the target has deleted records that were written after the cutover", "add --force to continue without them"},
-			fmt.Sprintf("offsets %d to %d", c.Target, target.Start-1)
-	case source.End > c.mirrored():
 		return rule{
-			StrandedRecords, warns, false, "the source has records after the cutover that the target lacks",
-			"they stay on the source, and a consumer group that moves back starts at the first one that it has not read; --export-stranded saves them",
-		}, fmt.Sprintf("offsets %d to %d", c.mirrored(), source.End-1)
+			code: status.LogTruncated, effect: fails, forceable: true,
+			summary: "the target has deleted records that were written after the cutover", remedy: "Add `--force` to continue without them.",
+		}, fmt.Sprintf("offsets %d to %d", c.Target, target.Start-1)
+	case source.End > c.mirrored():
+		return rule{code: status.StrandedRecords, effect: warns}, fmt.Sprintf("offsets %d to %d", c.mirrored(), source.End-1)
 	}
 	return rule{}, ""
-}
-
-// merge adds the findings of other rules.
-func (f *findings) merge(other *findings) {
-	for _, r := range other.rules {
-		f.add(r, "", "")
-		f.subjects[r], f.examples[r] = other.subjects[r], other.examples[r]
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -146,13 +147,12 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 	page := StrandedPage{Records: []StrandedRecord{}, Next: route.NoOffset}
 	log, err := c.open(ctx, p, c.ReadCommitted)
 	if logscan.IsMissing(err) || err == nil && id.Differs(log.TopicID) {
-		return page, refusal(TopicRecreated, fmt.Sprintf("source topic %s was deleted or recreated after the cutover", p.Topic))
+		return page, refusal(status.TopicRecreated, p.Topic+" (on the source, after the cutover)")
 	} else if err != nil {
 		return page, err
 	}
 	if to > log.End {
-		return page, refusal(OpenTransaction, fmt.Sprintf("source partition %s is readable only up to offset %d, and its stranded tail "+
-			"ends at offset %d; wait until its open transaction has ended", p, log.End, to))
+		return page, refusal(status.OpenTransaction, fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
 	}
 	page.Deleted, from = int64(max(0, min(log.Start, to)-from)), max(from, log.Start)
 	size := 0

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -36,7 +37,7 @@ func (d *draft) checkFailback(ctx context.Context) (*findings, error) {
 	p.WithSource, p.Partitions = true, partitionsOf(promoted)
 	f := checkFailback(o, promoted)
 	new(activity).check(f, o, time.Now(), d.cfg.Quiet, true)
-	mirrored, err := d.deps.Mirror.Topics(ctx)
+	mirrored, err := d.topics(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -51,11 +52,17 @@ func (d *draft) checkFailback(ctx context.Context) (*findings, error) {
 	}
 	for _, name := range p.Topics {
 		if sources[p.Mapping[name].Target] > 1 {
-			f.add(rule{RouteConflict, fails, false, "topics share their target topic with another topic, which cannot be reversed", ""}, name, "")
+			f.addTopic(rule{
+				code: status.RouteConflict, effect: fails, summary: "topics share their target topic with another topic, which cannot be reversed",
+				remedy: "Copy such a topic in full, with a new route (`causeway routes add`).",
+			}, name, "")
 		}
 	}
 	if p.ReverseRoute, err = d.deps.Routes.Choose(ctx, d.req.ReverseRoute, p.reversed()); err != nil {
-		f.add(rule{RouteConflict, fails, false, "no route can mirror the topics back", ""}, "", err.Error())
+		f.add(rule{
+			code: status.RouteConflict, effect: fails, summary: "no route can mirror the topics back",
+			remedy: "Correct the route that the message names, or choose another one with `--reverse-route`.",
+		}, err.Error())
 		return f, nil
 	}
 	return f, d.checkReverse(ctx, f, p)
@@ -71,7 +78,7 @@ func (t *term) checkReverse(ctx context.Context, f *findings, p *storedPlan) err
 	if err != nil {
 		return err
 	}
-	mirrored, err := reverse.deps.Mirror.Topics(ctx)
+	mirrored, err := reverse.topics(ctx)
 	if err != nil {
 		return err
 	}
@@ -85,7 +92,10 @@ func (t *term) checkReverse(ctx context.Context, f *findings, p *storedPlan) err
 			return fmt.Errorf("read the checkpoints of route %s: %w", p.ReverseRoute, err)
 		}
 		if len(stored) > 0 {
-			f.add(rule{RouteConflict, fails, false, "route " + p.ReverseRoute + " mirrors the topics already", "no failback is needed, so move only the applications"}, name, "")
+			f.addTopic(rule{
+				code: status.RouteConflict, effect: fails, summary: "route " + p.ReverseRoute + " mirrors the topics already",
+				remedy: "No failback is needed, so move only the applications.",
+			}, name, "")
 		}
 	}
 	return nil
@@ -104,13 +114,11 @@ func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation
 	stored, promoted := t.state.Load().promoted, map[string]*promotion{}
 	for _, name := range p.Topics {
 		if stored[name] == nil {
-			return nil, nil, refusal(NotPromoted, "topic "+name+" is not promoted")
+			return nil, nil, refusal(status.NotPromoted, name)
 		}
 		promoted[name] = stored[name].clone()
 		for n := range promoted[name].Partitions {
-			if log := o.source.of(route.Partition{Topic: name, Partition: int32(n)}); log.Err == nil {
-				promoted[name].Partitions[n].End = log.End
-			}
+			promoted[name].Partitions[n].measure(o.source.of(route.Partition{Topic: name, Partition: int32(n)}))
 		}
 	}
 	o.late = t.findLateCopies(ctx, o, promoted)
@@ -261,7 +269,7 @@ func (r *run) findTails(ctx context.Context, parts []Partition) (map[string]row,
 		if one.Missing <= 0 {
 			continue
 		}
-		tails, p := rows[key].Returned.Tails, route.Partition{Topic: one.Topic, Partition: one.Partition}
+		tails, p := rows[key].Returned.Tails, one.source()
 		scans.Go(func() error {
 			tail, err := r.deps.Source.tail(ctx, p, one.SourceOffset, one.SourceEnd)
 			if err != nil {
@@ -322,7 +330,7 @@ func (r *run) startReverse(ctx context.Context, p *storedPlan) (*findings, error
 		ended[keyPromoted+topic.Target] = row{}
 		if stored[name] != nil {
 			next := stored[name].clone()
-			next.ReverseRoute, next.FailbackPlan = p.ReverseRoute, p.ID
+			next.ReverseRoute, next.FailbackPlan, next.Retired = p.ReverseRoute, p.ID, time.Time{}
 			failedBack[keyPromoted+name] = row{Promoted: next}
 		}
 	}
@@ -336,5 +344,9 @@ func (r *run) startReverse(ctx context.Context, p *storedPlan) (*findings, error
 	if err = reverse.put(ctx, ended); err != nil {
 		return nil, err
 	}
-	return &findings{}, reverse.deps.Mirror.Resume(ctx, counts)
+	if err = reverse.deps.Mirror.Resume(ctx, counts); err != nil {
+		return nil, err
+	}
+	_, err = reverse.topics(ctx) // the status of this route depends on them; see mirrorsBack
+	return &findings{}, err
 }

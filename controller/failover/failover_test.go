@@ -15,13 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/controller/groupsync"
-	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -88,11 +87,13 @@ func (r *fakeRoute) Topics(context.Context) (map[string]Topic, error) {
 	return topics, nil
 }
 
-func (r *fakeRoute) Status(context.Context) (map[route.Partition]Status, error) {
-	return map[route.Partition]Status{orders(): {Running: r.assigned.Load(), SourceEnd: -1}}, nil
+func (*fakeRoute) Status(context.Context) (*status.Status, error) {
+	p := status.UnknownPartition(orders())
+	p.State = status.StateMirroring
+	return &status.Status{Partitions: []status.Partition{p}}, nil
 }
 
-func (*fakeRoute) Discover(context.Context) ([]string, error)               { return nil, nil }
+func (*fakeRoute) Discover(context.Context)                                 {}
 func (*fakeRoute) CommitCheckpoints(context.Context)                        {}
 func (*fakeRoute) Stopped(context.Context, []string) error                  { return nil }
 func (*fakeRoute) DeleteLoopMarkers(context.Context, []string) error        { return nil }
@@ -213,15 +214,15 @@ func TestReverseRouteStartsAtTheCutover(t *testing.T) {
 	for name, c := range map[string]struct {
 		at             cutover
 		source, target wire.LogOffsets
-		blocker        Code
+		blocker        status.Code
 		start          route.Offset                  // on the old target
 		back           map[route.Offset]route.Offset // exact translations from the old target to the old source
 	}{
 		"promote":               {cutover{Source: 20, Target: 9}, log(0, 20), log(0, 50), "", 9, map[route.Offset]route.Offset{0: 10, 4: 14, 5: 16, 9: 20}},
-		"stranded tail":         {cutover{Source: 20, Target: 9}, log(0, 30), log(0, 50), StrandedRecords, 9, map[route.Offset]route.Offset{8: 19, 9: 30}},
+		"stranded tail":         {cutover{Source: 20, Target: 9}, log(0, 30), log(0, 50), status.StrandedRecords, 9, map[route.Offset]route.Offset{8: 19, 9: 30}},
 		"crashed worker":        {cutover{Source: 23, Target: 12}, log(0, 23), log(0, 50), "", 12, map[route.Offset]route.Offset{10: 21, 12: 23}},
-		"truncated source":      {cutover{Source: 20, Target: 9}, log(0, 18), log(0, 50), LogTruncated, 7, map[route.Offset]route.Offset{6: 17, 7: 18}},
-		"expired on the target": {cutover{Source: 20, Target: 9}, log(0, 20), log(40, 50), LogTruncated, 40, map[route.Offset]route.Offset{40: 20}},
+		"truncated source":      {cutover{Source: 20, Target: 9}, log(0, 18), log(0, 50), status.LogTruncated, 7, map[route.Offset]route.Offset{6: 17, 7: 18}},
+		"expired on the target": {cutover{Source: 20, Target: 9}, log(0, 20), log(40, 50), status.LogTruncated, 40, map[route.Offset]route.Offset{40: 20}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -233,19 +234,6 @@ func TestReverseRouteStartsAtTheCutover(t *testing.T) {
 				require.Equal(t, offsets.Translation{Offset: to, Precision: offsets.Exact}, seed.Translate(from), "offset %d", from)
 			}
 		})
-	}
-}
-
-func TestRouteWithoutWorkersIsNotReady(t *testing.T) {
-	t.Parallel()
-	empty := &logs{offsets: map[route.Partition]wire.LogOffsets{orders(): {}}}
-	o := &observation{
-		topics: map[string]Topic{"orders": {Target: "orders", Partitions: 1}}, parts: []route.Partition{orders()},
-		checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders()}}, source: empty, target: empty,
-	}
-	for _, running := range []bool{true, false} {
-		o.status = map[route.Partition]Status{orders(): {Running: running}}
-		require.Equal(t, running, assess(o, &groupsync.Status{Round: time.Now()}, &metasync.Plan{}, nil).Ready)
 	}
 }
 

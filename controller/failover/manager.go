@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -50,27 +51,14 @@ type Topic struct {
 	Partitions int32  `json:"partitions"`
 }
 
-// Status is the state of a mirrored partition, as its worker reports it. Unknown numbers are -1.
-type Status struct {
-	// At most one of Running, Paused and Halted is true. Otherwise the partition has not started.
-	Running, Paused, Halted bool
-	Reason                  string       // why the partition is not running
-	Risk                    string       // why the target may lack records although the partition is running
-	Fetched, Acked          route.Offset // the source offsets up to which records were fetched and acknowledged
-	SourceEnd               route.Offset // the last known log end offset of the source
-	Spilled                 bool         // the worker has spill files of the partition
-	RecoveryPointSeconds    float64
-}
-
 // Mirror controls the route's workers. Its methods fail with control.ErrNotLeader after the term of leadership.
 type Mirror interface {
-	// Discover adds the topics and partitions that the source has gained. It returns the descriptions of the selected
-	// topics that are not mirrored.
-	Discover(ctx context.Context) ([]string, error)
+	// Discover adds the topics and partitions that the source has gained. The verdict reports a failure.
+	Discover(ctx context.Context)
 	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
 	Topics(ctx context.Context) (map[string]Topic, error)
-	// Status queries the workers. It omits the partitions that are not part of the assignment.
-	Status(ctx context.Context) (map[route.Partition]Status, error)
+	// Status queries the workers, and returns the verdict.
+	Status(ctx context.Context) (*status.Status, error)
 	// CommitCheckpoints makes the workers store their checkpoints now.
 	CommitCheckpoints(ctx context.Context)
 	// Stop removes topics from the assignment and from discovery. It is idempotent.
@@ -103,6 +91,11 @@ type ConfigSyncer interface {
 	Release(ctx context.Context, topics []metasync.Topic, withSource bool) ([]metasync.Change, error)
 }
 
+// Inventory is the route's inventory of the source. The verdict includes its result.
+type Inventory interface {
+	Refresh(ctx context.Context) error
+}
+
 // Routes finds and creates the route in the opposite direction. In both methods, mapping maps the source topics of
 // that route to its target topics.
 type Routes interface {
@@ -115,7 +108,7 @@ type Routes interface {
 	Manager(name string) *Manager
 }
 
-// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs may be nil.
+// Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs and Inventory may be nil.
 type Deps struct {
 	Log            hclog.Logger
 	Registerer     prometheus.Registerer
@@ -126,6 +119,7 @@ type Deps struct {
 	Mirror         Mirror
 	Groups         GroupSyncer
 	Configs        ConfigSyncer
+	Inventory      Inventory
 	Routes         Routes
 }
 
@@ -161,6 +155,7 @@ func New(cfg Config, deps Deps) *Manager {
 // when ctx has ended.
 func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
 	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1), starting: make(chan struct{}, 1)}
+	t.watch.wake = make(chan struct{}, 1)
 	m.term.Store(t)
 	return t.run
 }
@@ -184,20 +179,25 @@ func (t *term) run(ctx context.Context) error {
 	close(t.loaded)
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	watching.Go(func() {
-		for t.checkOldSource(ctx); backoff.Sleep(ctx, t.cfg.WatchInterval); {
-			t.checkOldSource(ctx)
-		}
-	})
+	watching.Go(func() { t.watchOldSource(ctx) })
 	for {
 		if plan := t.state.Load().running(); plan != nil {
 			(&run{term: t, id: plan.ID}).execute(ctx)
+			signal(t.watch.wake)
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-t.wake:
 		}
+	}
+}
+
+// signal wakes the receiver of a channel that has a capacity of 1.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -266,7 +266,7 @@ func newMetrics(m *Manager) *metrics {
 		promoted: prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route no longer mirrors.", nil, labels),
 		running:  prometheus.NewDesc("causeway_cutover_running", "1 while a promote, a failover or a failback is running.", nil, labels),
 		stranded: prometheus.NewDesc("causeway_stranded_records",
-			"Source offsets of a promoted topic that were not mirrored, as last measured.", topic, labels),
+			"Source offsets of a promoted topic that were not mirrored. Absent if that is unknown.", topic, labels),
 		written: prometheus.NewDesc("causeway_source_written_after_cutover_records",
 			"Offsets by which a promoted topic has grown on the old source since the cutover. 0 after a failback.", topic, labels),
 	}
@@ -294,7 +294,15 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(m.running, prometheus.GaugeValue, running)
 	out <- prometheus.MustNewConstMetric(m.promoted, prometheus.GaugeValue, float64(len(all)))
 	for i := range all {
-		out <- prometheus.MustNewConstMetric(m.stranded, prometheus.GaugeValue, float64(all[i].Stranded), all[i].Topic)
-		out <- prometheus.MustNewConstMetric(m.written, prometheus.GaugeValue, float64(all[i].written), all[i].Topic)
+		one := &all[i]
+		if !one.Retired.IsZero() {
+			continue
+		}
+		if one.Stranded >= 0 {
+			out <- prometheus.MustNewConstMetric(m.stranded, prometheus.GaugeValue, float64(one.Stranded), one.Topic)
+		}
+		if one.Stranded >= 0 || one.written > 0 {
+			out <- prometheus.MustNewConstMetric(m.written, prometheus.GaugeValue, float64(one.written), one.Topic)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -17,7 +18,7 @@ import (
 type observation struct {
 	topics         map[string]Topic
 	parts          []route.Partition // sorted
-	status         map[route.Partition]Status
+	status         *status.Status
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	route          offsets.Route
 	source, target *logs
@@ -35,10 +36,8 @@ func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource 
 	if o.status, err = t.deps.Mirror.Status(ctx); err != nil {
 		return nil, err
 	}
-	for p := range o.status { // a topic may have grown since the plan started
-		if topic, selected := o.topics[p.Topic]; selected && p.Partition >= topic.Partitions {
-			o.topics[p.Topic] = Topic{Target: topic.Target, Partitions: p.Partition + 1}
-		}
+	for name, topic := range topics { // a topic may have grown since the plan started
+		o.topics[name] = Topic{Target: topic.Target, Partitions: max(topic.Partitions, int32(len(o.status.Of(name))))}
 	}
 	names, targets := slices.Sorted(maps.Keys(o.topics)), map[string]bool{}
 	for _, name := range names {
@@ -73,6 +72,38 @@ func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource 
 	return o, ctx.Err()
 }
 
+// find returns the status of a partition. Everything is unknown for a partition that is not part of the assignment.
+func find(s *status.Status, p route.Partition) *status.Partition {
+	if found := (&status.Report{Partitions: s.Partitions}).Find(p); found != nil {
+		return found
+	}
+	return new(status.UnknownPartition(p))
+}
+
+// reported returns the status of a partition.
+func (o *observation) reported(p route.Partition) *status.Partition { return find(o.status, p) }
+
+// sending reports whether a worker has started a partition, and sends the records that it holds. A partition that is
+// degraded, for example by an outage of the source, still does that.
+func sending(p *status.Partition) bool {
+	return p.State == status.StateMirroring || p.State == status.StateDegraded && p.Acked >= 0
+}
+
+func halted(p *status.Partition) bool {
+	return p.State == status.StateHalted || p.State == status.StateStopped
+}
+
+// riskOf explains why the target may lack records of a partition whatever its offsets show, or returns "". A pause is no
+// such reason, because a cutover compares the checkpoint with the source itself.
+func riskOf(p *status.Partition) string {
+	for _, c := range p.Conditions {
+		if e := c.Code.Entry(); e.Records && e.State != status.StatePaused {
+			return c.String()
+		}
+	}
+	return ""
+}
+
 // started returns the checkpoint of a partition, and whether it has a source offset.
 func (o *observation) started(p route.Partition) (offsets.Checkpoint, bool) {
 	c, stored := o.checkpoints[p]
@@ -90,17 +121,13 @@ func (o *observation) targetOf(p route.Partition) route.Partition {
 
 // cutover returns the cutover offsets that follow from the checkpoint of a partition.
 func (o *observation) cutover(p route.Partition) cutover {
-	out := cutover{End: route.NoOffset, TargetPartition: o.targetOf(p).Partition}
+	out := cutover{End: o.reported(p).SourceEnd, TargetPartition: o.targetOf(p).Partition}
 	if c, ok := o.started(p); ok {
 		out.Source, out.Target, out.Sequence = c.SourceOffset, c.TargetOffset, c.Sequence
 	} else if c.Padding.Active() { // the filler records must not be copied back
 		out.Target = o.target.of(o.targetOf(p)).End
 	}
-	if log := o.source.of(p); log.Err == nil {
-		out.End = log.End
-	} else if status, known := o.status[p]; known {
-		out.End = status.SourceEnd
-	}
+	out.measure(o.source.of(p))
 	return out
 }
 

@@ -1,9 +1,11 @@
 package failover
 
 import (
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Kind is the kind of a cutover.
@@ -97,49 +99,16 @@ type Step struct {
 	Finished time.Time `json:"finished,omitzero"`
 }
 
-// Code identifies the kind of a Finding. The values appear in the API.
-type Code string
-
-// The codes of findings.
-const (
-	SourceStillWritten   Code = "source_still_written"
-	Lagging              Code = "lagging"
-	PartitionHalted      Code = "partition_halted"
-	PartitionPaused      Code = "partition_paused"
-	NotStarted           Code = "partition_not_started"
-	OpenTransaction      Code = "open_transaction"
-	SourceReachable      Code = "source_reachable"
-	SourceUnreachable    Code = "source_unreachable"
-	TargetUnreachable    Code = "target_unreachable"
-	TopicRecreated       Code = "topic_recreated"
-	LogTruncated         Code = "log_truncated"
-	NotPromoted          Code = "not_promoted"
-	AlreadyDone          Code = "already_done"
-	InProgress           Code = "cutover_in_progress"
-	RouteConflict        Code = "route_conflict"
-	GroupActive          Code = "group_active_on_source"
-	GroupNotSynced       Code = "group_not_synced"
-	GroupSyncOff         Code = "group_sync_off"
-	ConfigDiffers        Code = "config_differs"
-	TargetWritten        Code = "target_written_before_cutover"
-	MirroredAfterCutover Code = "mirrored_after_cutover"
-	RecordsMissing       Code = "records_missing"
-	StrandedRecords      Code = "stranded_records"
-)
-
-// Finding is a blocker or a warning.
+// Finding is a blocker or a warning of a plan. Its message names the first subjects, with their details.
 type Finding struct {
-	Code Code `json:"code"`
-	// Message is complete: it names the first partitions or groups, and says what to do.
-	Message string `json:"message"`
-	// Subjects lists the affected partitions (as TOPIC-NUMBER), topics or groups. It has at most MaxSubjects entries.
-	Subjects []string `json:"subjects,omitempty"`
+	status.Condition
+
 	// Forceable is true if Request.Force ignores this blocker.
 	Forceable bool `json:"forceable"`
 }
 
-// MaxSubjects is the maximum length of Finding.Subjects.
-const MaxSubjects = 1000
+// String returns the summary, the message and the remedy.
+func (f Finding) String() string { return strings.TrimSpace(f.Condition.String() + ". " + f.Remedy) }
 
 // Totals summarizes the partitions and groups of a plan.
 type Totals struct {
@@ -147,8 +116,10 @@ type Totals struct {
 	Partitions  int `json:"partitions"`
 	Groups      int `json:"groups"`
 	ExactGroups int `json:"exact_groups"`
-	// Missing is the sum of the known values of Partition.Missing.
+	// Missing is the sum of Partition.Missing, or -1 if that is unknown for any partition.
 	Missing int64 `json:"missing"`
+	// MissingAtLeast counts the offsets up to the last known log end offsets of the source.
+	MissingAtLeast int64 `json:"missing_at_least"`
 	// UnknownPartitions is the number of partitions whose Missing is unknown.
 	UnknownPartitions int `json:"unknown_partitions"`
 }
@@ -165,8 +136,8 @@ type Partition struct {
 	TargetOffset route.Offset `json:"target_offset"`
 	// SourceEnd is the last known log end offset of the source. For a Failback, the stranded tail ends here.
 	SourceEnd route.Offset `json:"source_end"`
-	// Missing is SourceEnd minus SourceOffset: the offsets that are known to be missing on the target. Transaction
-	// markers and aborted records are included. After a Failover, the source may have more.
+	// Missing is the number of offsets that are not on the target, including transaction markers and aborted records. It
+	// is unknown if the source could not be read, because the log may have grown beyond SourceEnd.
 	Missing int64 `json:"missing"`
 }
 
@@ -198,18 +169,41 @@ type Promotion struct {
 	At          time.Time `json:"at"`
 	// ReverseRoute is the route that mirrors the topic back, or "" before a failback.
 	ReverseRoute string `json:"reverse_route"`
-	// Stranded is the number of source offsets after the cutover offsets, as last measured.
+	// Retired is when an operator declared the move final. It is zero otherwise.
+	Retired time.Time `json:"retired,omitzero"`
+	// Stranded is the number of source offsets after the cutover offsets, or -1 if the old source could not be read. It
+	// no longer changes after a failback or a retirement.
 	Stranded int64 `json:"stranded"`
-	// Partitions is sorted. SourceEnd and Missing describe the stranded tail, as last measured.
+	// Partitions is sorted. SourceEnd and Missing describe the stranded tail.
 	Partitions []Partition `json:"partitions"`
 
 	written int64 // see watched.written
 }
 
+// RetireRequest asks to declare the move of promoted topics final.
+type RetireRequest struct {
+	Topics []string `json:"topics,omitempty"` // as in Request; without patterns, all promoted topics
+	DryRun bool     `json:"dry_run,omitempty"`
+}
+
+// Retirement is the result of a RetireRequest.
+type Retirement struct {
+	Topics []string `json:"topics"` // sorted
+	// WholeRoute is true if the route has no other topic, so that it stops using the source.
+	WholeRoute bool      `json:"whole_route"`
+	Totals     Totals    `json:"totals"` // Missing is the size of the stranded tails
+	Warnings   []Finding `json:"warnings"`
+}
+
 // Readiness describes what a failover would leave behind if the source were lost now.
 type Readiness struct {
-	// Ready is true if Problems is empty. Lag alone is not a problem.
-	Ready           bool      `json:"ready"`
+	// Failover, FailoverPossible and Problems are copied from status.Route. They always cover the whole route.
+	Failover         status.Readiness `json:"failover"`
+	Ready            bool             `json:"ready"` // Failover is status.Ready
+	FailoverPossible bool             `json:"failover_possible"`
+	// Problems lists the conditions that limit Failover. Lag alone is not a problem.
+	Problems []status.Condition `json:"problems"`
+
 	At              time.Time `json:"at"`
 	SourceReachable bool      `json:"source_reachable"`
 	// RecoveryPointSeconds is the age of the oldest record that is not on the target, or -1 if it is unknown.
@@ -217,13 +211,12 @@ type Readiness struct {
 	// RecoveryPointRecords is the number of offsets that are not on the target, or -1 if it is unknown.
 	RecoveryPointRecords int64 `json:"recovery_point_records"`
 
-	Totals         Totals    `json:"totals"` // of the topics that are not promoted
-	PromotedTopics int       `json:"promoted_topics"`
-	GroupSync      bool      `json:"group_sync"` // whether group sync is on
-	Problems       []Finding `json:"problems"`
+	Totals         Totals `json:"totals"` // of the topics that are not promoted
+	PromotedTopics int    `json:"promoted_topics"`
+	GroupSync      bool   `json:"group_sync"` // whether group sync is on
 	// Groups lists the groups that would not resume exactly, without their partitions.
 	Groups []Group `json:"groups"`
-	// Differences lists the topic configs and ACLs that differ.
+	// Differences lists the topic configs and ACLs that differ. It is nil if they could not be compared.
 	Differences []Difference `json:"differences"`
 }
 

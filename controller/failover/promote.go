@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -25,7 +26,7 @@ func (d *draft) checkPromotion(ctx context.Context) (*findings, error) {
 	if err != nil {
 		return nil, err
 	}
-	status, err := d.groupStatus()
+	synced, err := d.groupStatus()
 	if err != nil {
 		return nil, err
 	}
@@ -33,20 +34,23 @@ func (d *draft) checkPromotion(ctx context.Context) (*findings, error) {
 	if p.Kind == Promote {
 		f = checkPromote(o)
 		d.checkStalledTransactions(ctx, f, openTransactions(o))
+		if missing, found := status.Find(o.status.Route.Conditions, status.TopicMissing); found {
+			d.notes = append(d.notes, finding{rule: rule{code: missing.Code}, condition: missing, examples: []string{missing.Message}})
+		}
 	}
-	f.checkGroups(status, o, p.Kind)
+	f.checkGroups(synced, o, p.Kind)
 	f.checkEarlyWrites(o)
 	p.WithSource = o.source.err == nil
-	p.Partitions, p.Groups = partitionsOf(o.promotions(&p.Plan)), groupsOf(status, o.topics, p.Kind == Promote)
+	p.Partitions, p.Groups = partitionsOf(o.promotions(&p.Plan)), groupsOf(synced, o.topics, p.Kind == Promote)
 	return f, nil
 }
 
 // groupStatus returns the latest result of group sync, or nil if group sync is off.
-func (t *term) groupStatus() (status *groupsync.Status, err error) {
+func (t *term) groupStatus() (synced *groupsync.Status, err error) {
 	if t.deps.Groups != nil {
-		status, err = t.deps.Groups.Status()
+		synced, err = t.deps.Groups.Status()
 	}
-	return status, err
+	return synced, err
 }
 
 // checkStalledTransactions refuses a promote if a transaction stays open for the quiet period. A producer that commits
@@ -57,7 +61,7 @@ func (d *draft) checkStalledTransactions(ctx context.Context, f *findings, open 
 		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.of(p).LastStable > stable })
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
-		f.add(openTransaction(refuses, false), p.String(), fmt.Sprintf("from offset %d", open[p]))
+		f.addPartition(rule{code: status.OpenTransaction, effect: refuses}, p, fmt.Sprintf("from offset %d", open[p]))
 	}
 }
 
@@ -78,27 +82,28 @@ func (r *run) checkDrained(ctx context.Context, p *storedPlan) (*observation, *f
 	if !r.activity.check(f, o, time.Now(), r.cfg.Quiet, false) {
 		err = errWatching
 	}
-	f.merge(checkPromote(o))
+	*f = append(*f, *checkPromote(o)...)
 	return o, f, err
 }
 
 // flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. After the
 // deadline, unacknowledged records cause only a warning, because a failover must not fail.
 func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
-	status, err := r.deps.Mirror.Status(ctx)
+	verdict, err := r.deps.Mirror.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if r.fetched == nil {
 		r.fetched = map[route.Partition]route.Offset{}
-		for partition, s := range status {
-			if _, selected := p.Mapping[partition.Topic]; selected {
-				r.fetched[partition] = s.Fetched
-			}
+		for i := range verdict.Partitions {
+			r.fetched[verdict.Partitions[i].Source()] = verdict.Partitions[i].Position
 		}
 	}
-	unwritten := rule{Lagging, waits, false, "workers hold records that the target has not acknowledged", ""}
-	paused := rule{PartitionPaused, waits, true, "paused partitions have records in spill files", "resume them, or add --force"}
+	unwritten := rule{code: status.Lagging, effect: waits, summary: "workers hold records that the target has not acknowledged"}
+	paused := rule{
+		code: status.PartitionPaused, effect: waits, forceable: true, summary: "paused partitions have records in spill files",
+		remedy: "Resume them, or add `--force`.",
+	}
 	if time.Now().After(p.Deadline) {
 		unwritten.effect, paused.effect = warns, warns
 	}
@@ -106,18 +111,19 @@ func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
 	for _, name := range p.Topics {
 		for n := range p.Mapping[name].Partitions {
 			partition := route.Partition{Topic: name, Partition: n}
-			s, assigned := status[partition]
-			switch unknown := !assigned || s.Acked < 0; {
-			case s.Running && s.Acked < min(s.Fetched, r.fetched[partition]):
-				f.add(unwritten, partition.String(), "")
-			case s.Running || !unknown && s.Acked >= s.Fetched:
-			case s.Paused && s.Spilled:
-				f.add(paused, partition.String(), "")
-			case s.Spilled || r.cfg.Spills && !s.Paused: // a partition cannot start without the source, so waiting is useless
-				f.add(rule{
-					RecordsMissing, warns, false, "partitions are not running, so the records in their spill files were not written to the target",
-					"keep worker.spill.dir, because it may have the only copy of these records",
-				}, partition.String(), "")
+			s := find(verdict, partition)
+			switch spilled := s.SpilledBytes > 0; {
+			case sending(s) && s.Acked < min(s.Position, r.fetched[partition]):
+				f.addPartition(unwritten, partition, "")
+			case sending(s) || s.Acked >= max(0, s.Position):
+			case s.State == status.StatePaused && spilled:
+				f.addPartition(paused, partition, "")
+			case spilled || r.cfg.Spills && s.State != status.StatePaused: // a partition cannot start without the source, so waiting is useless
+				f.addPartition(rule{
+					code: status.RecordsMissing, effect: warns,
+					summary: "partitions are not running, so the records in their spill files were not written to the target",
+					remedy:  "Keep `worker.spill.dir`, because it may have the only copy of these records.",
+				}, partition, "")
 			}
 		}
 	}
@@ -127,10 +133,8 @@ func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
 // addNewTopics extends a plan by the selected topics that were created while it was waiting. The applications of these
 // topics move too, and the topics would otherwise be neither drained nor promoted.
 func (r *run) addNewTopics(ctx context.Context, p *storedPlan) error {
-	discovering, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
-	defer cancel()
-	_, _ = r.deps.Mirror.Discover(discovering) // checkPromote reports an unreachable cluster
-	mirrored, err := r.deps.Mirror.Topics(ctx)
+	r.discover(ctx)
+	mirrored, err := r.topics(ctx)
 	if err != nil {
 		return err
 	}
@@ -157,9 +161,9 @@ func (r *run) syncGroups(ctx context.Context, p *storedPlan) (f *findings, err e
 			return nil, err
 		}
 	}
-	var status *groupsync.Status
+	var synced *groupsync.Status
 	if r.deps.Groups != nil {
-		if status, err = r.deps.Groups.SyncNow(ctx, groupsync.Request{}); err != nil {
+		if synced, err = r.deps.Groups.SyncNow(ctx, groupsync.Request{}); err != nil {
 			return nil, err
 		}
 	}
@@ -172,11 +176,11 @@ func (r *run) syncGroups(ctx context.Context, p *storedPlan) (f *findings, err e
 	if err != nil {
 		return f, err
 	}
-	f.checkGroups(status, o, p.Kind)
+	f.checkGroups(synced, o, p.Kind)
 	if len(f.list(waits, fails, p.Force)) > 0 {
 		return f, nil
 	}
-	groups := groupsOf(status, p.Mapping, p.Kind == Promote)
+	groups := groupsOf(synced, p.Mapping, p.Kind == Promote)
 	p.Mapping = o.topics
 	p.Totals.setGroups(groups)
 	p.GroupChunks, err = r.saveReport(ctx, p.ID, partGroups, groups)
@@ -238,9 +242,11 @@ func (r *run) record(ctx context.Context, p *storedPlan) (*findings, error) {
 	parts, f := partitionsOf(promoted), &findings{}
 	f.checkEarlyWrites(o)
 	for i := range parts {
-		if one := &parts[i]; one.Missing > 0 {
-			f.add(rule{RecordsMissing, warns, false, "the source has records that were not mirrored", "`causeway failback --export-stranded` saves them"},
-				route.Partition{Topic: one.Topic, Partition: one.Partition}.String(), fmt.Sprintf("offsets %d to %d", one.SourceOffset, one.SourceEnd-1))
+		if one := &parts[i]; one.SourceEnd > one.SourceOffset {
+			f.addPartition(rule{
+				code: status.RecordsMissing, effect: warns, summary: "the source has records that were not mirrored",
+				remedy: "`causeway failback --dry-run --export-stranded FILE` saves them.",
+			}, one.source(), fmt.Sprintf("offsets %d to %d", one.SourceOffset, one.SourceEnd-1))
 		}
 	}
 	p.Totals.setPartitions(parts)
@@ -290,18 +296,21 @@ func (r *run) release(ctx context.Context, p *storedPlan) (*findings, error) {
 		}
 		// The last attempt does not read the source, which may have been lost since the plan started.
 		last := r.attempts >= releaseAttempts-1
-		unapplied := rule{ConfigDiffers, warns, false, "topic configs or ACLs were not applied on the target", "apply them manually"}
+		unapplied := rule{
+			code: status.ConfigDiffers, effect: warns, summary: "topic configs or ACLs were not applied on the target",
+			remedy: "Apply them manually.",
+		}
 		blocked, err := r.deps.Configs.Release(ctx, topics, p.WithSource && !last)
 		switch {
 		case err != nil && !last:
 			return nil, err
 		case err != nil:
-			f.add(unapplied, "", err.Error())
+			f.add(unapplied, err.Error())
 		case last && p.WithSource:
-			f.add(unapplied, "", p.Steps[p.current()].Detail)
+			f.add(unapplied, p.Steps[p.current()].Detail)
 		}
 		for i := range blocked {
-			f.add(unapplied, "", blocked[i].String()+" ("+blocked[i].Reason+")")
+			f.add(unapplied, blocked[i].String()+" ("+blocked[i].Reason+")")
 		}
 	}
 	for _, name := range p.Topics {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -15,32 +16,46 @@ func partitionsOf(promoted map[string]*promotion) []Partition {
 		for n, c := range promoted[name].Partitions {
 			p := Partition{
 				Topic: name, Partition: int32(n), TargetTopic: promoted[name].Target, TargetPartition: c.TargetPartition,
-				SourceOffset: c.mirrored(), TargetOffset: c.Target,
+				SourceOffset: c.mirrored(), TargetOffset: c.Target, SourceEnd: route.NoOffset, Missing: -1,
 			}
-			all = append(all, p.withEnd(c.End))
+			if c.End >= 0 {
+				p.SourceEnd = max(c.End, p.SourceOffset)
+			}
+			if c.Measured {
+				p.Missing = int64(p.SourceEnd - p.SourceOffset)
+			}
+			all = append(all, p)
 		}
 	}
 	return all
 }
 
-// withEnd sets SourceEnd and Missing from the log end offset of the source, which is negative if it is unknown.
-func (p Partition) withEnd(end route.Offset) Partition {
-	p.SourceEnd, p.Missing = route.NoOffset, -1
-	if end >= 0 {
-		p.SourceEnd = max(end, p.SourceOffset)
-		p.Missing = int64(p.SourceEnd - p.SourceOffset)
-	}
-	return p
+func (p *Partition) source() route.Partition {
+	return route.Partition{Topic: p.Topic, Partition: p.Partition}
 }
 
 func (t *Totals) setPartitions(parts []Partition) {
-	t.Partitions, t.Missing, t.UnknownPartitions = len(parts), 0, 0
+	t.Partitions, t.MissingAtLeast, t.UnknownPartitions = len(parts), 0, 0
 	for i := range parts {
-		t.Missing += max(0, parts[i].Missing)
+		t.MissingAtLeast += int64(max(0, parts[i].SourceEnd-parts[i].SourceOffset))
 		if parts[i].Missing < 0 {
 			t.UnknownPartitions++
 		}
 	}
+	if t.Missing = t.MissingAtLeast; t.UnknownPartitions > 0 || len(parts) == 0 {
+		t.Missing = -1
+	}
+}
+
+// MissingText describes Missing for an operator. An unknown amount never starts with a number.
+func (t *Totals) MissingText() string {
+	switch {
+	case t.Missing >= 0:
+		return human.Plural(t.Missing, "offset")
+	case t.MissingAtLeast > 0:
+		return "unknown (at least " + human.Plural(t.MissingAtLeast, "offset") + ")"
+	}
+	return "unknown"
 }
 
 func (t *Totals) setGroups(groups []Group) {
@@ -71,14 +86,14 @@ func worstResult(g *groupsync.Group, topics map[string]Topic, needsSource bool) 
 	return worst, relevant
 }
 
-// groupsOf lists where the groups resume in the given topics. status is nil if group sync is off.
-func groupsOf(status *groupsync.Status, topics map[string]Topic, needsSource bool) []Group {
-	if status == nil {
+// groupsOf lists where the groups resume in the given topics. synced is nil if group sync is off.
+func groupsOf(synced *groupsync.Status, topics map[string]Topic, needsSource bool) []Group {
+	if synced == nil {
 		return nil
 	}
 	var all []Group
-	for i := range status.Groups {
-		g := &status.Groups[i]
+	for i := range synced.Groups {
+		g := &synced.Groups[i]
 		worst, relevant := worstResult(g, topics, needsSource)
 		if !relevant {
 			continue

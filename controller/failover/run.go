@@ -3,7 +3,9 @@ package failover
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -76,7 +78,7 @@ func (p *storedPlan) end(state State, reason string, now time.Time) {
 		effect = "; route " + p.ReverseRoute + " does not mirror the topics"
 	}
 	p.Steps[p.current()].State = Failed
-	p.State, p.Reason, p.Finished = state, reason+effect, now.UTC()
+	p.State, p.Reason, p.Finished = state, strings.TrimSuffix(reason, ".")+effect, now.UTC()
 }
 
 // errWatching means that a step has found no problem yet, but has not observed the source for long enough.
@@ -143,7 +145,7 @@ func (r *run) attempt(ctx context.Context, p *storedPlan) (next *storedPlan, fin
 	now, blockers := time.Now(), f.list(waits, fails, p.Force)
 	if err == nil && len(blockers) == 0 {
 		for _, w := range f.list(warns, warns, p.Force) {
-			if !slices.ContainsFunc(next.Warnings, func(known Finding) bool { return known.Message == w.Message }) {
+			if !slices.ContainsFunc(next.Warnings, func(known Finding) bool { return reflect.DeepEqual(known, w) }) {
 				next.Warnings = append(next.Warnings, w)
 			}
 		}

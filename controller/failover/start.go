@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // RefusedError means that a request to start or cancel a cutover, or to read a stranded tail, was rejected.
@@ -21,16 +22,22 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return messages(e.Blockers) }
 
-func refusal(code Code, message string) error {
-	return &RefusedError{[]Finding{{Code: code, Message: message}}}
+func refusal(code status.Code, detail string) error {
+	return refusalBy(rule{code: code}, detail)
+}
+
+func refusalBy(r rule, detail string) error {
+	f := findings{}
+	f.add(r, detail)
+	return &RefusedError{f.list(warns, fails, false)}
 }
 
 func messages(all []Finding) string {
 	texts := make([]string, len(all))
 	for i := range all {
-		texts[i] = all[i].Message
+		texts[i] = all[i].String()
 	}
-	return strings.Join(texts, ". ")
+	return strings.Join(texts, " ")
 }
 
 // maxTimeout limits Request.TimeoutSeconds.
@@ -129,17 +136,19 @@ type draft struct {
 	notes    findings              // the findings about the request, which no step repeats
 }
 
+// discover adds the new topics of the source to the route. checkPromote reports an unreachable source.
+func (t *term) discover(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	t.deps.Mirror.Discover(ctx)
+}
+
 // selectTopics sets the topics of the plan.
 func (d *draft) selectTopics(ctx context.Context) error {
 	if d.req.Kind == Promote {
-		discovering, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
-		defer cancel()
-		problems, _ := d.deps.Mirror.Discover(discovering) // checkPromote reports an unreachable cluster
-		for _, problem := range problems {
-			d.notes.add(rule{NotStarted, warns, false, "a selected topic is not mirrored", ""}, "", problem)
-		}
+		d.discover(ctx)
 	}
-	mirrored, err := d.deps.Mirror.Topics(ctx)
+	mirrored, err := d.topics(ctx)
 	if err != nil {
 		return err
 	}
@@ -156,11 +165,11 @@ func (d *draft) selectTopics(ctx context.Context) error {
 		topic, promoted := mirrored[name], d.now.promoted[name]
 		switch {
 		case promoted == nil && d.req.Kind == Failback:
-			d.notes.add(rule{NotPromoted, refuses, false, "topics are not promoted", "promote them first, or select only promoted topics"}, name, "")
+			d.notes.addTopic(rule{code: status.NotPromoted, effect: refuses}, name, "")
 			continue
 		case promoted != nil && (d.req.Kind != Failback || promoted.ReverseRoute != ""):
 			d.finished[name] = promoted
-			d.notes.add(rule{AlreadyDone, warns, false, "topics are skipped, because this cutover is already done for them", ""}, name, "")
+			d.notes.addTopic(rule{code: status.AlreadyDone, effect: warns}, name, "")
 			continue
 		case promoted != nil:
 			topic = Topic{Target: promoted.Target, Partitions: int32(len(promoted.Partitions))}
@@ -171,9 +180,12 @@ func (d *draft) selectTopics(ctx context.Context) error {
 	switch {
 	case len(names) > 0:
 	case d.req.Kind == Failback:
-		d.notes.add(rule{NotPromoted, refuses, false, "no topic of this route is promoted", "fail back on the route that was promoted"}, "", "")
+		d.notes.add(rule{code: status.NotPromoted, effect: refuses, summary: "no topic of this route is promoted"}, "")
 	default:
-		d.notes.add(rule{NotStarted, refuses, false, "the route mirrors no topic", ""}, "", "")
+		d.notes.add(rule{
+			code: status.PartitionNotStarted, effect: refuses, summary: "the route mirrors no topic",
+			remedy: "Select topics with `causeway topics add`, or in the configuration file.",
+		}, "")
 	}
 	return nil
 }
@@ -236,7 +248,7 @@ func (d *draft) replaces(running *storedPlan) bool {
 // check sets the blockers, the warnings and the forecast of the plan.
 func (d *draft) check(ctx context.Context) (err error) {
 	if running := d.now.running(); running != nil && !d.replaces(running) {
-		d.notes.add(rule{InProgress, refuses, false, "another cutover is running", "wait for it, or cancel it"}, running.ID, "")
+		d.notes.add(rule{code: status.CutoverInProgress, effect: refuses}, running.ID)
 	}
 	f := &findings{}
 	switch {
@@ -279,10 +291,7 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 		return Plan{}, err
 	}
 	d.deps.Log.Info("cutover started", "plan", p.ID, "topics", len(p.Topics), "force", p.Force)
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	signal(d.wake)
 	return p.Plan, nil
 }
 
@@ -305,7 +314,10 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 			plan = p.Plan
 			return map[string]row{}, nil
 		case !p.cancelable():
-			return nil, refusal(InProgress, "cutover "+id+" has made changes, so it cannot be canceled")
+			return nil, refusalBy(rule{
+				code: status.CutoverInProgress, summary: "the cutover has made changes, so it cannot be canceled",
+				remedy: "Let it finish. `causeway failback` mirrors promoted topics back to the old source.",
+			}, id)
 		}
 		next := p.clone()
 		next.end(Canceled, reason, time.Now())
@@ -378,8 +390,8 @@ func (d *draft) checkOutdated(ctx context.Context) (found bool, err error) {
 		for _, topic := range byRoute[name] {
 			target := d.finished[topic].Target
 			_, running := mirrored[target]
-			if problem, advice := outdated(d.req.Kind, name, running, promoted[target] != nil); problem != "" && err == nil {
-				d.notes.add(rule{RouteConflict, e, false, problem, advice}, topic, "")
+			if summary, remedy := outdated(d.req.Kind, name, running, promoted[target] != nil); summary != "" && err == nil {
+				d.notes.addTopic(rule{code: status.RouteConflict, effect: e, summary: summary, remedy: remedy}, topic, "")
 				found = true
 			}
 		}
@@ -397,22 +409,22 @@ func (t *term) topicsOf(ctx context.Context, name string) (mirrored map[string]T
 	if err != nil {
 		return nil, nil, err
 	}
-	mirrored, err = other.deps.Mirror.Topics(ctx)
+	mirrored, err = other.topics(ctx)
 	return mirrored, other.state.Load().promoted, err
 }
 
 // outdated explains why a cutover of a topic that was failed back to a reverse route is not done, or returns "".
-func outdated(kind Kind, reverse string, mirrored, promoted bool) (problem, advice string) {
+func outdated(kind Kind, reverse string, mirrored, promoted bool) (summary, remedy string) {
 	switch {
 	case promoted:
 		return "no route mirrors the topics, because route " + reverse + " has promoted them",
-			"`causeway failback --route " + reverse + "` lets this route mirror them again"
+			"`causeway failback --route " + reverse + "` lets this route mirror them again."
 	case !mirrored:
 		return "topics were failed back, but route " + reverse + " does not mirror them",
-			"start that route, or add it and the topics again under the same name; it continues at its checkpoints"
+			"Start that route, or add it and the topics again under the same name. It continues at its checkpoints."
 	case kind != Failback:
 		return "topics were failed back, so route " + reverse + " mirrors them in the opposite direction",
-			"use `causeway " + string(kind) + " --route " + reverse + "` to move the applications back"
+			"Use `causeway " + string(kind) + " --route " + reverse + "` to move the applications back."
 	}
 	return "", ""
 }
@@ -423,8 +435,10 @@ func (d *draft) laterWrites() []Finding {
 	all, _ := d.Promotions()
 	for i := range all {
 		if one := &all[i]; d.finished[one.Topic] != nil && one.written > 0 {
-			f.add(rule{StrandedRecords, warns, false, "the source has grown since this report, and the target lacks these records", "move the producers"},
-				one.Topic, fmt.Sprintf("%d offsets", one.written))
+			f.addTopic(rule{
+				code: status.StrandedRecords, effect: warns, summary: "the source has grown since this report, and the target lacks these records",
+				remedy: "Move the producers to the target.",
+			}, one.Topic, fmt.Sprintf("%d offsets", one.written))
 		}
 	}
 	return f.list(warns, warns, false)

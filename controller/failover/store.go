@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -70,6 +71,7 @@ type promotion struct {
 	Recorded     bool          `json:"recorded"` // the workers have stopped, so the offsets are final
 	ReverseRoute string        `json:"reverse_route,omitempty"`
 	FailbackPlan string        `json:"failback_plan,omitempty"`
+	Retired      time.Time     `json:"retired,omitzero"`
 	Partitions   []cutover     `json:"partitions"` // by number
 }
 
@@ -79,12 +81,18 @@ func (p *promotion) clone() *promotion {
 	return &next
 }
 
+// settled reports whether an operator has failed the topic back or retired it. Both commands show the stranded tail, so
+// the old source is no longer watched afterwards.
+func (p *promotion) settled() bool { return p.ReverseRoute != "" || !p.Retired.IsZero() }
+
 // cutover holds the cutover offsets of a partition. The JSON names are short, because a topic must fit into one row.
 type cutover struct {
 	Source          route.Offset `json:"s"`
 	Target          route.Offset `json:"t"`
 	End             route.Offset `json:"e"` // the source's log end offset in the latest report; -1 if unknown
 	TargetPartition int32        `json:"p"`
+	// Measured is true if End was read from the source for that report. Otherwise End is only the last known value.
+	Measured bool `json:"m,omitempty"`
 	// Unconfirmed is the number of records after Source that are before Target. A worker that crashes leaves such
 	// records, and only the source knows their source offsets.
 	Unconfirmed int64 `json:"u,omitempty"`
@@ -94,6 +102,13 @@ type cutover struct {
 
 // mirrored returns the lowest source offset at which the stranded tail can start.
 func (c cutover) mirrored() route.Offset { return c.Source + route.Offset(c.Unconfirmed) }
+
+// measure sets End from a response of the source.
+func (c *cutover) measure(log wire.LogOffsets) {
+	if c.Measured = log.Err == nil; c.Measured {
+		c.End = log.End
+	}
+}
 
 // returned marks a topic that this route mirrors because of a failback.
 type returned struct {
@@ -143,10 +158,13 @@ func (s *state) running() *storedPlan {
 
 func (t *term) load(ctx context.Context) error {
 	rows, err := cutovers(t.deps.Store).Load(ctx)
-	if err == nil {
-		t.state.Store(new(state).with(rows))
+	if err != nil {
+		return err
 	}
-	return err
+	s := new(state).with(rows)
+	t.refreshTopics(ctx, s)
+	t.state.Store(s)
+	return nil
 }
 
 // update calls change with the current state, and stores the rows that the function returns.

@@ -13,21 +13,25 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // watch holds the latest measurements of the old source.
 type watch struct {
+	wake chan struct{} // signals the end of a plan
+	// mirrored is the latest result of Mirror.Topics, or nil. It lets the status be computed without I/O.
+	mirrored atomic.Pointer[map[string]Topic]
+
 	mu     sync.Mutex
 	topics map[string]*watched
-
-	allPromoted atomic.Bool // see Manager.AllPromoted
 }
 
 // watched is the measurement of one promoted topic.
 type watched struct {
-	plan string // identifies the promotion
-	ends map[int32]route.Offset
+	plan string                 // identifies the promotion
+	ends map[int32]route.Offset // the last known log end offsets
+	read map[int32]bool         // the partitions that the latest check could read
 	// written is the number of source offsets that the report of the cutover does not list.
 	written  int64
 	reported time.Time
@@ -37,7 +41,7 @@ type watched struct {
 // reportInterval is the minimum time between two source_written_after_cutover events of a topic.
 const reportInterval = 10 * time.Minute
 
-// CheckOldSource measures the stranded tails now. If the source is unreachable, the earlier results stay valid.
+// CheckOldSource measures the stranded tails now. If the source is unreachable, their size becomes unknown.
 func (m *Manager) CheckOldSource(ctx context.Context) error {
 	t, err := m.leading(ctx)
 	if err == nil {
@@ -46,19 +50,42 @@ func (m *Manager) CheckOldSource(ctx context.Context) error {
 	return err
 }
 
-// AllPromoted reports whether the route had promoted topics and no others at the last check. It does no I/O.
-func (m *Manager) AllPromoted() bool {
-	t := m.active()
-	return t != nil && t.watch.allPromoted.Load()
+// topics calls Mirror.Topics, and keeps the result for the status. The caller must not change the result.
+func (t *term) topics(ctx context.Context) (map[string]Topic, error) {
+	mirrored, err := t.deps.Mirror.Topics(ctx)
+	if err == nil {
+		t.watch.mirrored.Store(&mirrored)
+	}
+	return mirrored, err
+}
+
+// refreshTopics calls topics if the route has taken part in a cutover. The status of other routes does not need them.
+func (t *term) refreshTopics(ctx context.Context, s *state) {
+	if len(s.promoted) == 0 && len(s.returned) == 0 {
+		return
+	}
+	if _, err := t.topics(ctx); err != nil {
+		t.deps.Log.Debug("failed to list the mirrored topics; retrying", "error", err)
+	}
+}
+
+// watchOldSource calls checkOldSource at each interval and after each plan, until ctx ends.
+func (t *term) watchOldSource(ctx context.Context) {
+	for {
+		t.checkOldSource(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.watch.wake:
+		case <-time.After(t.cfg.WatchInterval):
+		}
+		t.refreshTopics(ctx, t.state.Load())
+	}
 }
 
 // checkOldSource reports producers that still write to the source of a promoted topic. It skips the topics that were
 // failed back, because the reverse route writes to them and detects other producers itself.
 func (t *term) checkOldSource(ctx context.Context) {
-	if len(t.state.Load().promoted) > 0 {
-		mirrored, err := t.deps.Mirror.Topics(ctx)
-		t.watch.allPromoted.Store(err == nil && len(mirrored) == 0)
-	}
 	names := slices.Collect(maps.Keys(t.state.Load().watched()))
 	if len(names) == 0 {
 		return
@@ -88,18 +115,19 @@ func (t *term) checkOldSource(ctx context.Context) {
 	}
 }
 
-// watched returns the topics that are promoted and not failed back.
+// watched returns the topics that are promoted, and neither failed back nor retired.
 func (s *state) watched() map[string]*promotion {
 	all := maps.Clone(s.promoted)
-	maps.DeleteFunc(all, func(_ string, p *promotion) bool { return !p.Recorded || p.ReverseRoute != "" })
+	maps.DeleteFunc(all, func(_ string, p *promotion) bool { return !p.Recorded || p.settled() })
 	return all
 }
 
 // measure updates the measurement, and describes one partition that has grown.
 func (w *watched) measure(name string, p *promotion, source *logs) (example string) {
+	w.read = map[int32]bool{}
 	for _, partition := range source.topics[name].Partitions {
 		if log := source.of(route.Partition{Topic: name, Partition: partition.Partition}); log.Err == nil {
-			w.ends[partition.Partition] = log.End
+			w.ends[partition.Partition], w.read[partition.Partition] = log.End, true
 		}
 	}
 	if source.topics[name].Partitions == nil {
@@ -126,30 +154,43 @@ func (m *Manager) Promotions() ([]Promotion, bool) {
 	if t == nil || t.state.Load() == nil {
 		return nil, false
 	}
-	promoted := t.state.Load().promoted
-	all := make([]Promotion, 0, len(promoted))
-	t.watch.mu.Lock()
-	defer t.watch.mu.Unlock()
-	for _, name := range slices.Sorted(maps.Keys(promoted)) {
-		one := promoted[name]
-		out := Promotion{
+	return t.promotions(t.state.Load()), true
+}
+
+func (t *term) promotions(s *state) []Promotion {
+	all := make([]Promotion, 0, len(s.promoted))
+	for _, name := range slices.Sorted(maps.Keys(s.promoted)) {
+		one, written := t.watch.latest(name, s.promoted[name])
+		parts, totals := partitionsOf(map[string]*promotion{name: one}), Totals{}
+		totals.setPartitions(parts)
+		all = append(all, Promotion{
 			Topic: name, TargetTopic: one.Target, Kind: one.Kind, Plan: one.Plan, At: one.At, ReverseRoute: one.ReverseRoute,
-			Partitions: partitionsOf(map[string]*promotion{name: one}),
-		}
-		w := t.watch.topics[name]
-		if w == nil || w.plan != one.Plan || one.ReverseRoute != "" {
-			w = &watched{}
-		}
-		for n := range out.Partitions {
-			if end, measured := w.ends[int32(n)]; measured {
-				out.Partitions[n] = out.Partitions[n].withEnd(end)
-			}
-			out.Stranded += max(0, out.Partitions[n].Missing)
-		}
-		out.written = w.written
-		all = append(all, out)
+			Retired: one.Retired, Stranded: totals.Missing, Partitions: parts, written: written,
+		})
 	}
-	return all, true
+	return all
+}
+
+// latest returns a copy of a promotion with the log end offsets of the latest check, and watched.written.
+func (w *watch) latest(name string, stored *promotion) (current *promotion, written int64) {
+	current = stored.clone()
+	if stored.settled() {
+		return current, 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	checked := w.topics[name]
+	if checked == nil || checked.plan != stored.Plan {
+		checked = &watched{}
+	}
+	for n := range current.Partitions {
+		c := &current.Partitions[n]
+		if end, known := checked.ends[int32(n)]; known {
+			c.End = end
+		}
+		c.Measured = checked.read[int32(n)]
+	}
+	return current, checked.written
 }
 
 // Stranded returns a page of the stranded tail of a partition, from an offset on. Errors: *control.NotFoundError and
@@ -166,7 +207,8 @@ func (m *Manager) Stranded(ctx context.Context, p route.Partition, from route.Of
 	source := t.deps.Source.describe(ctx, []string{p.Topic}, t.cfg.ReadTimeout)
 	log := source.of(p)
 	if log.Err != nil && !source.missing(p) {
-		return StrandedPage{}, refusal(SourceUnreachable, fmt.Sprintf("cannot read source partition %s: %v", p, log.Err))
+		return StrandedPage{}, refusalBy(rule{code: status.SourceUnreachable, remedy: "Only the old source has the stranded records, so wait until it is back."},
+			fmt.Sprintf("cannot read source partition %s: %v", p, log.Err))
 	}
 	if err = t.confirm(ctx, []string{p.Topic}, source); err != nil {
 		return StrandedPage{}, err
@@ -227,9 +269,6 @@ func (t *term) findLateCopies(ctx context.Context, o *observation, promoted map[
 // checkLateCopies stops a failback that would duplicate records on the source.
 func (f *findings) checkLateCopies(o *observation) {
 	for _, p := range slices.SortedFunc(maps.Keys(o.late), route.Partition.Compare) {
-		f.add(rule{
-			MirroredAfterCutover, fails, true, "a worker has mirrored records after the cutover, and a failback gives the source a second copy of them",
-			"check that no worker still mirrors the topics, and add --force to accept the duplicates",
-		}, p.String(), fmt.Sprintf("%d records", o.late[p]))
+		f.addPartition(rule{code: status.MirroredAfterCutover, effect: fails, forceable: true}, p, fmt.Sprintf("%d records", o.late[p]))
 	}
 }

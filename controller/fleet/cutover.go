@@ -43,18 +43,10 @@ func (c *Controller) newCutovers() *failover.Manager {
 type cutoverMirror struct{ controller *Controller }
 
 // Discover implements failover.Mirror.
-func (m *cutoverMirror) Discover(ctx context.Context) (problems []string, err error) {
-	term, err := m.controller.Term()
-	if err != nil {
-		return nil, err
+func (m *cutoverMirror) Discover(ctx context.Context) {
+	if term, err := m.controller.Term(); err == nil {
+		_ = term.RefreshTopics(ctx) // the verdict reports the error
 	}
-	err = term.RefreshTopics(ctx)
-	for _, problem := range term.SelectionProblems() {
-		if problem.Blocking {
-			problems = append(problems, problem.String())
-		}
-	}
-	return problems, err
 }
 
 // Topics implements failover.Mirror.

@@ -176,6 +176,7 @@ func (s *Server) adminRoutes(mux *router) {
 		"GET /api/v1/sync/plan":                   s.syncPlan,
 		"POST /api/v1/cutovers":                   s.cutover(s.startCutover),
 		"GET /api/v1/cutovers":                    s.cutover(s.listCutovers),
+		"POST /api/v1/cutovers/retire":            s.cutover(s.retireTopics),
 		"GET /api/v1/cutovers/{id}":               s.cutover(s.getCutover),
 		"POST /api/v1/cutovers/{id}/cancel":       s.cutover(s.cancelCutover),
 		"GET /api/v1/readiness":                   s.cutover(s.failoverReadiness),

@@ -17,6 +17,7 @@ import (
 type Cutovers interface {
 	Start(ctx context.Context, req failover.Request) (failover.Plan, error)
 	Cancel(ctx context.Context, id string) (failover.Plan, error)
+	Retire(ctx context.Context, req failover.RetireRequest) (failover.Retirement, error)
 	Plan(ctx context.Context, id string) (failover.Plan, error)
 	Plans(ctx context.Context) ([]failover.Plan, error)
 	Promotions() ([]failover.Promotion, bool)
@@ -53,6 +54,14 @@ func (s *Server) startCutover(ctx context.Context, _ http.ResponseWriter, r *htt
 		return nil, err
 	}
 	return s.deps.Cutovers.Start(ctx, req)
+}
+
+func (s *Server) retireTopics(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	var req failover.RetireRequest
+	if err := decode(r, &req); err != nil {
+		return nil, err
+	}
+	return s.deps.Cutovers.Retire(ctx, req)
 }
 
 func (s *Server) cancelCutover(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {

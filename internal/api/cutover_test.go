@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,13 +13,14 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // fakeCutovers returns err from every method, and otherwise values in which every field is set.
 type fakeCutovers struct{ err error }
 
 func samplePlan() failover.Plan {
-	now, findings := time.Now(), []failover.Finding{{Code: failover.Lagging, Message: "lagging", Subjects: []string{"orders-0"}}}
+	now, findings := time.Now(), []failover.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records")}}
 	return failover.Plan{
 		ID: "p1", Kind: failover.Failback, State: failover.Done, ReverseRoute: "back", Started: now, Deadline: now, Finished: now,
 		Topics: []string{"orders"}, Steps: []failover.Step{{State: failover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
@@ -29,6 +31,10 @@ func samplePlan() failover.Plan {
 
 func (f fakeCutovers) Start(context.Context, failover.Request) (failover.Plan, error) {
 	return samplePlan(), f.err
+}
+
+func (f fakeCutovers) Retire(context.Context, failover.RetireRequest) (failover.Retirement, error) {
+	return failover.Retirement{Topics: samplePlan().Topics, Warnings: samplePlan().Warnings}, f.err
 }
 
 func (f fakeCutovers) Cancel(context.Context, string) (failover.Plan, error) {
@@ -44,12 +50,12 @@ func (f fakeCutovers) Plans(context.Context) ([]failover.Plan, error) {
 }
 
 func (fakeCutovers) Promotions() ([]failover.Promotion, bool) {
-	return []failover.Promotion{{Kind: failover.Promote, Partitions: samplePlan().Partitions}}, true
+	return []failover.Promotion{{Kind: failover.Promote, Retired: time.Now(), Partitions: samplePlan().Partitions}}, true
 }
 
 func (f fakeCutovers) Readiness(context.Context, []string) (failover.Readiness, error) {
 	p := samplePlan()
-	return failover.Readiness{Problems: p.Warnings, Groups: p.Groups, Differences: []failover.Difference{{Kind: "acls"}}}, f.err
+	return failover.Readiness{Failover: status.NotReady, Problems: []status.Condition{p.Warnings[0].Condition}, Groups: p.Groups, Differences: []failover.Difference{{Kind: "acls"}}}, f.err
 }
 
 func (f fakeCutovers) Stranded(context.Context, route.Partition, route.Offset) (failover.StrandedPage, error) {
@@ -58,10 +64,10 @@ func (f fakeCutovers) Stranded(context.Context, route.Partition, route.Offset) (
 
 func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {
 	t.Parallel()
-	refused := &failover.RefusedError{Blockers: []failover.Finding{{Code: failover.PartitionHalted, Message: "a"}, {Code: failover.OpenTransaction, Message: "b"}}}
+	refused := &failover.RefusedError{Blockers: []failover.Finding{{Condition: status.PartitionHalted.OfRoute("a")}, {Condition: status.OpenTransaction.OfRoute("b")}}}
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/cutovers", strings.NewReader(`{"kind":"promote"}`))
 	serverOf(t, "controller", leader{fakeAdmin{err: refused}}, unchanged).ServeHTTP(w, r)
 	require.Equal(t, http.StatusConflict, w.Code)
-	require.JSONEq(t, `{"code":"partition_halted","message":"a. b"}`, w.Body.String())
+	require.JSONEq(t, fmt.Sprintf(`{"code":"partition_halted","message":%q}`, refused.Error()), w.Body.String())
 }

@@ -715,6 +715,20 @@ paths:
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/cutovers/retire:
+    post:
+      operationId: retireTopics
+      summary: Declare the move of promoted topics final. Their old source is no longer watched, and they no longer make the route unhealthy.
+      tags: [write]
+      x-roles: [controller]
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/RetireRequest'}}}}
+      responses:
+        '200': {description: 'The topics, and what the old source has that the target lacks.', content: {application/json: {schema: {$ref: '#/components/schemas/Retirement'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/cutovers/{id}:
     parameters: [{name: id, in: path, required: true, description: The ID of the plan., schema: {type: string}}]
     get:
@@ -1217,7 +1231,7 @@ components:
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, offsets_diverged, lease_lost, worker_joined, worker_lost,
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, acl_sync_failed, group_sync_failed,
-         topic_promoted, source_written_after_cutover,
+         topic_promoted, topic_retired, source_written_after_cutover,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
          pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed]
@@ -1364,30 +1378,43 @@ components:
         state: {type: string, enum: [planned, running, done, failed]}
         detail: {type: string, description: 'What the step is waiting for.'}
         finished: {type: string, format: date-time}
-    CutoverCode:
-      type: string
-      enum:
-        [source_still_written, lagging, partition_halted, partition_paused, partition_not_started, open_transaction, source_reachable,
-         source_unreachable, target_unreachable, topic_recreated, log_truncated, not_promoted, already_done, cutover_in_progress,
-         route_conflict, group_active_on_source, group_not_synced, group_sync_off, config_differs, records_missing, stranded_records,
-         target_written_before_cutover, mirrored_after_cutover]
     CutoverFinding:
       type: object
-      required: [code, message, forceable]
+      description: A condition that blocks a cutover or needs attention. docs/runbook.md lists the codes.
+      required: [code, severity, scope, message, forceable]
       properties:
-        code: {$ref: '#/components/schemas/CutoverCode'}
-        message: {type: string}
-        subjects: {type: array, items: {type: string}, description: 'The affected partitions, topics or groups; at most 1000.'}
+        code: {type: string}
+        severity: {type: string, enum: [info, warning, error]}
+        scope: {type: string, enum: [route, topic, partition, group]}
+        subjects: {type: array, items: {type: string}, description: 'The affected partitions, topics or groups; at most 100.'}
+        count: {type: integer, description: The number of all subjects.}
+        summary: {type: string}
+        message: {type: string, description: 'The first subjects, with their details.'}
+        remedy: {type: string, description: Absent if force has overridden the blocker.}
         forceable: {type: boolean}
+    RetireRequest:
+      type: object
+      properties:
+        topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. The default is all promoted topics.'}
+        dry_run: {type: boolean, nullable: true, description: 'Return the result and change nothing.'}
+    Retirement:
+      type: object
+      required: [topics, whole_route, totals, warnings]
+      properties:
+        topics: {type: array, items: {type: string}}
+        whole_route: {type: boolean, description: 'True if the route has no other topic, so that it stops using the source.'}
+        totals: {$ref: '#/components/schemas/CutoverTotals'}
+        warnings: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}}
     CutoverTotals:
       type: object
-      required: [topics, partitions, groups, exact_groups, missing, unknown_partitions]
+      required: [topics, partitions, groups, exact_groups, missing, missing_at_least, unknown_partitions]
       properties:
         topics: {type: integer}
         partitions: {type: integer}
         groups: {type: integer}
         exact_groups: {type: integer}
-        missing: {type: integer, format: int64, description: 'The sum of the known values of missing.'}
+        missing: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if any value is unknown.'}
+        missing_at_least: {type: integer, format: int64, description: 'The offsets up to the last known log end offsets of the source.'}
         unknown_partitions: {type: integer, description: 'The partitions whose value of missing is unknown.'}
     CutoverPartition:
       type: object
@@ -1401,7 +1428,7 @@ components:
         source_offset: {$ref: '#/components/schemas/Offset'}
         target_offset: {$ref: '#/components/schemas/Offset'}
         source_end: {$ref: '#/components/schemas/Offset'}
-        missing: {type: integer, format: int64, description: 'source_end minus source_offset, or -1. It includes transaction markers and aborted records.'}
+        missing: {type: integer, format: int64, description: 'source_end minus source_offset, or -1 if the source could not be read. It includes transaction markers and aborted records.'}
     CutoverGroup:
       type: object
       required: [group, state, reason]
@@ -1436,13 +1463,16 @@ components:
         plan: {type: string}
         at: {type: string, format: date-time}
         reverse_route: {type: string, description: 'Empty before a failback.'}
-        stranded: {type: integer, format: int64, description: 'The source offsets after the cutover offsets, as last measured.'}
+        stranded: {type: integer, format: int64, description: 'The source offsets after the cutover offsets, or -1 if the old source could not be read.'}
+        retired: {type: string, format: date-time, description: 'When the move was declared final. Absent otherwise.'}
         partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}}
     FailoverReadiness:
       type: object
-      required: [ready, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]
+      required: [failover, ready, failover_possible, at, source_reachable, recovery_point_seconds, recovery_point_records, totals, promoted_topics, group_sync, problems, groups, differences]
       properties:
-        ready: {type: boolean, description: 'True if there are no problems. Lag alone is not a problem.'}
+        failover: {type: string, enum: ['', ready, ready with limits, not ready], description: 'The verdict on the whole route, as in its status. Empty if the route has ended.'}
+        ready: {type: boolean, description: True if failover is ready.}
+        failover_possible: {type: boolean, description: 'True if a failover would succeed now, whatever it would leave behind.'}
         at: {type: string, format: date-time}
         source_reachable: {type: boolean}
         recovery_point_seconds: {type: number, description: '-1 if it is unknown.'}
@@ -1450,9 +1480,9 @@ components:
         totals: {$ref: '#/components/schemas/CutoverTotals'}
         promoted_topics: {type: integer}
         group_sync: {type: boolean}
-        problems: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}}
+        problems: {type: array, items: {$ref: '#/components/schemas/Condition'}, description: 'The conditions that limit the verdict. Lag alone is not a problem.'}
         groups: {type: array, items: {$ref: '#/components/schemas/CutoverGroup'}, description: 'The groups that would not resume exactly.'}
-        differences: {type: array, items: {$ref: '#/components/schemas/Difference'}}
+        differences: {type: array, nullable: true, items: {$ref: '#/components/schemas/Difference'}, description: Null if the clusters could not be compared.}
     Difference:
       type: object
       required: [kind, status, description, reason]

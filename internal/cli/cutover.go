@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const (
@@ -171,7 +172,7 @@ func (c *cutoverCommand) dryRun(ctx context.Context, api *client.Client) error {
 		r.Readiness = &readiness
 	}
 	// The readiness view is meant for a source that is still up, so that alone is no error.
-	refusals := slices.DeleteFunc(slices.Clone(plan.Blockers), func(f failover.Finding) bool { return f.Code == failover.SourceReachable })
+	refusals := slices.DeleteFunc(slices.Clone(plan.Blockers), func(f failover.Finding) bool { return f.Code == status.SourceReachable })
 	if err = c.report(ctx, api, r); plan.State == failover.Planned && len(refusals) > 0 {
 		return errors.Join(fmt.Errorf("the %s would be refused", plan.Kind), findingErrors(refusals), err)
 	}
@@ -293,7 +294,7 @@ func (c *cutoverCommand) report(ctx context.Context, api *client.Client, r *cuto
 func findingErrors(findings []failover.Finding) error {
 	var errs []error
 	for _, f := range findings {
-		errs = append(errs, fmt.Errorf("%s (%s)", f.Message, f.Code))
+		errs = append(errs, fmt.Errorf("%s (%s)", f, f.Code))
 	}
 	return errors.Join(errs...)
 }

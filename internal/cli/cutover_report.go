@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // cutoverReport is the output of promote, failover and failback.
@@ -62,14 +63,7 @@ func planSummary(t *table, p *failover.Plan) {
 	if p.Kind != failover.Failback {
 		t.row("Groups:", exactGroups(p.Totals))
 	}
-	amount := human.Plural(p.Totals.Missing, "offset")
-	if p.Totals.UnknownPartitions > 0 {
-		amount += ", and an unknown number in " + human.Plural(p.Totals.UnknownPartitions, "partition")
-	}
-	if p.Kind == failover.Failover {
-		amount += " when the source last responded; the source may have more"
-	}
-	t.row(missing, amount)
+	t.row(missing, p.Totals.MissingText())
 }
 
 func planSteps(t *table, p *failover.Plan) {
@@ -120,10 +114,7 @@ func groupOffsets(t *table, groups []failover.Group) {
 }
 
 func readinessRows(t *table, r *failover.Readiness) {
-	verdict, point, groups := "ready", "unknown", "group sync is off"
-	if !r.Ready {
-		verdict = "not ready"
-	}
+	point, groups := "unknown", "group sync is off"
 	if r.RecoveryPointSeconds >= 0 {
 		point = seconds(r.RecoveryPointSeconds)
 	}
@@ -134,11 +125,15 @@ func readinessRows(t *table, r *failover.Readiness) {
 		groups = exactGroups(r.Totals)
 	}
 	t.row("")
-	t.row("If the source were lost now:", verdict)
+	if !r.SourceReachable { // the question is no longer hypothetical
+		t.row("A failover now:", map[bool]string{true: "would succeed", false: "would not succeed"}[r.FailoverPossible])
+		t.row("Readiness:", t.colorize(string(r.Failover)))
+	} else {
+		t.row("If the source were lost now:", t.colorize(string(r.Failover)))
+	}
 	t.row("Recovery point:", point)
 	t.row("Groups:", groups)
-	t.row("Config and ACL differences:", human.Count(len(r.Differences)))
-	findingRows(t, "problem", r.Problems)
+	findingRows(t, "problem", asFindings(r.Problems))
 	if len(r.Groups) > 0 {
 		t.row("")
 		t.row("GROUP", t.colorize("STATE"), "REASON")
@@ -160,8 +155,18 @@ func findingRows(t *table, label string, findings []failover.Finding) {
 		t.row("")
 	}
 	for _, f := range findings {
-		t.row(fmt.Sprintf("%s: %s (%s)", label, f.Message, f.Code))
+		t.row(fmt.Sprintf("%s: %s (%s)", label, f.Condition, f.Code))
+		if f.Remedy != "" {
+			t.row("  " + f.Remedy)
+		}
 	}
+}
+
+func asFindings(conditions []status.Condition) (all []failover.Finding) {
+	for _, c := range conditions {
+		all = append(all, failover.Finding{Condition: c})
+	}
+	return all
 }
 
 // nextStep says what the operator does after a finished cutover.
@@ -170,12 +175,13 @@ func nextStep(p *failover.Plan) string {
 		return fmt.Sprintf("Route %s now mirrors the topics from %s to %s. To move the clients back, stop them and run: causeway promote --route %[1]s",
 			p.ReverseRoute, p.Target, p.Source)
 	}
-	return fmt.Sprintf("The topics are no longer mirrored. Start their consumers and producers on %s.", p.Target)
+	return fmt.Sprintf("The topics are no longer mirrored. Start their consumers and producers on %s.\n"+
+		"They have no second copy until you run `causeway failback`. If the move is final, run `causeway cutovers retire`.", p.Target)
 }
 
 func exactGroups(totals failover.Totals) string {
 	if totals.Groups == 0 {
-		return "none"
+		return "none synced"
 	}
 	return fmt.Sprintf("%s of %s exact", human.Count(totals.ExactGroups), human.Count(totals.Groups))
 }

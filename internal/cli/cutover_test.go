@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -116,19 +117,19 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 
 func TestCutoverExitCodes(t *testing.T) {
 	t.Parallel()
-	reachable := failover.Finding{Code: failover.SourceReachable, Forceable: true}
-	active := failover.Finding{Code: failover.GroupActive, Forceable: true}
+	reachable := failover.Finding{Condition: status.SourceReachable.OfRoute(""), Forceable: true}
+	active := failover.Finding{Condition: status.GroupActive.OfRoute(""), Forceable: true}
 	for _, row := range []struct {
 		args     string
 		blockers []failover.Finding
 		code     int
 		printed  string
 	}{
-		{"promote", []failover.Finding{{Code: failover.SourceStillWritten, Message: "orders/3"}}, exitFailure, "orders/3"},
+		{"promote", []failover.Finding{{Condition: status.SourceStillWritten.OfRoute("orders/3")}}, exitFailure, "orders/3"},
 		{"promote --dry-run", nil, exitOK, "orders-0"},
-		{"promote --dry-run", []failover.Finding{active}, exitFailure, string(failover.GroupActive)},
+		{"promote --dry-run", []failover.Finding{active}, exitFailure, string(status.GroupActive)},
 		{"failover --dry-run", []failover.Finding{reachable}, exitOK, "1,234 records"},
-		{"failover --dry-run", []failover.Finding{reachable, {Code: failover.TargetUnreachable}}, exitFailure, string(failover.TargetUnreachable)},
+		{"failover --dry-run", []failover.Finding{reachable, {Condition: status.TargetUnreachable.OfRoute("")}}, exitFailure, string(status.TargetUnreachable)},
 	} {
 		f := &fakeCutovers{result: failover.TimedOut, blockers: row.blockers}
 		code, stdout, stderr := command(t.Context(), append(strings.Fields(row.args), "--api", f.serve(t))...)
@@ -192,7 +193,7 @@ func TestExportOfStrandedRecordsIsNeverSilentlyIncomplete(t *testing.T) {
 		code, _, _ := command(t.Context(), "failback", "--dry-run", "--export-stranded", file, "--api", f.serve(t))
 		return code
 	}
-	require.Equal(t, exitFailure, export(&fakeCutovers{blockers: []failover.Finding{{Code: failover.SourceUnreachable}}}))
+	require.Equal(t, exitFailure, export(&fakeCutovers{blockers: []failover.Finding{{Condition: status.SourceUnreachable.OfRoute("")}}}))
 	require.NoFileExists(t, file)
 
 	require.Equal(t, exitOK, export(&fakeCutovers{}))

@@ -75,6 +75,7 @@ const (
 	GroupSyncFailed   Type = "group_sync_failed"
 
 	TopicPromoted             Type = "topic_promoted"
+	TopicRetired              Type = "topic_retired"
 	SourceWrittenAfterCutover Type = "source_written_after_cutover"
 )
 
@@ -86,7 +87,7 @@ func Types() []Type {
 		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
 		LoopRejected, LoopsUnseen, OffsetsDiverged,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
-		ACLSyncFailed, GroupSyncFailed, TopicPromoted, SourceWrittenAfterCutover,
+		ACLSyncFailed, GroupSyncFailed, TopicPromoted, TopicRetired, SourceWrittenAfterCutover,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
 	}

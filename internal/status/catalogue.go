@@ -47,7 +47,8 @@ type Entry struct {
 	Failover Readiness `json:"failover,omitempty" yaml:"failover"`
 	// Ignorable is true for an item of the inventory, which route.readiness.ignore may name.
 	Ignorable bool `json:"ignorable,omitempty" yaml:"ignorable"`
-	// Explains lists the codes that are only consequences while this condition holds for the whole route.
+	// Explains lists the codes that are only consequences while this condition holds for the whole route. An entry
+	// that lists its own code hides the conditions with that code that have a narrower scope.
 	Explains []Code `json:"explains,omitempty" yaml:"explains"`
 	// Errors lists the error names, of Kafka or of Causeway, that halt a partition with this code.
 	Errors []string `json:"errors,omitempty" yaml:"errors"`

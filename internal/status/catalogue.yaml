@@ -130,13 +130,14 @@
 # Cutovers that have happened.
 - code: source_written_after_cutover
   severity: error
-  summary: producers still write to the old source
+  summary: the old source has more records than the cutover reported
   remedy: >-
-    These records are not mirrored. Move the producers to the target, and save the records with `causeway failback
-    --dry-run --export-stranded FILE`.
+    These records are not mirrored. If producers still write to the old source, move them to the target. Save the
+    records with `causeway failback --dry-run --export-stranded FILE`.
   details: >-
     Either a producer still writes there, or the source has returned after a failover with records that the mirror had
     not seen. Revoke the producers' Write ACL on the old source.
+  state: promoted
   records: true
   failover: not ready
 - code: failed_over
@@ -147,13 +148,19 @@
     is final, run `causeway cutovers retire`.
   state: promoted
   failover: not ready
-  explains: [source_unreachable, source_broker_unreachable, no_worker]
+  explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: stranded_records
   severity: warning
   summary: the old source has records that the target lacks
   remedy: >-
     Save them with `causeway failback --dry-run --export-stranded FILE`. They stay on the old source, and a consumer
     group that moves back starts at the first one that it has not read.
+  records: true
+- code: stranded_unknown
+  severity: info
+  summary: the old source cannot be read, so it may have records that the target lacks
+  remedy: >-
+    When the old source is back, save these records with `causeway failback --dry-run --export-stranded FILE`.
   records: true
 
 # Halted partitions. A halted partition is retried every 10 seconds, and at once with `causeway partitions retry`.
@@ -496,6 +503,14 @@
   records: true
   failover: not ready
   explains: [nothing_mirrored]
+- code: promotions_unknown
+  severity: warning
+  summary: the promoted topics have not been read
+  remedy: >-
+    None, unless this lasts. Then repair the checkpoint store; the log of the leader has the error.
+  state: starting
+  records: true
+  failover: not ready
 - code: routes_unknown
   severity: warning
   summary: the list of routes may be incomplete
@@ -593,6 +608,12 @@
     Renew the certificate. The process reads the new file without a restart.
   details: >-
     Write the new certificate to a temporary file, and rename that file to [replace the old one](security.md#rotation).
+- code: failover_blocked
+  severity: info
+  summary: the failover command would be refused
+  remedy: >-
+    Follow the message. `causeway failover --dry-run` lists all blockers.
+  failover: not ready
 - code: cutover_in_progress
   severity: info
   summary: a cutover is running
@@ -704,6 +725,78 @@
   failover: ready with limits
   ignorable: true
 
+# Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.
+- code: source_still_written
+  severity: warning
+  summary: producers are still writing to the source
+  remedy: >-
+    Stop the producers of these partitions.
+- code: lagging
+  severity: warning
+  summary: partitions are lagging
+  remedy: >-
+    Wait until the mirror has caught up. If the cutover times out, run it again with a longer `--timeout`.
+- code: open_transaction
+  severity: warning
+  summary: source partitions have an open transaction
+  remedy: >-
+    Let its producer commit or abort it, or wait for `transaction.timeout.ms`.
+- code: source_reachable
+  severity: warning
+  summary: the source is reachable
+  remedy: >-
+    Use `causeway promote`, which leaves no record on the source. If a part of the source is lost, add `--force`.
+- code: topic_recreated
+  severity: error
+  summary: topics were deleted or recreated, so their recorded offsets are invalid
+  remedy: >-
+    Copy such a topic again in full: with `causeway partitions reset` before a cutover, and with a new route (`causeway
+    routes add`) after it.
+- code: log_truncated
+  severity: error
+  summary: logs end before their recorded offsets
+  remedy: >-
+    A cluster has lost records. Before a cutover, repair the partition with `causeway partitions reset`. After it, copy
+    the topic again with a new route (`causeway routes add`).
+- code: not_promoted
+  severity: error
+  summary: topics are not promoted
+  remedy: >-
+    Run `causeway promote` or `causeway failover` first, or select only promoted topics, on the route that has promoted
+    them.
+- code: already_done
+  severity: info
+  summary: topics are skipped, because this cutover is already done for them
+  remedy: >-
+    None. `causeway cutovers list` shows the earlier cutover.
+- code: group_active_on_source
+  severity: warning
+  summary: consumer groups are still reading the source
+  remedy: >-
+    Stop the consumers or let them catch up. With `--force`, they read some records again on the target.
+- code: group_sync_off
+  severity: warning
+  summary: consumer group sync is off, so no group gets offsets on the target
+  remedy: >-
+    Set `route.sync.groups.include` (`--groups`).
+- code: target_written_before_cutover
+  severity: warning
+  summary: the target has records of other producers or duplicates before the cutover
+  remedy: >-
+    A failback does not copy these records. Copy the records of other producers yourself before you give up the target.
+- code: mirrored_after_cutover
+  severity: error
+  summary: a worker has mirrored records after the cutover
+  remedy: >-
+    A failback gives the source a second copy of these records. Check that no worker still mirrors the topics, and add
+    `--force` to accept the duplicates.
+- code: records_missing
+  severity: warning
+  summary: the target may lack records
+  remedy: >-
+    Resolve the cause before the cutover, or add `--force`. After the cutover, `causeway failback --dry-run
+    --export-stranded FILE` saves the records.
+
 # Facts that need no action.
 - code: retired
   severity: info
@@ -711,14 +804,15 @@
   remedy: >-
     None. Remove the route when you no longer need its reports.
   state: retired
-  explains: [source_unreachable, source_broker_unreachable, no_worker, target_unreachable]
+  explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
+    route_paused]
 - code: failed_back
   severity: info
   summary: another route mirrors the topics back
   remedy: >-
     None. The status of the reverse route shows whether the topics are replicated.
   state: promoted
-  explains: [source_unreachable, source_broker_unreachable, no_worker]
+  explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: worker_view
   severity: info
   summary: this is the status of one worker

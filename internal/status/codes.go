@@ -25,7 +25,25 @@ const (
 const (
 	SourceWrittenAfterCutover Code = "source_written_after_cutover"
 	FailedOver                Code = "failed_over"
+	StrandedUnknown           Code = "stranded_unknown"
 	StrandedRecords           Code = "stranded_records"
+)
+
+// Blockers and warnings that only the plan of a cutover has.
+const (
+	SourceStillWritten   Code = "source_still_written"
+	Lagging              Code = "lagging"
+	OpenTransaction      Code = "open_transaction"
+	SourceReachable      Code = "source_reachable"
+	TopicRecreated       Code = "topic_recreated"
+	LogTruncated         Code = "log_truncated"
+	NotPromoted          Code = "not_promoted"
+	AlreadyDone          Code = "already_done"
+	GroupActive          Code = "group_active_on_source"
+	GroupSyncOff         Code = "group_sync_off"
+	TargetWritten        Code = "target_written_before_cutover"
+	MirroredAfterCutover Code = "mirrored_after_cutover"
+	RecordsMissing       Code = "records_missing"
 )
 
 // Halted partitions.
@@ -73,6 +91,7 @@ const (
 	TargetUnknown       Code = "target_unknown"
 	PartialView         Code = "partial_view"
 	TopicsUnknown       Code = "topics_unknown"
+	PromotionsUnknown   Code = "promotions_unknown"
 	RoutesUnknown       Code = "routes_unknown"
 	NothingMirrored     Code = "nothing_mirrored"
 	PartitionUnknown    Code = "partition_unknown"
@@ -89,6 +108,7 @@ const (
 	GroupSyncFailed     Code = "group_sync_failed"
 	SyncFailed          Code = "sync_failed"
 	CertificateExpiring Code = "certificate_expiring"
+	FailoverBlocked     Code = "failover_blocked"
 	CutoverInProgress   Code = "cutover_in_progress"
 )
 

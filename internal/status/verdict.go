@@ -105,10 +105,7 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	}
 	_, blocked := s.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
-	// A failover needs a leader, the state and the target. It does not need the source or the workers.
-	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(s.own, func(c Condition) bool {
-		return c.Scope == ScopeRoute && slices.Contains([]Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, FailedOver}, c.Code)
-	})
+	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(slices.Concat(s.own, features), blocksFailover)
 	return s
 }
 
@@ -126,6 +123,13 @@ func OfWorker(id string, report *Report, now time.Time) *Status {
 // OfStopped returns the status of a route about which nothing is known but why it does not run.
 func OfStopped(cause Condition, now time.Time) *Status {
 	return Evaluate(&Facts{Process: Observed(now, cause), CompleteAt: now}, now)
+}
+
+// blocksFailover reports whether the failover command cannot succeed while a condition of the controller holds. The
+// command needs a leader, the state and every target partition. It does not need the source or the workers.
+func blocksFailover(c Condition) bool {
+	needed := []Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, PromotionsUnknown, FailoverBlocked, FailedOver}
+	return c.Code == TargetPartitionOffline || c.Scope == ScopeRoute && slices.Contains(needed, c.Code)
 }
 
 // conditions returns the conditions of all observations other than the reports. Those of the optional features are
@@ -245,13 +249,12 @@ func first(conditions []Condition, matches func(*Entry) bool) (found *Condition)
 
 // withoutConsequences removes the conditions that a condition of the whole route explains.
 func withoutConsequences(grouped []Condition) []Condition {
-	var explained []Code
-	for i := range grouped {
-		if grouped[i].Scope == ScopeRoute {
-			explained = append(explained, grouped[i].Code.Entry().Explains...)
-		}
-	}
-	return slices.DeleteFunc(grouped, func(c Condition) bool { return slices.Contains(explained, c.Code) })
+	causes := slices.DeleteFunc(slices.Clone(grouped), func(c Condition) bool { return c.Scope != ScopeRoute })
+	return slices.DeleteFunc(grouped, func(c Condition) bool {
+		return slices.ContainsFunc(causes, func(cause Condition) bool {
+			return (cause.Code != c.Code || c.Scope != ScopeRoute) && slices.Contains(cause.Code.Entry().Explains, c.Code)
+		})
+	})
 }
 
 // judge sets the verdict from the route's conditions.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -133,7 +134,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 	w.a.down.Store(false)
 	require.Equal(t, stranded, m.stranded("orders"))
 	plan = m.do(failover.Failback)
-	require.Equal(t, []failover.Code{failover.StrandedRecords}, codes(plan.Warnings))
+	require.Equal(t, []status.Code{status.StrandedRecords}, codes(plan.Warnings))
 	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
 	require.Equal(t, slices.Concat(mirrored, fresh), w.b.values("orders"))
 	require.Equal(t, stranded, m.stranded("orders"), "the records of the reverse route are not stranded")

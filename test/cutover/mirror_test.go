@@ -181,7 +181,7 @@ func (p *process) do(kind failover.Kind, topics ...string) failover.Plan {
 	p.t.Helper()
 	var plan failover.Plan
 	await(p.t, func() (err error) { // a client fails for a moment after its cluster has come back
-		if plan, err = p.request(failover.Request{Kind: kind, Topics: topics}); codeOf(err) != string(failover.SourceUnreachable) {
+		if plan, err = p.request(failover.Request{Kind: kind, Topics: topics}); codeOf(err) != string(status.SourceUnreachable) {
 			require.NoError(p.t, err)
 		}
 		return err
@@ -199,7 +199,7 @@ func codeOf(err error) string {
 }
 
 // refused waits until a dry run has a blocker, and then requires the request to be refused because of it.
-func (p *process) refused(code failover.Code, kind failover.Kind, topics ...string) {
+func (p *process) refused(code status.Code, kind failover.Kind, topics ...string) {
 	p.t.Helper()
 	await(p.t, func() error {
 		plan, err := p.request(failover.Request{Kind: kind, Topics: topics, DryRun: true})
@@ -210,7 +210,7 @@ func (p *process) refused(code failover.Code, kind failover.Kind, topics ...stri
 	})
 	await(p.t, func() error { // a client fails for a moment after its cluster has come back
 		_, err := p.request(failover.Request{Kind: kind, Topics: topics})
-		if codeOf(err) == string(failover.SourceUnreachable) && code != failover.SourceUnreachable {
+		if codeOf(err) == string(status.SourceUnreachable) && code != status.SourceUnreachable {
 			return err
 		}
 		require.Equal(p.t, string(code), codeOf(err), err)
@@ -218,7 +218,7 @@ func (p *process) refused(code failover.Code, kind failover.Kind, topics ...stri
 	})
 }
 
-func codes(findings []failover.Finding) (all []failover.Code) {
+func codes(findings []failover.Finding) (all []status.Code) {
 	for _, f := range findings {
 		all = append(all, f.Code)
 	}

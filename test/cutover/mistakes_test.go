@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // An operator who reads "done" moves the applications, so the report of an earlier trip must not be the response.
@@ -32,10 +33,10 @@ func TestCutoverOnTheWrongRouteIsNotReportedAsDone(t *testing.T) {
 	out, err = w.cli(m, "verify")
 	require.NoError(t, err, out)
 	require.Contains(t, out, back.Route)
-	m.refused(failover.RouteConflict, failover.Promote)
+	m.refused(status.RouteConflict, failover.Promote)
 
 	require.NoError(t, m.on("").Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+back.Route, nil, nil))
-	m.refused(failover.RouteConflict, failover.Failback)
+	m.refused(status.RouteConflict, failover.Failback)
 	written = append(written, w.b.produce("orders", 2)...)
 	await(t, func() error {
 		return m.on("").post("routes", map[string]any{"name": back.Route, "source": "b", "target": "a", "topics": []string{"orders"}})
@@ -45,7 +46,7 @@ func TestCutoverOnTheWrongRouteIsNotReportedAsDone(t *testing.T) {
 	back.do(failover.Promote)
 	w.a.produce("orders", 2) // no route mirrors these records
 	for _, kind := range []failover.Kind{failover.Promote, failover.Failover, failover.Failback} {
-		m.refused(failover.RouteConflict, kind)
+		m.refused(status.RouteConflict, kind)
 	}
 }
 
@@ -78,8 +79,8 @@ func TestCutoversReportRecordsThatWereWrittenToTheTargetTooEarly(t *testing.T) {
 	written := w.a.produce("orders", 2)
 	w.b.await("orders", written)
 	w.b.await("orders", slices.Concat(written, w.b.produce("orders", 3), w.a.produce("orders", 1)))
-	require.Contains(t, codes(m.do(failover.Promote).Warnings), failover.TargetWritten)
-	require.Contains(t, codes(m.do(failover.Failback).Warnings), failover.TargetWritten)
+	require.Contains(t, codes(m.do(failover.Promote).Warnings), status.TargetWritten)
+	require.Contains(t, codes(m.do(failover.Failback).Warnings), status.TargetWritten)
 }
 
 // A partition cannot start without the source, so its spill files are not sent.
@@ -103,7 +104,7 @@ func TestFailoverReportsSpillFilesThatWereNotSent(t *testing.T) {
 	require.NoError(t, m.run.Kill())
 	w.a.down.Store(true)
 	w.b.down.Store(false)
-	require.Contains(t, codes(w.run().do(failover.Failover).Warnings), failover.RecordsMissing)
+	require.Contains(t, codes(w.run().do(failover.Failover).Warnings), status.RecordsMissing)
 }
 
 // A process with a copy of the old state simulates a worker that was frozen during the failover.
@@ -124,7 +125,7 @@ func TestFailbackIsRefusedAfterAWorkerHasMirroredPastTheCutover(t *testing.T) {
 	w.extra = fmt.Sprintf("offsets: {dir: %q}", old)
 	w.run()
 	w.b.await("orders", written)
-	m.refused(failover.MirroredAfterCutover, failover.Failback)
+	m.refused(status.MirroredAfterCutover, failover.Failback)
 }
 
 func TestRoundTripsWithOtherSettings(t *testing.T) {

@@ -75,7 +75,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	require.Error(t, m.wait("orders"))
 	again := m.do(failover.Promote, "orders")
 	require.Equal(t, plan.Partitions, again.Partitions)
-	require.Equal(t, []failover.Code{failover.StrandedRecords}, codes(again.Warnings))
+	require.Equal(t, []status.Code{status.StrandedRecords}, codes(again.Warnings))
 }
 
 func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
@@ -88,7 +88,7 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 	require.NoError(t, err)
 	plan = m.finish(plan)
 	require.Equal(t, failover.TimedOut, plan.State)
-	require.Equal(t, failover.SourceStillWritten, plan.Blockers[0].Code)
+	require.Equal(t, status.SourceStillWritten, plan.Blockers[0].Code)
 	require.Equal(t, []string{"orders-0"}, plan.Blockers[0].Subjects)
 
 	plan, err = m.request(failover.Request{Kind: failover.Promote})
@@ -115,34 +115,34 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 	m.caughtUp()
 	_, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
 	require.Equal(t, "invalid", codeOf(err))
-	m.refused(failover.SourceReachable, failover.Failover, "fine")
-	m.refused(failover.NotPromoted, failover.Failback)
+	m.refused(status.SourceReachable, failover.Failover, "fine")
+	m.refused(status.NotPromoted, failover.Failback)
 	w.a.begin("open", 1)
-	m.refused(failover.OpenTransaction, failover.Promote, "open")
+	m.refused(status.OpenTransaction, failover.Promote, "open")
 	require.NoError(t, m.post("topics/paused/pause", nil))
 	awaitState(m, "paused", status.StatePaused)
 	unmirrored := w.a.produce("paused", 1)
-	m.refused(failover.PartitionPaused, failover.Promote, "paused")
+	m.refused(status.PartitionPaused, failover.Promote, "paused")
 	_, err = w.b.admin.DeleteTopic(t.Context(), "halted")
 	require.NoError(t, err)
 	w.b.create("halted", 1)
 	w.a.produce("halted", 1)
-	m.refused(failover.PartitionHalted, failover.Promote, "halted")
+	m.refused(status.PartitionHalted, failover.Promote, "halted")
 
 	plan, err := m.request(failover.Request{Kind: failover.Failover, Topics: []string{"paused"}, Force: true})
 	require.NoError(t, err)
 	plan = m.finish(plan)
 	require.EqualValues(t, 1, plan.Totals.Missing)
-	require.Contains(t, codes(plan.Warnings), failover.RecordsMissing)
+	require.Contains(t, codes(plan.Warnings), status.RecordsMissing)
 	require.Equal(t, unmirrored, m.stranded("paused"))
 
 	w.a.down.Store(true)
-	m.refused(failover.SourceUnreachable, failover.Promote, "fine")
-	m.refused(failover.SourceUnreachable, failover.Failback, "paused")
+	m.refused(status.SourceUnreachable, failover.Promote, "fine")
+	m.refused(status.SourceUnreachable, failover.Failback, "paused")
 	w.a.down.Store(false)
 	await(t, func() error { _, err := w.a.admin.DeleteTopic(t.Context(), "paused"); return err })
 	w.a.create("paused", 1)
-	m.refused(failover.TopicRecreated, failover.Failback, "paused")
+	m.refused(status.TopicRecreated, failover.Failback, "paused")
 }
 
 func awaitState(p *process, topic, state string) {
@@ -173,7 +173,7 @@ func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
 	require.NoError(t, err)
 	await(t, func() error {
 		now, err := m.Cutover(t.Context(), plan.ID)
-		if err == nil && !slices.Contains(codes(now.Blockers), failover.GroupActive) {
+		if err == nil && !slices.Contains(codes(now.Blockers), status.GroupActive) {
 			err = fmt.Errorf("the plan is %+v", now)
 		}
 		return err
@@ -210,7 +210,7 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 	w.a.consume("orders", all)
 	r := awaitReadiness(func(r *failover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
 	require.EqualValues(t, 3, r.RecoveryPointRecords)
-	require.Equal(t, []failover.Code{failover.PartitionPaused, failover.GroupNotSynced}, codes(r.Problems))
+	require.Equal(t, []status.Code{status.PartitionPaused, status.GroupNotSynced}, codes(r.Problems))
 	w.a.down.Store(true)
 	awaitReadiness(func(r *failover.Readiness) bool {
 		return !r.Ready && !r.SourceReachable && r.RecoveryPointRecords == -1

@@ -19,6 +19,7 @@ import (
 
 	plans "github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/javaclient"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -106,7 +107,7 @@ func (tr *trip) cutover(t *testing.T, args ...string) plans.Plan {
 }
 
 // requireRefused runs a cutover command that must fail for the given reason.
-func (tr *trip) requireRefused(t *testing.T, code plans.Code, args ...string) {
+func (tr *trip) requireRefused(t *testing.T, code status.Code, args ...string) {
 	t.Helper()
 	_, stderr, err := tr.command(t, args...)
 	exit, ok := errors.AsType[*exec.ExitError](err)
@@ -299,10 +300,10 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
-	tr.requireRefused(t, plans.SourceReachable, "failover")
+	tr.requireRefused(t, status.SourceReachable, "failover")
 	tr.killUnderLoad(t)
 	cutover := tr.cutover(t, "failover")
-	tr.requireRefused(t, plans.SourceUnreachable, "failback")
+	tr.requireRefused(t, status.SourceUnreachable, "failback")
 	tr.produce(t, tr.b)
 	tr.consume(t, tr.b)
 	require.Empty(t, without(tr.stored(t, tr.b), tr.processed), "records on B that the group has skipped")

@@ -162,7 +162,7 @@ func Retriable(err error) bool {
 const cutoversPath = "/api/v1/cutovers"
 
 // StartCutover starts a promote, a failover or a failback, and returns its plan without waiting. If the same cutover is
-// running or done, it returns that plan. A refusal is an *Error with status 409 whose code is a failover.Code. A dry
+// running or done, it returns that plan. A refusal is an *Error with status 409 whose code is a status.Code. A dry
 // run is never refused; its plan lists the blockers.
 func (c *Client) StartCutover(ctx context.Context, req failover.Request) (plan failover.Plan, err error) {
 	err = c.Send(ctx, http.MethodPost, cutoversPath, req, &plan)
@@ -179,6 +179,12 @@ func (c *Client) Cutover(ctx context.Context, id string) (plan failover.Plan, er
 func (c *Client) CancelCutover(ctx context.Context, id string) (plan failover.Plan, err error) {
 	err = c.Send(ctx, http.MethodPost, cutoversPath+"/"+url.PathEscape(id)+"/cancel", nil, &plan)
 	return plan, err
+}
+
+// Retire declares the move of promoted topics final. A refusal has status 409, also for a dry run.
+func (c *Client) Retire(ctx context.Context, req failover.RetireRequest) (r failover.Retirement, err error) {
+	err = c.Send(ctx, http.MethodPost, cutoversPath+"/retire", req, &r)
+	return r, err
 }
 
 // Cutovers lists the stored plans, oldest first, without their partitions and groups.

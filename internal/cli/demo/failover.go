@@ -125,7 +125,7 @@ func (d *failoverDemo) failOver(ctx context.Context) error {
 	for _, step := range plan.Steps {
 		d.out.Printf("   done: %s", step.Description)
 	}
-	d.out.Printf("   known to be missing on the target: %s", human.Plural(plan.Totals.Missing, "record"))
+	d.out.Printf("   missing on the target: %s", plan.Totals.MissingText())
 	for _, g := range plan.Groups {
 		for _, p := range g.Partitions {
 			d.out.Printf("   group %s resumes %s-%d at offset %s (%s)", g.Group, p.Topic, p.Partition, human.Count(p.TargetOffset), p.State)
