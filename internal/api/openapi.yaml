@@ -910,7 +910,7 @@ components:
       content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}
     NotFound: {description: 'The topic, partition or other resource does not exist.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Conflict: {description: 'The request conflicts with the current state. For example, the topic is already mirrored, or an earlier reset is still in progress.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
-    CutoverRefused: {description: 'The cutover is refused, and the error code is a CutoverCode. The code conflict means that this controller cannot run cutovers.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
+    CutoverRefused: {description: 'The cutover is refused, and the error code is that of its first blocker. The code conflict means that this controller cannot run cutovers.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Invalid: {description: 'The query or body is invalid. The message names the key, the value and the reason.', content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     NoLeader: {description: The leading controller is unknown or unreachable., content: {application/json: {schema: {$ref: '#/components/schemas/Failure'}}}}
     Unavailable:

@@ -102,11 +102,8 @@ func (c *cutoverCommand) command(short, example string) *cobra.Command {
 
 // parse completes the request. It checks the output files now, because a cutover cannot be undone afterwards.
 func (c *cutoverCommand) parse() error {
-	errs := []error{checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
+	errs := []error{checkPatterns(c.topics), checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
 	c.request.Topics, c.request.TimeoutSeconds = splitAll(c.topics), c.timeout.Seconds()
-	if slices.Contains(c.request.Topics, "") { // an unset shell variable must not select the whole route
-		errs = append(errs, config.InvalidValue("--topics", strings.Join(c.topics, ","), "has an empty pattern; omit the flag to select the whole route"))
-	}
 	if c.timeout <= 0 {
 		errs = append(errs, config.InvalidValue("--timeout", c.timeout.String(), "must be more than 0s"))
 	}
@@ -114,6 +111,14 @@ func (c *cutoverCommand) parse() error {
 		errs = append(errs, config.InvalidValue("--report", c.reportFile, "must differ from --export-stranded"))
 	}
 	return errors.Join(errs...)
+}
+
+// checkPatterns rejects an empty pattern in --topics, because an unset shell variable must not select the whole route.
+func checkPatterns(flags []string) error {
+	if slices.Contains(splitAll(flags), "") {
+		return config.InvalidValue("--topics", strings.Join(flags, ","), "has an empty pattern; omit the flag to select the whole route")
+	}
+	return nil
 }
 
 func (c *cutoverCommand) run(ctx context.Context, api *client.Client) error {
@@ -157,26 +162,56 @@ func withRouteName(ctx context.Context, api *client.Client) *client.Client {
 	return api
 }
 
-// dryRun prints the plan, and returns an error if the cutover would be refused.
+// dryRun prints the plan, and returns an error if the cutover would be refused. The dry run of a failover is the readiness
+// view, so it covers all routes.
 func (c *cutoverCommand) dryRun(ctx context.Context, api *client.Client) error {
-	plan, err := startCutover(ctx, api, c.request)
+	if c.request.Kind == failover.Failover && api.Route == "" && c.reportFile == "" {
+		if list, err := selectedRoutes(ctx, api); err == nil && len(list.Routes) > 1 {
+			return c.dryRunOfAll(ctx, api, list.Routes)
+		}
+	}
+	r, err := c.forecast(ctx, api)
 	if err != nil {
 		return err
 	}
-	r := &cutoverReport{Plan: plan}
-	if plan.Kind == failover.Failover && plan.State == failover.Planned {
-		readiness, err := api.Readiness(ctx, c.request.Topics)
-		if err != nil {
-			return err
+	return errors.Join(r.refusal(), c.report(ctx, api, &r))
+}
+
+// dryRunOfAll omits the routes that have ended, and those that have none of the selected topics.
+func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, routes []api.RouteInfo) error {
+	list := api.RouteList{Routes: slices.DeleteFunc(routes, func(r api.RouteInfo) bool { return r.Status != nil && r.Status.Failover == "" })}
+	if len(list.Routes) == 0 {
+		return errors.New("all routes have ended, so there is nothing to fail over")
+	}
+	found, err := readEach(all, &list, func(one *client.Client) ([]cutoverReport, error) {
+		r, err := c.forecast(ctx, one)
+		if invalid, ok := errors.AsType[*client.Error](err); ok && invalid.Status == http.StatusUnprocessableEntity {
+			invalid.Status = http.StatusNotFound // no pattern matches, which is an error only if it is so for every route
 		}
-		r.Readiness = &readiness
+		return []cutoverReport{r}, err
+	})
+	if err != nil {
+		return err
 	}
-	// The readiness view is meant for a source that is still up, so that alone is no error.
-	refusals := slices.DeleteFunc(slices.Clone(plan.Blockers), func(f failover.Finding) bool { return f.Code == status.SourceReachable })
-	if err = c.report(ctx, api, r); plan.State == failover.Planned && len(refusals) > 0 {
-		return errors.Join(fmt.Errorf("the %s would be refused", plan.Kind), findingErrors(refusals), err)
+	found.objects, found.several = true, true
+	errs := []error{found.err, c.out.print(c.stdout, found, func(t *table) {
+		found.rows(t, sections(func(t *table, r *cutoverReport) { r.rows(t) }))
+	})}
+	for i := range found.items {
+		if err := found.items[i].item.refusal(); err != nil {
+			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, err))
+		}
 	}
-	return err
+	return errors.Join(errs...)
+}
+
+// forecast returns the result of a dry run.
+func (c *cutoverCommand) forecast(ctx context.Context, api *client.Client) (r cutoverReport, err error) {
+	if r.Plan, err = startCutover(ctx, api, c.request); err == nil && r.Kind == failover.Failover && r.State == failover.Planned {
+		r.Readiness = new(failover.Readiness)
+		*r.Readiness, err = api.Readiness(ctx, c.request.Topics)
+	}
+	return r, err
 }
 
 // confirm shows the plan on a terminal and waits for the confirmation. It reports whether it has shown the plan.
@@ -194,20 +229,25 @@ func (c *cutoverCommand) confirm(ctx context.Context, api *client.Client) (shown
 		return false, findingErrors(plan.Blockers)
 	}
 	c.showPlan(&plan)
-	fmt.Fprintf(c.stderr, "Start the %s of %s? [y/N] ", plan.Kind, human.Plural(plan.Totals.Topics, "topic"))
+	return true, ask(ctx, c.terminal, c.stderr, fmt.Sprintf("Start the %s of %s?", plan.Kind, human.Plural(plan.Totals.Topics, "topic")))
+}
+
+// ask prints a question, and returns an error unless the user types y or yes.
+func ask(ctx context.Context, terminal io.Reader, stderr io.Writer, question string) error {
+	fmt.Fprint(stderr, question, " [y/N] ")
 	typed := make(chan string, 1)
 	go func() { // a read from a terminal cannot be interrupted, so this goroutine may last until the process exits
-		line, _ := bufio.NewReader(c.terminal).ReadString('\n')
+		line, _ := bufio.NewReader(terminal).ReadString('\n')
 		typed <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {
 	case <-ctx.Done():
-		return true, ctx.Err()
+		return ctx.Err()
 	case text := <-typed:
 		if text != "y" && text != "yes" {
-			return true, fmt.Errorf("the %s was not confirmed; nothing was changed", plan.Kind)
+			return errors.New("the command was not confirmed; nothing was changed")
 		}
-		return true, nil
+		return nil
 	}
 }
 
@@ -299,26 +339,27 @@ func findingErrors(findings []failover.Finding) error {
 	return errors.Join(errs...)
 }
 
-func newCutovers(stdout io.Writer) *cobra.Command {
-	list := query[[]failover.Plan]{
+func newCutovers(stdout, stderr io.Writer) *cobra.Command {
+	list := routeQuery[failover.Plan]{
 		use: "list", short: "List the recent promotions, failovers and failbacks",
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Plan, error) {
 			return c.Cutovers(ctx)
 		},
-		table: func(t *table, plans []failover.Plan) {
-			t.row("ID", "KIND", t.colorize("STATE"), "STARTED", "TOPICS")
+		table: func(t *table, plans []routed[failover.Plan]) {
+			t.row("ROUTE", "ID", "KIND", t.colorize("STATE"), "STARTED", "TOPICS")
 			for i := range plans {
-				p := &plans[i]
-				t.row(p.ID, string(p.Kind), t.colorize(string(p.State)), p.Started.Local().Format(time.DateTime), firstNames(p.Topics))
+				p := &plans[i].item
+				t.row(plans[i].route, p.ID, string(p.Kind), t.colorize(string(p.State)), p.Started.Local().Format(time.DateTime), firstNames(p.Topics))
 			}
 		},
 	}
-	describe := query[failover.Plan]{
+	describe := routeQuery[failover.Plan]{
 		use: "describe ID", short: "Show the progress or the report of a cutover",
-		get: func(ctx context.Context, c *client.Client, args []string) (failover.Plan, error) {
-			return c.Cutover(ctx, args[0])
+		get: func(ctx context.Context, c *client.Client, args []string) ([]failover.Plan, error) {
+			plan, err := c.Cutover(ctx, args[0])
+			return []failover.Plan{plan}, err
 		},
-		table: func(t *table, plan failover.Plan) { (&cutoverReport{Plan: plan}).rows(t) },
+		object: func(t *table, plan *failover.Plan) { (&cutoverReport{Plan: *plan}).rows(t) },
 	}
 	cancel := mutation{
 		use: "cancel ID", short: "Cancel a cutover that has changed nothing yet",
@@ -327,7 +368,50 @@ func newCutovers(stdout io.Writer) *cobra.Command {
 			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err
 		},
 	}
-	return group("cutovers", "Show or cancel promotions, failovers and failbacks", list.command(stdout), describe.command(stdout), cancel.command(stdout))
+	return group("cutovers", "Show, cancel or retire promotions, failovers and failbacks",
+		list.command(stdout), describe.command(stdout), cancel.command(stdout), newRetire(stdout, stderr))
+}
+
+func newRetire(stdout, stderr io.Writer) *cobra.Command {
+	var topics []string
+	var yes, dryRun bool
+	var out output
+	cmd := &cobra.Command{
+		Use: "retire", Short: "Declare the move of promoted topics final, so that they no longer make the route unhealthy", Args: argsFromUsage,
+		Example: "  causeway cutovers retire --dry-run\n  causeway cutovers retire --topics orders --yes",
+	}
+	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
+		if err := checkPatterns(topics); err != nil {
+			return err
+		}
+		request := failover.RetireRequest{Topics: splitAll(topics), DryRun: dryRun || !yes}
+		result, err := c.Retire(ctx, request)
+		if err == nil && !dryRun && !yes {
+			if err = confirmRetirement(ctx, &result, stderr); err == nil {
+				request.DryRun = false
+				result, err = c.Retire(ctx, request)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return out.print(stdout, result, func(t *table) { retirementRows(t, &result, request.DryRun) })
+	})
+	out.flag(cmd)
+	cmd.Flags().StringArrayVar(&topics, "topics", nil, "source topics, as `REGEX,...` (RE2; must match the whole name; default: all promoted topics)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print what is stranded and change nothing")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation; required without a terminal")
+	return cmd
+}
+
+func confirmRetirement(ctx context.Context, forecast *failover.Retirement, stderr io.Writer) error {
+	t := newTable(stderr)
+	retirementRows(t, forecast, true)
+	_ = t.flush() // a failed write to stderr cannot be reported
+	if !isTerminal(os.Stdin) {
+		return errors.New("the standard input is not a terminal, so add --yes to retire the topics; nothing was changed")
+	}
+	return ask(ctx, os.Stdin, stderr, "Retire "+human.Plural(len(forecast.Topics), "topic")+"?")
 }
 
 // exportStranded writes the stranded tails of the partitions to a file, with one JSON object for each record. The file

@@ -19,6 +19,20 @@ type cutoverReport struct {
 	Readiness *failover.Readiness `json:"readiness,omitempty"` // only for the dry run of a failover
 }
 
+// refusal returns why the cutover of a dry run would not succeed, or nil. The readiness view is meant for a source that is
+// still up, so that alone is no reason.
+func (r *cutoverReport) refusal() error {
+	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f failover.Finding) bool { return f.Code == status.SourceReachable })
+	switch {
+	case r.State != failover.Planned:
+	case len(blockers) > 0:
+		return errors.Join(fmt.Errorf("the %s would be refused", r.Kind), findingErrors(blockers))
+	case r.Kind == failover.Failover && slices.ContainsFunc(r.Warnings, func(f failover.Finding) bool { return f.Code == status.TargetPartitionOffline }):
+		return errors.New("the failover would wait for target partitions that have no leader")
+	}
+	return nil
+}
+
 // rows prints the long tables first, so that the result stays visible on a terminal.
 func (r *cutoverReport) rows(t *table) {
 	if r.State == failover.Planned || r.State == failover.Done { // in other states, the offsets are an outdated forecast
@@ -32,11 +46,11 @@ func (r *cutoverReport) rows(t *table) {
 	findingRows(t, "warning", r.Warnings)
 	findingRows(t, "blocker", r.Blockers)
 	if r.Readiness != nil {
-		readinessRows(t, r.Readiness)
+		readinessRows(t, r.Readiness, r.Readiness.FailoverPossible && r.refusal() == nil)
 	}
 	if r.State == failover.Done {
 		t.row("")
-		t.row(nextStep(&r.Plan))
+		nextStep(t, &r.Plan)
 	}
 }
 
@@ -113,7 +127,7 @@ func groupOffsets(t *table, groups []failover.Group) {
 	t.row("")
 }
 
-func readinessRows(t *table, r *failover.Readiness) {
+func readinessRows(t *table, r *failover.Readiness, possible bool) {
 	point, groups := "unknown", "group sync is off"
 	if r.RecoveryPointSeconds >= 0 {
 		point = seconds(r.RecoveryPointSeconds)
@@ -125,11 +139,13 @@ func readinessRows(t *table, r *failover.Readiness) {
 		groups = exactGroups(r.Totals)
 	}
 	t.row("")
-	if !r.SourceReachable { // the question is no longer hypothetical
-		t.row("A failover now:", map[bool]string{true: "would succeed", false: "would not succeed"}[r.FailoverPossible])
-		t.row("Readiness:", t.colorize(string(r.Failover)))
-	} else {
-		t.row("If the source were lost now:", t.colorize(string(r.Failover)))
+	switch verdict := t.colorize(string(r.Failover)); {
+	case !possible:
+		t.row("A failover now:", "would not succeed")
+	case r.SourceReachable:
+		t.row("If the source were lost now:", verdict)
+	default:
+		t.row("A failover now:", "would succeed; "+verdict)
 	}
 	t.row("Recovery point:", point)
 	t.row("Groups:", groups)
@@ -148,6 +164,19 @@ func readinessRows(t *table, r *failover.Readiness) {
 			t.row(d.Kind, d.Status, strings.TrimSpace(d.Description+" "+parenthesized(d.Reason)))
 		}
 	}
+}
+
+func retirementRows(t *table, r *failover.Retirement, dryRun bool) {
+	label := "Retired:"
+	if dryRun {
+		label = "To retire:"
+	}
+	t.row(label, fmt.Sprintf("%s (%s)", firstNames(r.Topics), human.Plural(r.Totals.Partitions, "partition")))
+	t.row("Stranded on the old source:", r.Totals.MissingText())
+	if r.WholeRoute {
+		t.row("Route:", "has no other topic, so it discovers no new topics and syncs no groups, configs or ACLs")
+	}
+	findingRows(t, "warning", r.Warnings)
 }
 
 func findingRows(t *table, label string, findings []failover.Finding) {
@@ -170,13 +199,14 @@ func asFindings(conditions []status.Condition) (all []failover.Finding) {
 }
 
 // nextStep says what the operator does after a finished cutover.
-func nextStep(p *failover.Plan) string {
+func nextStep(t *table, p *failover.Plan) {
 	if p.Kind == failover.Failback {
-		return fmt.Sprintf("Route %s now mirrors the topics from %s to %s. To move the clients back, stop them and run: causeway promote --route %[1]s",
-			p.ReverseRoute, p.Target, p.Source)
+		t.row(fmt.Sprintf("Route %s now mirrors the topics from %s to %s. To move the clients back, stop them and run: causeway promote --route %[1]s",
+			p.ReverseRoute, p.Target, p.Source))
+		return
 	}
-	return fmt.Sprintf("The topics are no longer mirrored. Start their consumers and producers on %s.\n"+
-		"They have no second copy until you run `causeway failback`. If the move is final, run `causeway cutovers retire`.", p.Target)
+	t.row(fmt.Sprintf("The topics are no longer mirrored. Start their consumers and producers on %s.", p.Target))
+	t.row("New records have no second copy until you run `causeway failback`. If the move is final, run `causeway cutovers retire`.")
 }
 
 func exactGroups(totals failover.Totals) string {

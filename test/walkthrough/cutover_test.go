@@ -113,6 +113,7 @@ func TestPlannedMigrationGuide(t *testing.T) {
 	s.produce(t, s.dca1, 30)
 	s.commit(t, s.dca1, 140)
 	s.step(t, "final")
+	s.step(t, "retire")
 	s.step(t, "failback")
 	s.step(t, "undo")
 	require.EqualValues(t, 140, s.committed(t, s.sjc1))
