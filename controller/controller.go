@@ -42,6 +42,8 @@ type Deps struct {
 	TakenTopics func(ctx context.Context) map[string]string
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
+	// Retired reports whether all topics of the route are retired. Discovery then adds no topic. It may be nil.
+	Retired func(ctx context.Context) bool
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *Pool
 }
@@ -202,7 +204,6 @@ func (t *Term) run(ctx context.Context) {
 	defer jobs.Wait()
 	jobs.Go(func() { t.watch(ctx) })
 	jobs.Go(func() { t.repairAll(ctx) })
-	jobs.Go(func() { t.runDiscovery(ctx) })
 	start := func(name string, first, interval time.Duration, needed bool, do func(context.Context) error) {
 		if needed && interval > 0 {
 			jobs.Go(func() { t.every(ctx, name, first, interval, do) })
@@ -216,6 +217,7 @@ func (t *Term) run(ctx context.Context) {
 	for _, job := range t.deps.Jobs {
 		start(job.Name, 0, job.Interval, true, job.Start(ctx))
 	}
+	jobs.Go(func() { t.runDiscovery(ctx) }) // after the other jobs have started, because Deps.Retired depends on one of them
 }
 
 // backoffFactor is the minimum wait between two runs of a job, as a multiple of the duration of the last run. It keeps

@@ -143,6 +143,9 @@ func (t *Term) discover(ctx context.Context) error {
 // reconcileTopics stops the topics that are no longer selected, adds newly selected topics, and expands the topics that
 // have gained partitions on the source. A failure for one topic does not affect the others.
 func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
+	if t.retired(ctx) {
+		return nil
+	}
 	stopErr := t.stopDeselected(ctx, d)
 	source, err := listTopics(ctx, t.deps.Source)
 	var target map[string]int32

@@ -25,6 +25,11 @@ func (t *Term) promoted(ctx context.Context, topics []string) (map[string]bool, 
 	return t.deps.Promoted(ctx, topics)
 }
 
+// retired reports whether all topics of the route are retired. A route with assigned topics does not wait for the store.
+func (t *Term) retired(ctx context.Context) bool {
+	return t.deps.Retired != nil && len(t.cluster.State().Topics) == 0 && t.deps.Retired(ctx)
+}
+
 // rejectPromoted returns *control.InvalidError for a promoted topic.
 func (t *Term) rejectPromoted(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, addedTopicTimeout)

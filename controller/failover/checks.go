@@ -148,7 +148,7 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 	paused, risk := s.State == status.StatePaused, riskOf(s)
 	c, started := o.started(p)
 	switch changed, detail := logChange(o, p); {
-	case halted(s):
+	case s.Halt() != nil:
 		return rule{code: status.PartitionHalted, effect: fails, summary: "partitions are halted"}, s.Reason
 	case changed.code != "":
 		return changed, detail
@@ -194,7 +194,7 @@ func (f *findings) checkStandby(o *observation) {
 		_, started := o.started(p)
 		s := o.reported(p)
 		switch changed, detail := logChange(o, p); {
-		case halted(s):
+		case s.Halt() != nil:
 			f.addPartition(rule{code: status.PartitionHalted, effect: warns, summary: "partitions are halted"}, p, s.Reason)
 		case changed.code != "":
 			changed.effect = warns

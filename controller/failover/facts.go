@@ -33,14 +33,14 @@ func (m *Manager) Facts(assigned []string) (promoted []status.Partition, ofRoute
 	if len(assigned) > 0 {
 		return promoted, ofRoute
 	}
-	switch ended := t.onlyPromoted(s); {
-	case ended: // the route as a whole has the outcome that needs the most attention
+	switch mirrored := t.watch.mirrored.Load(); {
+	case t.onlyPromoted(s): // the route as a whole has the outcome that needs the most attention
 		for _, code := range []status.Code{status.FailedOver, status.FailedBack, status.Retired} {
 			if outcome, found := status.Find(outcomes, code); found {
 				return promoted, append(ofRoute, outcome)
 			}
 		}
-	case len(s.promoted) == 0:
+	case mirrored == nil || len(*mirrored) == 0:
 		ofRoute = append(ofRoute, status.FailoverBlocked.OfRoute("the route mirrors no topic"))
 	}
 	return promoted, ofRoute

@@ -237,6 +237,28 @@ func TestReverseRouteStartsAtTheCutover(t *testing.T) {
 	}
 }
 
+func TestPromotionsAreUnknownUntilTheyHaveBeenRead(t *testing.T) {
+	t.Parallel()
+	m := New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})
+	m.Lead(t.Context())
+	_, ofRoute := m.Facts([]string{"orders"})
+	require.True(t, status.Has(ofRoute, status.PromotionsUnknown))
+}
+
+func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
+	t.Parallel()
+	measured, lastKnown, unknown := cutover{Source: 5, End: 7, Measured: true}, cutover{Source: 5, End: 5}, cutover{Source: 5, End: -1}
+	for want, parts := range map[string][]cutover{
+		"4 offsets":                    {measured, measured},
+		"unknown (at least 2 offsets)": {measured, unknown},
+		"unknown":                      {lastKnown},
+	} {
+		var totals Totals
+		totals.setPartitions(partitionsOf(map[string]*promotion{"orders": {Partitions: parts}}))
+		require.Equal(t, want, totals.MissingText())
+	}
+}
+
 // After a takeover, a checkpoint can pass records without learning their target offsets.
 func TestRecordsBeforeTheCheckpointAreNotCountedTwice(t *testing.T) {
 	t.Parallel()

@@ -243,7 +243,7 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 		return groupsync.Cutovers{}, err
 	}
 	s := t.state.Load()
-	rules := groupsync.Cutovers{Promoted: map[string]bool{}, FailedBack: map[string]map[int32]groupsync.Tail{}}
+	rules := groupsync.Cutovers{Retired: t.retired(s), Promoted: map[string]bool{}, FailedBack: map[string]map[int32]groupsync.Tail{}}
 	for name := range s.promoted {
 		rules.Promoted[name] = true
 	}

@@ -89,10 +89,6 @@ func sending(p *status.Partition) bool {
 	return p.State == status.StateMirroring || p.State == status.StateDegraded && p.Acked >= 0
 }
 
-func halted(p *status.Partition) bool {
-	return p.State == status.StateHalted || p.State == status.StateStopped
-}
-
 // riskOf explains why the target may lack records of a partition whatever its offsets show, or returns "". A pause is no
 // such reason, because a cutover compares the checkpoint with the source itself.
 func riskOf(p *status.Partition) string {

@@ -162,7 +162,9 @@ func (t *term) load(ctx context.Context) error {
 		return err
 	}
 	s := new(state).with(rows)
-	t.refreshTopics(ctx, s)
+	if len(s.promoted) > 0 || len(s.returned) > 0 { // the first status after a cutover needs the topics
+		_, _ = t.topics(ctx) // watchOldSource repeats the call
+	}
 	t.state.Store(s)
 	return nil
 }

@@ -59,16 +59,6 @@ func (t *term) topics(ctx context.Context) (map[string]Topic, error) {
 	return mirrored, err
 }
 
-// refreshTopics calls topics if the route has taken part in a cutover. The status of other routes does not need them.
-func (t *term) refreshTopics(ctx context.Context, s *state) {
-	if len(s.promoted) == 0 && len(s.returned) == 0 {
-		return
-	}
-	if _, err := t.topics(ctx); err != nil {
-		t.deps.Log.Debug("failed to list the mirrored topics; retrying", "error", err)
-	}
-}
-
 // watchOldSource calls checkOldSource at each interval and after each plan, until ctx ends.
 func (t *term) watchOldSource(ctx context.Context) {
 	for {
@@ -79,7 +69,9 @@ func (t *term) watchOldSource(ctx context.Context) {
 		case <-t.watch.wake:
 		case <-time.After(t.cfg.WatchInterval):
 		}
-		t.refreshTopics(ctx, t.state.Load())
+		if _, err := t.topics(ctx); err != nil {
+			t.deps.Log.Debug("failed to list the mirrored topics; retrying", "error", err)
+		}
 	}
 }
 

@@ -115,6 +115,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	}
 	if deps.Store != nil && deps.Source != nil && deps.Target != nil {
 		inputs.Jobs = c.buildFeatures()
+		inputs.Retired = c.cutovers.Retired
 	}
 	var err error
 	if c.Controller, err = controller.New(cfg, inputs); err != nil {
@@ -142,10 +143,23 @@ func (c *Controller) buildFeatures() []controller.Job {
 	}
 	if !c.file.Compat.ClustersOnly {
 		c.configs = c.newConfigSync()
-		jobs = append(jobs, controller.Job{Name: "sync", Interval: c.configs.CheckInterval(), Start: c.configs.Lead})
+		jobs = append(jobs, controller.Job{Name: "sync", Interval: c.configs.CheckInterval(), Start: c.unlessRetired(c.configs.Lead)})
 	}
 	c.cutovers = c.newCutovers()
 	return jobs
+}
+
+// unlessRetired wraps the start of a periodic job. The job skips its runs while the route is retired.
+func (c *Controller) unlessRetired(start func(context.Context) func(context.Context) error) func(context.Context) func(context.Context) error {
+	return func(term context.Context) func(context.Context) error {
+		run := start(term)
+		return func(ctx context.Context) error {
+			if c.cutovers.Retired(ctx) {
+				return nil
+			}
+			return run(ctx)
+		}
+	}
 }
 
 // Monitor polls the workers, measures the recovery point and commits to the progress group, until ctx ends. While

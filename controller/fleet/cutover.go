@@ -13,7 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -89,33 +88,11 @@ func (m *cutoverMirror) poll(ctx context.Context) (*controller.Term, error) {
 }
 
 // Status implements failover.Mirror.
-func (m *cutoverMirror) Status(ctx context.Context) (map[route.Partition]failover.Status, error) {
-	term, err := m.poll(ctx)
-	if err != nil {
+func (m *cutoverMirror) Status(ctx context.Context) (*status.Status, error) {
+	if _, err := m.poll(ctx); err != nil {
 		return nil, err
 	}
-	parts := m.controller.view.Status().Partitions
-	all := make(map[route.Partition]failover.Status, len(parts))
-	for i := range parts {
-		p := &parts[i]
-		if p.State == status.StatePromoted {
-			continue
-		}
-		id := route.Partition{Topic: p.Topic, Partition: p.Partition}
-		s := failover.Status{
-			Reason: cmp.Or(p.Risk, p.Reason, string(p.State)), Fetched: p.Position, Acked: p.Acked, SourceEnd: p.SourceEnd,
-			RecoveryPointSeconds: p.RecoveryPointSeconds, Spilled: p.SpilledBytes > 0,
-		}
-		if lag, measured := term.Lags().Latest(id); measured && lag.End >= 0 {
-			s.SourceEnd = max(s.SourceEnd, lag.End+route.Offset(lag.HeldBack))
-		}
-		s.Halted = p.State == status.StateHalted || p.State == status.StateStopped
-		s.Paused = p.State == status.StatePaused
-		s.Running = p.State == status.StateMirroring || p.State == status.StateDegraded && p.Acked >= 0
-		s.Risk = p.Risk
-		all[id] = s
-	}
-	return all, nil
+	return m.controller.view.Status(), nil
 }
 
 // CommitCheckpoints implements failover.Mirror.

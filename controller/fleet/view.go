@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -197,7 +196,7 @@ func (v *view) addLeaderFacts(f *status.Facts, t *controller.Term, known *report
 			f.Expected = append(f.Expected, p)
 		}
 	}
-	v.addPromoted(f, t)
+	v.addCutovers(f, s.TopicNames())
 }
 
 // assigned returns what the coordination state says about a partition. A pause is shown only when the owner no longer
@@ -304,62 +303,38 @@ func (v *view) ConfirmTarget(ctx context.Context, topic string) error {
 	return v.workers.confirmTargets(ctx, owners, topic)
 }
 
-// promotions returns the promoted topics. It does no I/O.
-func (v *view) promotions() (all []failover.Promotion) {
-	if v.cutovers != nil {
-		all, _ = v.cutovers.Promotions()
+// addCutovers adds the promoted partitions, which have no worker. assigned lists the other topics.
+func (v *view) addCutovers(f *status.Facts, assigned []string) {
+	if v.cutovers == nil {
+		f.Process.Conditions = append(f.Process.Conditions, status.FailoverBlocked.OfRoute("the controller lacks the address of a cluster or of the checkpoint store"))
+		return
 	}
-	return all
-}
-
-// addPromoted adds the promoted partitions, which have no worker.
-func (v *view) addPromoted(f *status.Facts, t *controller.Term) {
-	mirrored := t.State().Topics
-	all := slices.DeleteFunc(v.promotions(), func(p failover.Promotion) bool { _, stopping := mirrored[p.Topic]; return stopping })
-	// Before the first discovery, an empty assignment does not show that no other topic is selected.
-	if len(all) > 0 && len(f.Expected) == 0 && (t.Discovered() || v.cutovers.AllPromoted()) {
-		code := status.FailedBack
-		if slices.ContainsFunc(all, func(p failover.Promotion) bool { return p.ReverseRoute == "" }) {
-			code = status.FailedOver
-		}
-		f.Process.Conditions = append(f.Process.Conditions, code.OfRoute(""))
-	}
-	for i := range all {
-		for _, p := range all[i].Partitions {
-			f.Expected = append(f.Expected, promotedStatus(&all[i], p))
-		}
-	}
-	if len(all) > 0 {
+	promoted, ofRoute := v.cutovers.Facts(assigned)
+	f.Expected, f.Process.Conditions = append(f.Expected, promoted...), append(f.Process.Conditions, ofRoute...)
+	if len(promoted) > 0 {
 		slices.SortStableFunc(f.Expected, func(a, b status.Partition) int { return strings.Compare(a.Topic, b.Topic) })
 	}
-}
-
-// promotedStatus returns the status of a promoted partition. Its lag is the stranded tail, until a failback has
-// reported that tail to the operator.
-func promotedStatus(topic *failover.Promotion, p failover.Partition) status.Partition {
-	out := status.UnknownPartition(route.Partition{Topic: p.Topic, Partition: p.Partition})
-	out.TargetTopic, out.TargetPartition, out.TopicOrigin = p.TargetTopic, p.TargetPartition, "unknown"
-	out.SourceEnd, out.Position, out.Acked, out.Committed, out.TargetEnd = p.SourceEnd, p.SourceOffset, p.SourceOffset, p.SourceOffset, p.TargetOffset
-	if topic.ReverseRoute != "" {
-		out.LagRecords, out.RecoveryPointSeconds = 0, 0
-		out.Add(status.FailedBack, "cutover "+topic.Plan+"; route "+topic.ReverseRoute+" mirrors the topic back")
-		return out
-	}
-	out.Add(status.FailedOver, "cutover "+topic.Plan)
-	if out.LagRecords = p.Missing; p.Missing > 0 {
-		out.Add(status.StrandedRecords, fmt.Sprintf("source offsets %d to %d are stranded and will not be mirrored", p.SourceOffset, p.SourceEnd-1))
-	}
-	return out
 }
 
 // onlyPromoted reports whether a topic ("" means the whole route) has only promoted partitions. If it has any, their
 // stranded tails are measured again.
 func (v *view) onlyPromoted(ctx context.Context, topic string) (bool, error) {
-	if !slices.ContainsFunc(v.promotions(), func(p failover.Promotion) bool { return topic == "" || p.Topic == topic }) {
+	if !v.hasPromoted(func(p failover.Promotion) bool { return topic == "" || p.Topic == topic }) {
 		return false, nil
 	}
 	if err := v.cutovers.CheckOldSource(ctx); err != nil || topic != "" {
 		return true, err
 	}
-	return v.Status().Route.State == status.StatePromoted, nil
+	return !slices.ContainsFunc(v.Status().Partitions, func(p status.Partition) bool {
+		return p.State != status.StatePromoted && p.State != status.StateRetired
+	}), nil
+}
+
+// hasPromoted reports whether one of the promoted topics matches. It does no I/O.
+func (v *view) hasPromoted(matches func(failover.Promotion) bool) bool {
+	if v.cutovers == nil {
+		return false
+	}
+	all, _ := v.cutovers.Promotions()
+	return slices.ContainsFunc(all, matches)
 }

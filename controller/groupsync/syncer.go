@@ -128,6 +128,9 @@ func (s *Syncer) Run(ctx context.Context) {
 	defer refining.Wait()
 	refining.Go(func() { t.refiner.run(ctx) })
 	for retry := firstRetry; ; {
+		if s.retired(ctx) && backoff.Sleep(ctx, s.cfg.Interval) {
+			continue
+		}
 		result, err := s.SyncNow(ctx, Request{})
 		if err != nil { // ctx has ended
 			return

@@ -99,6 +99,8 @@ func (p *plan) missingRecords(sources []route.Partition, t offsets.Translation) 
 type Cutovers struct {
 	// Promoted holds the topics whose offsets are ignored, because their consumers have moved to the target.
 	Promoted map[string]bool
+	// Retired is true if the move of all topics is final. The source may then be gone, so no round is run.
+	Retired bool
 	// FailedBack holds the topics that the route mirrors because of a failback, with the stranded tails by partition.
 	FailedBack map[string]map[int32]Tail
 }
@@ -117,6 +119,15 @@ func (r *round) readCutovers(ctx context.Context) {
 	if r.deps.Cutovers != nil {
 		r.cutovers, r.cutoversErr = r.deps.Cutovers(ctx)
 	}
+}
+
+// retired returns Cutovers.Retired. After an error it returns false, and the round reports the error.
+func (s *Syncer) retired(ctx context.Context) bool {
+	if s.deps.Cutovers == nil {
+		return false
+	}
+	c, err := s.deps.Cutovers(ctx)
+	return err == nil && c.Retired
 }
 
 // dropPromoted removes the offsets of promoted topics.

@@ -17,13 +17,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const (
@@ -179,7 +179,7 @@ func (c *cutoverCommand) dryRun(ctx context.Context, api *client.Client) error {
 
 // dryRunOfAll omits the routes that have ended, and those that have none of the selected topics.
 func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, routes []api.RouteInfo) error {
-	list := api.RouteList{Routes: slices.DeleteFunc(routes, func(r api.RouteInfo) bool { return r.Status != nil && r.Status.Failover == "" })}
+	list := api.RouteList{Routes: slices.DeleteFunc(routes, func(r api.RouteInfo) bool { return r.Status.Route.Failover == "" })}
 	if len(list.Routes) == 0 {
 		return errors.New("all routes have ended, so there is nothing to fail over")
 	}

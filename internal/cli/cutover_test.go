@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -27,6 +28,7 @@ import (
 type fakeCutovers struct {
 	result   failover.State
 	blockers []failover.Finding
+	routes   string             // the list of routes, as JSON; the default is one route
 	deleted  int64              // offsets of the stranded tail
 	polls    []http.HandlerFunc // the responses to the first polls
 
@@ -72,7 +74,15 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		return nil
 	})
 	handle("GET /api/v1/routes", func(http.ResponseWriter, *http.Request) any {
-		return json.RawMessage(`{"routes":[{"name":"default"}]}`)
+		return json.RawMessage(cmp.Or(f.routes, `{"routes":[{"name":"default"}]}`))
+	})
+	handle("POST /api/v1/cutovers/retire", func(_ http.ResponseWriter, r *http.Request) any {
+		var request failover.RetireRequest
+		_ = json.NewDecoder(r.Body).Decode(&request)
+		if !request.DryRun {
+			f.started = append(f.started, failover.Request{Topics: request.Topics})
+		}
+		return failover.Retirement{Topics: []string{"orders"}, Totals: failover.Totals{Missing: -1}}
 	})
 	handle("GET /api/v1/cutovers/7", func(w http.ResponseWriter, r *http.Request) any {
 		if r.URL.Query().Get("route") != "default" { // as after a failback, which adds a route
@@ -137,6 +147,34 @@ func TestCutoverExitCodes(t *testing.T) {
 		require.Contains(t, stdout, row.printed, row.args)
 		require.Equal(t, strings.Contains(row.args, "--dry-run"), len(f.requests()) == 0, row.args)
 	}
+}
+
+func TestFailoverDryRunCoversAllRoutesThatHaveNotEnded(t *testing.T) {
+	t.Parallel()
+	f := &fakeCutovers{routes: `{"routes":[{"name":"east","status":{"route":{"failover":"ready"}}},
+		{"name":"ended","status":{"route":{"failover":""}}},{"name":"west","status":{"route":{"failover":"not ready"}}}]}`}
+	code, stdout, stderr := command(t.Context(), "failover", "--dry-run", "-o", "json", "--api", f.serve(t))
+	require.Equal(t, exitOK, code, stderr)
+	require.Regexp(t, `(?s)"route": "east".*"route": "west"`, stdout)
+	require.NotContains(t, stdout, "ended")
+}
+
+func TestRetireNeedsYesWithoutATerminal(t *testing.T) {
+	t.Parallel()
+	if isTerminal(os.Stdin) {
+		t.Skip("the command would ask for confirmation")
+	}
+	f := &fakeCutovers{}
+	address := f.serve(t)
+	for flag, want := range map[string]int{"--topics=orders": exitFailure, "--dry-run": exitOK} {
+		code, stdout, stderr := command(t.Context(), "cutovers", "retire", flag, "--api", address)
+		require.Equal(t, want, code, stderr)
+		require.Contains(t, stdout+stderr, "unknown")
+	}
+	require.Empty(t, f.requests())
+	code, _, stderr := command(t.Context(), "cutovers", "retire", "--topics", "orders", "--yes", "--api", address)
+	require.Equal(t, exitOK, code, stderr)
+	require.Equal(t, []failover.Request{{Topics: []string{"orders"}}}, f.requests())
 }
 
 func TestCutoverDoesNotStartWithInvalidFlags(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -44,7 +43,8 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 		require.Zero(t, plan.Totals.Missing)
 		require.Equal(t, plan, m.do(failover.Failback), "the second command does nothing")
 		from.await(name(from, "orders"), written)
-		m.awaitStatus(status.StatePromoted, 4)
+		require.Empty(t, m.awaitStatus(status.StatePromoted, 4).Failover, "the route has ended")
+		m.on(plan.ReverseRoute).awaitStatus(status.StateMirroring, 0)
 		m.requireNoSurprise()
 		require.Equal(t, map[*site]string{w.a: "b-a", w.b: "default"}[from], plan.ReverseRoute)
 		m, from, to = m.on(plan.ReverseRoute), to, from
@@ -128,15 +128,21 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 	plan := m.do(failover.Failover)
 	require.EqualValues(t, len(mirrored), plan.Partitions[0].TargetOffset)
 	require.EqualValues(t, -1, plan.Partitions[0].Missing)
-	m.awaitStatus(status.StatePromoted, 1)
+	require.EqualValues(t, -1, plan.Totals.Missing)
+	verdict := m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
+	require.EqualValues(t, -1, verdict.LagRecords)
+	require.EqualValues(t, -1, verdict.RecoveryPointSeconds)
+	require.Error(t, m.wait("orders"), "the stranded tail is unknown")
 	require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
 
 	w.a.down.Store(false)
 	require.Equal(t, stranded, m.stranded("orders"))
+	m.awaitStatus(status.StatePromoted, 1, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
 	plan = m.do(failover.Failback)
 	require.Equal(t, []status.Code{status.StrandedRecords}, codes(plan.Warnings))
 	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
 	require.Equal(t, slices.Concat(mirrored, fresh), w.b.values("orders"))
+	m.awaitStatus(status.StatePromoted, 1)
 	require.Equal(t, stranded, m.stranded("orders"), "the records of the reverse route are not stranded")
 
 	// The group has not read the stranded tail, so it moves back to there, unless the operator skips the tail.

@@ -225,17 +225,30 @@ func codes(findings []failover.Finding) (all []status.Code) {
 	return all
 }
 
-// awaitStatus waits until the route has a state, and a number of promoted partitions.
-func (p *process) awaitStatus(state string, promoted int) {
+// awaitStatus waits until the route has a state, a number of promoted partitions, and exactly the given warnings and
+// errors. It returns that status.
+func (p *process) awaitStatus(state status.State, promoted int, problems ...status.Code) status.Route {
 	p.t.Helper()
+	var s api.Status
 	await(p.t, func() error {
-		var s api.Status
+		s = api.Status{}
 		err := p.Get(p.t.Context(), "/api/v1/status", nil, &s)
-		if r := &s.Route; err == nil && (r.State != state || r.Partitions[status.StatePromoted] != promoted || len(r.Warnings) > 0) {
+		r := &s.Route
+		found := conditionCodes(slices.DeleteFunc(slices.Clone(r.Conditions), func(c status.Condition) bool { return c.Severity == status.Info }))
+		if err == nil && (r.State != state || r.Partitions[status.StatePromoted] != promoted || !slices.Equal(found, problems)) {
 			err = fmt.Errorf("the status is %+v", r)
 		}
 		return err
 	})
+	require.Equal(p.t, len(problems) == 0, s.Route.Healthy)
+	return s.Route
+}
+
+func conditionCodes(conditions []status.Condition) (all []status.Code) {
+	for _, c := range conditions {
+		all = append(all, c.Code)
+	}
+	return all
 }
 
 func (p *process) count(kind events.Type) (n int) {

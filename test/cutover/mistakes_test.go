@@ -37,13 +37,16 @@ func TestCutoverOnTheWrongRouteIsNotReportedAsDone(t *testing.T) {
 
 	require.NoError(t, m.on("").Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+back.Route, nil, nil))
 	m.refused(status.RouteConflict, failover.Failback)
+	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
 	written = append(written, w.b.produce("orders", 2)...)
 	await(t, func() error {
 		return m.on("").post("routes", map[string]any{"name": back.Route, "source": "b", "target": "a", "topics": []string{"orders"}})
 	})
 	w.a.await("orders", written)
+	m.awaitStatus(status.StatePromoted, 1)
 
 	back.do(failover.Promote)
+	back.awaitStatus(status.StatePromoted, 1, status.FailedOver)
 	w.a.produce("orders", 2) // no route mirrors these records
 	for _, kind := range []failover.Kind{failover.Promote, failover.Failover, failover.Failback} {
 		m.refused(status.RouteConflict, kind)

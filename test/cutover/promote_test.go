@@ -46,7 +46,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
 	require.Equal(t, plan, m.do(failover.Promote, "orders"), "the second command does nothing")
 	require.Equal(t, 1, m.count(events.TopicPromoted))
-	m.awaitStatus(status.StateMirroring, 2)
+	m.awaitStatus(status.StateDegraded, 2, status.FailedOver)
 	m.caughtUp()
 	await(t, func() error { return m.wait("orders") })
 	m.requireNoSurprise()
@@ -70,7 +70,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	require.NoError(t, err, string(out))
 	m = w.start("causeway", "run")
 	w.b.await("other", w.a.produce("other", 1))
-	m.awaitStatus(status.StateMirroring, 2)
+	m.awaitStatus(status.StateDegraded, 2, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
 	require.Equal(t, written, w.b.values("orders"))
 	require.Error(t, m.wait("orders"))
 	again := m.do(failover.Promote, "orders")
@@ -181,8 +181,8 @@ func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
 	require.NoError(t, consumer.CommitRecords(t.Context(), records...))
 	require.Equal(t, failover.Done, m.finish(plan).State)
 	require.Empty(t, w.b.consume("orders", all))
-	m.awaitStatus(status.StatePromoted, 1)
-	require.NoError(t, m.Send(t.Context(), http.MethodGet, "/readyz", nil, nil))
+	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
+	require.Error(t, m.Send(t.Context(), http.MethodGet, "/readyz", nil, nil))
 	m.caughtUp()
 }
 
@@ -202,7 +202,7 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 		return r
 	}
 	awaitReadiness(func(r *failover.Readiness) bool {
-		return r.Ready && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
+		return r.Failover == status.Ready && r.Ready && r.FailoverPossible && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
 	})
 	require.NoError(t, m.post("topics/orders/pause", nil))
 	awaitState(m, "orders", status.StatePaused)
@@ -210,9 +210,30 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 	w.a.consume("orders", all)
 	r := awaitReadiness(func(r *failover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
 	require.EqualValues(t, 3, r.RecoveryPointRecords)
-	require.Equal(t, []status.Code{status.PartitionPaused, status.GroupNotSynced}, codes(r.Problems))
+	require.Equal(t, status.NotReady, r.Failover)
+	require.Contains(t, conditionCodes(r.Problems), status.PartitionPaused)
 	w.a.down.Store(true)
 	awaitReadiness(func(r *failover.Readiness) bool {
-		return !r.Ready && !r.SourceReachable && r.RecoveryPointRecords == -1
+		return !r.Ready && r.FailoverPossible && !r.SourceReachable && r.RecoveryPointRecords == -1
 	})
+	totals := m.do(failover.Failover).Totals
+	require.EqualValues(t, -1, totals.Missing, "the source may have grown since it last responded")
+	require.EqualValues(t, 3, totals.MissingAtLeast)
+}
+
+func TestStatusDuringAnOutageSaysWhetherAFailoverSucceeds(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	w.a.produce("orders", 5)
+	m := w.run()
+	m.caughtUp()
+	m.awaitStatus(status.StateMirroring, 0)
+	w.a.down.Store(true)
+	verdict := m.awaitStatus(status.StateDegraded, 0, status.SourceUnreachable)
+	require.Equal(t, status.ReadyWithLimits, verdict.Failover)
+	require.True(t, verdict.FailoverPossible)
+
+	w.b.down.Store(true)
+	require.False(t, m.awaitStatus(status.StateDegraded, 0, status.TargetUnreachable, status.SourceUnreachable).FailoverPossible)
+	m.refused(status.TargetUnreachable, failover.Failover)
 }
