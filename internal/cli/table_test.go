@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func TestTablesFitTheTerminal(t *testing.T) {

@@ -162,6 +162,7 @@
   remedy: >-
     When the old source is back, save these records with `causeway failback --dry-run --export-stranded FILE`.
   records: true
+  failover: not ready
 
 # Halted partitions. A halted partition is retried every 10 seconds, and at once with `causeway partitions retry`.
 - code: acl_missing
@@ -765,7 +766,7 @@
     Run `causeway promote` or `causeway failover` first, or select only promoted topics, on the route that has promoted
     them.
 - code: already_done
-  severity: info
+  severity: warning
   summary: topics are skipped, because this cutover is already done for them
   remedy: >-
     None. `causeway cutovers list` shows the earlier cutover.

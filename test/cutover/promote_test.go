@@ -145,7 +145,7 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 	m.refused(status.TopicRecreated, failover.Failback, "paused")
 }
 
-func awaitState(p *process, topic, state string) {
+func awaitState(p *process, topic string, state status.State) {
 	p.t.Helper()
 	await(p.t, func() error {
 		var got api.Topic

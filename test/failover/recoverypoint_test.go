@@ -72,11 +72,11 @@ func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 	w.produce(t, hourAgo)
 	w.start(t)
 	w.awaitAge(t, time.Hour, hourAgo)
-	var status api.Status
+	var reported api.Status
 	body, err := w.request(t, http.MethodGet, "/api/v1/status")
 	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(body, &status))
-	require.GreaterOrEqual(t, status.Route.RecoveryPointSeconds, 3600.0)
+	require.NoError(t, json.Unmarshal(body, &reported))
+	require.GreaterOrEqual(t, reported.Route.RecoveryPointSeconds, 3600.0)
 	body, err = w.request(t, http.MethodGet, "/metrics")
 	require.NoError(t, err)
 	require.Regexp(t, `causeway_recovery_point_seconds\{partition="0",.*\} [34]\d\d\d`, string(body))
