@@ -15,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // fakeOperator records the commands that it receives, and returns err.
@@ -77,9 +78,9 @@ func operatorServer(t *testing.T, o *fakeOperator) *Server {
 	deps := Deps{
 		Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), DeadLetters: o, Leadership: leader{operatorAdmin{fakeOperator: o}},
 		Identity: Identity{Role: "controller", Worker: "w1", Route: r},
-		Mirror: &fakeMirror{snapshot: Snapshot{State: StateMirroring, Partitions: []Partition{
-			{Topic: "orders", Partition: 2, State: StateMirroring, LogOffsets: LogOffsets{SourceStart: 100, SourceEnd: 200}}, {Topic: "orders", Partition: 3, LogOffsets: LogOffsets{SourceStart: -1, SourceEnd: -1}},
-		}}},
+		Mirror: &fakeMirror{partitions: []status.Partition{
+			{Topic: "orders", Partition: 2, Copying: true, SourceStart: 100, SourceEnd: 200}, partition("orders", 3, -1),
+		}},
 	}
 	s, err := New(DefaultConfig(), deps)
 	require.NoError(t, err)

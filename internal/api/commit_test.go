@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -22,7 +21,7 @@ func TestOnlyAPostWithTheTokenCommitsCheckpoints(t *testing.T) {
 	var log strings.Builder
 	commits, deps := 0, newHarness(t).server.deps
 	deps.Log, deps.Registry = hclog.New(&hclog.LoggerOptions{Output: &log}), prometheus.NewRegistry()
-	deps.CommitCheckpoints = func(context.Context) { commits++ }
+	deps.Worker = fakeWorker{commits: &commits}
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	send := func(method, path, token string) int {

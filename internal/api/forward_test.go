@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/stretchr/testify/require"
 )
 
@@ -143,10 +143,9 @@ func TestStandbyForwardsEveryDocumentedRequest(t *testing.T) {
 func TestStandbyShowsTheLeadersRouteWithItsOwnIdentity(t *testing.T) {
 	t.Parallel()
 	leader := newRecordedPeer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, http.StatusOK, Status{ID: "c1", Version: "v0", Leader: "c1", Workers: 3, Route: Route{State: StateDegraded}})
+		respond(w, http.StatusOK, Status{ID: "c1", Version: "v0", Leader: "c1", Workers: 3, Route: status.Route{State: status.StateDegraded}})
 	}))
-	var status Status
-	require.NoError(t, json.NewDecoder(send(t, standbyOf(t, leader.URL, unchanged), http.MethodGet, "/api/v1/status").Body).Decode(&status))
-	status.UptimeSeconds = 0
-	require.Equal(t, Status{ID: "w1", Role: "controller", Version: "v1", Leader: "c1", Workers: 3, Route: Route{State: StateDegraded}}, status)
+	_, got := get[Status](t, standbyOf(t, leader.URL, unchanged), "/api/v1/status")
+	got.UptimeSeconds = 0
+	require.Equal(t, Status{ID: "w1", Role: "controller", Version: "v1", Leader: "c1", Workers: 3, Route: status.Route{State: status.StateDegraded}}, got)
 }

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -24,11 +25,11 @@ import (
 type mutableMirror struct {
 	fakeMirror
 
-	now atomic.Pointer[[]Partition]
+	now atomic.Pointer[[]status.Partition]
 }
 
-func (c *mutableMirror) Snapshot() Snapshot {
-	return Snapshot{State: StateMirroring, Partitions: *c.now.Load()}
+func (c *mutableMirror) Status() *status.Status {
+	return (&fakeMirror{partitions: *c.now.Load()}).Status()
 }
 
 func (c *mutableMirror) set(parts ...Partition) { c.now.Store(&parts) }
@@ -61,8 +62,8 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer synctest.Wait()
 		defer cancel()
-		m.set(Partition{Topic: "a", LagRecords: 4, LagSeconds: 9, RecordsPerSecond: 1}, Partition{Topic: "a", Partition: 1, LagRecords: -1, RecordsPerSecond: 2},
-			Partition{Topic: "b", LagRecords: 5, LagSeconds: 3, BytesPerSecond: 7})
+		m.set(status.Partition{Topic: "a", LagRecords: 4, LagSeconds: 9, RecordsPerSecond: 1}, status.Partition{Topic: "a", Partition: 1, RecordsPerSecond: 2},
+			status.Partition{Topic: "b", LagRecords: 5, LagSeconds: 3, BytesPerSecond: 7})
 		go s.Sample(ctx)
 		start := time.Now()
 		time.Sleep(historyInterval) // advances the simulated clock
@@ -78,7 +79,7 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 			require.True(t, h.Items[0].Time.Equal(start.Add(historyInterval)))
 		}
 
-		m.set(Partition{Topic: "b", LagRecords: 6}) // topic a is removed
+		m.set(status.Partition{Topic: "b", LagRecords: 6}) // topic a is removed
 		time.Sleep(2 * historyInterval)
 		synctest.Wait()
 		_, h := queryHistory(t, s, "metric=lag_records&topic=b")
@@ -90,14 +91,14 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 		_, h = queryHistory(t, s, "metric=lag_records&topic=a")
 		require.Equal(t, []float64{4, -1, -1}, values(h), "the history of a removed topic is retained")
 
-		m.set(Partition{Topic: "a", LagRecords: 1}, Partition{Topic: "b", LagRecords: 7}) // topic a is added again
+		m.set(status.Partition{Topic: "a", LagRecords: 1}, status.Partition{Topic: "b", LagRecords: 7}) // topic a is added again
 		time.Sleep(historyInterval)
 		synctest.Wait()
 		_, h = queryHistory(t, s, "metric=lag_records&topic=a")
 		require.Equal(t, []float64{4, -1, -1, 1}, values(h))
 		require.Equal(t, 3*historyInterval, h.Items[3].Time.Sub(h.Items[0].Time))
 
-		m.set(Partition{Topic: "b", LagRecords: 8})
+		m.set(status.Partition{Topic: "b", LagRecords: 8})
 		time.Sleep(historySpan)
 		synctest.Wait()
 		_, h = queryHistory(t, s, "metric=lag_records")
@@ -116,7 +117,7 @@ func TestUnknownLagIsGapInHistory(t *testing.T) {
 	require.NoError(t, err)
 	m.set()
 	for _, lag := range []int64{3, -1, 0} {
-		s.history.add(time.Now(), &Route{LagRecords: lag, RecoveryPointSeconds: float64(lag)},
+		s.history.add(time.Now(), &status.Route{Totals: status.Totals{LagRecords: lag, RecoveryPointSeconds: float64(lag)}},
 			[]Topic{{Topic: "a", LagRecords: lag, RecordsPerSecond: 1}, {Topic: "b", LagRecords: lag, LagSeconds: 2}})
 	}
 	for query, want := range map[string][]float64{
@@ -132,7 +133,7 @@ func TestUnknownLagIsGapInHistory(t *testing.T) {
 func TestStandbyTakesNoSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &mutableMirror{}
-		m.set(Partition{Topic: "a"})
+		m.set(status.Partition{Topic: "a"})
 		s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry(), Leadership: standby{""}})
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -190,7 +191,7 @@ func TestHistoryMemoryIsBounded(t *testing.T) { // not parallel: it measures the
 	before := heap()
 	h := newHistory()
 	for i := range historySamples {
-		h.add(time.Unix(int64(i), 0), &Route{}, namedTopics(0, 3*historyTopics))
+		h.add(time.Unix(int64(i), 0), &status.Route{}, namedTopics(0, 3*historyTopics))
 	}
 	used := heap() - before
 	runtime.KeepAlive(h)
@@ -202,11 +203,11 @@ func TestFullHistoryEvictsRemovedTopics(t *testing.T) {
 	t.Parallel()
 	h := newHistory()
 	at := time.Unix(0, 0)
-	h.add(at, &Route{}, namedTopics(0, historyTopics))
-	h.add(at, &Route{}, namedTopics(5, historyTopics)) // five topics are removed and five are added
+	h.add(at, &status.Route{}, namedTopics(0, historyTopics))
+	h.add(at, &status.Route{}, namedTopics(5, historyTopics)) // five topics are removed and five are added
 	_, found := h.read(fmt.Sprintf("topic-%06d", historyTopics), 0, time.Time{})
 	require.False(t, found, "the history is full, and removed topics are evicted only at the next sample")
-	h.add(at, &Route{}, namedTopics(5, historyTopics))
+	h.add(at, &status.Route{}, namedTopics(5, historyTopics))
 	items, found := h.read(fmt.Sprintf("topic-%06d", historyTopics+4), 2, time.Time{})
 	require.True(t, found)
 	require.Len(t, items, 1)
@@ -219,12 +220,12 @@ func TestFullHistoryEvictsRemovedTopics(t *testing.T) {
 func TestTopicListIncludesTrend(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	all := totalsOfTopics(h.mirror.snapshot.Partitions) // bills, orders, zebra
+	all := totalsOfTopics(h.mirror.Status().Partitions) // bills, orders, zebra
 	for range trendSamples {
-		h.server.history.add(time.Now(), &Route{}, all)
+		h.server.history.add(time.Now(), &status.Route{}, all)
 	}
-	h.server.history.add(time.Now(), &Route{}, all[:1])
-	h.server.history.add(time.Now(), &Route{}, all[:2])
+	h.server.history.add(time.Now(), &status.Route{}, all[:1])
+	h.server.history.add(time.Now(), &status.Route{}, all[:2])
 	code, _, body := h.do(t, http.MethodGet, "/api/v1/topics?trend=lag_records&limit=2")
 	require.Equal(t, http.StatusOK, code)
 	var got List[Topic]
@@ -251,8 +252,8 @@ func TestTopicListIncludesTrend(t *testing.T) {
 func TestRoutesDivideTheHistory(t *testing.T) {
 	t.Parallel()
 	h := newHistory()
-	h.add(time.Unix(0, 0), &Route{}, namedTopics(0, historyTopics))
+	h.add(time.Unix(0, 0), &status.Route{}, namedTopics(0, historyTopics))
 	h.share(50)
-	h.add(time.Unix(1, 0), &Route{}, namedTopics(0, historyTopics))
+	h.add(time.Unix(1, 0), &status.Route{}, namedTopics(0, historyTopics))
 	require.Len(t, h.topics, historyTopics/50)
 }

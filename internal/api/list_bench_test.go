@@ -6,15 +6,16 @@ import (
 	"net/url"
 	"strconv"
 	"testing"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// This benchmarks the list that the controller requests from each worker every few seconds.
 func BenchmarkListOf10000Partitions(b *testing.B) {
-	parts := make([]Partition, 0, 10_000)
+	parts := make([]status.Partition, 0, 10_000)
 	for i := range cap(parts) {
-		parts = append(parts, Partition{
+		parts = append(parts, status.Partition{
 			Topic: "topic-" + strconv.Itoa(i/10), Partition: int32(i % 10), TargetTopic: "topic-" + strconv.Itoa(i/10), TargetPartition: int32(i % 10),
-			Worker: "worker_1", State: StateMirroring, LogOffsets: LogOffsets{SourceEnd: 1234, SourceLastStable: 1234}, Position: 1234, Acked: 1234, Committed: 1234, TargetEnd: 1234,
+			Worker: "worker_1", State: status.StateMirroring, SourceEnd: 1234, SourceLastStable: 1234, Position: 1234, Acked: 1234, Committed: 1234, TargetEnd: 1234,
 		})
 	}
 	page, err := parsePage(url.Values{"limit": {strconv.Itoa(maxLimit)}})

@@ -27,6 +27,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // operation is one method of one path in the OpenAPI document.
@@ -128,6 +129,22 @@ func (d fakeTranslator) TranslateGroup(ctx context.Context, group string) (all [
 	return all, nil
 }
 
+// fakeWorker is the worker of a fakeMirror.
+type fakeWorker struct {
+	fakeTranslator
+
+	mirror  *fakeMirror
+	commits *int
+}
+
+func (w fakeWorker) Report() *status.Report {
+	return &status.Report{Partitions: w.mirror.partitions, Excluded: w.mirror.excluded}
+}
+
+func (w fakeWorker) ConfirmTarget(context.Context, string) error { return w.mirror.lost }
+func (w fakeWorker) CommitCheckpoints(context.Context)           { *w.commits++ }
+func (fakeWorker) Session() string                               { return "s1" }
+
 // leader implements Leadership for a controller that is the leader.
 type leader struct{ admin Admin }
 
@@ -154,13 +171,13 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 			deps.SyncPlanner = fakeSyncPlanner{}
 		}
 	} else {
-		deps.CommitCheckpoints = func(context.Context) {}
+		deps.Worker = fakeWorker{commits: new(0), mirror: h.mirror}
 	}
 	deps.Translator, deps.Groups, deps.Deployment = fakeTranslator{}, fakeGroups{}, "causeway"
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
 	s.deps.Routes = fakeRoutes{onlyRoute{s}, lead}
-	s.history.add(time.Now(), &Route{}, totalsOfTopics(h.mirror.snapshot.Partitions))
+	s.history.add(time.Now(), &status.Route{}, totalsOfTopics(h.mirror.Status().Partitions))
 	return s
 }
 
@@ -266,19 +283,19 @@ func bodies() map[string]string {
 }
 
 // queries returns the query string that makes a GET request return the given HTTP status.
-func queries(path string, status int) string {
+func queries(path string, code int) string {
 	switch {
-	case path == "/api/v1/groups/{group}/sync" && status == http.StatusUnprocessableEntity:
+	case path == "/api/v1/groups/{group}/sync" && code == http.StatusUnprocessableEntity:
 		return "?force=x"
-	case status == http.StatusUnprocessableEntity:
+	case code == http.StatusUnprocessableEntity:
 		return map[string]string{"/api/v1/events": "?since=x", "/api/v1/history": "?since=x", "/api/v1/wait": "?lag=x", "/api/v1/offsets/translate": "?offset=x"}[path]
-	case path == "/api/v1/history" && status == http.StatusNotFound:
+	case path == "/api/v1/history" && code == http.StatusNotFound:
 		return "?metric=lag_seconds&topic=nosuch"
 	case path == "/api/v1/history":
 		return "?metric=lag_seconds&topic=orders&since=1h"
 	case path == "/api/v1/offsets/translate":
-		return map[bool]string{true: "?topic=nosuch&offset=5", false: "?topic=orders&partition=2&offset=5"}[status == http.StatusNotFound]
-	case path == "/api/v1/wait" && status == http.StatusNotFound:
+		return map[bool]string{true: "?topic=nosuch&offset=5", false: "?topic=orders&partition=2&offset=5"}[code == http.StatusNotFound]
+	case path == "/api/v1/wait" && code == http.StatusNotFound:
 		return "?topic=nosuch"
 	case path == "/api/v1/wait":
 		return "?topic=orders&timeout=1ms"
@@ -287,21 +304,21 @@ func queries(path string, status int) string {
 }
 
 // requestFor returns a request that makes the server respond with the given HTTP status.
-func requestFor(t *testing.T, o operation, status int) request {
+func requestFor(t *testing.T, o operation, code int) request {
 	t.Helper()
 	topic := "orders"
-	if status == http.StatusNotFound && o.method == http.MethodGet {
+	if code == http.StatusNotFound && o.method == http.MethodGet {
 		topic = "nosuch"
 	}
-	name := map[bool]string{true: "nosuch", false: route.DefaultName}[status == http.StatusNotFound || status == http.StatusServiceUnavailable]
+	name := map[bool]string{true: "nosuch", false: route.DefaultName}[code == http.StatusNotFound || code == http.StatusServiceUnavailable]
 	r := request{
 		lead: leader{fakeAdmin{}}, change: unchanged, body: bodies()[o.method+" "+o.path],
-		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1", "{name}", name, "{group}", groupFor(status)).Replace(o.path) + queries(o.path, status),
+		path: strings.NewReplacer("{topic}", topic, "{partition}", "2", "{id}", "w1", "{name}", name, "{group}", groupFor(code)).Replace(o.path) + queries(o.path, code),
 	}
-	switch status {
+	switch code {
 	case http.StatusOK:
-		if o.path == "/api/v1/wait" {
-			r.change = func(_ *Config, m *fakeMirror) { m.snapshot.Partitions[1].State = StateMirroring }
+		if o.path == "/api/v1/wait" || o.path == "/readyz" {
+			r.change = func(_ *Config, m *fakeMirror) { m.partitions = []status.Partition{partition("orders", 0, 0)} }
 		}
 	case http.StatusUnauthorized:
 		token := filepath.Join(t.TempDir(), "token")
@@ -320,7 +337,7 @@ func requestFor(t *testing.T, o operation, status int) request {
 		r.change = func(_ *Config, m *fakeMirror) { m.lag.Store(42) }
 	case http.StatusServiceUnavailable:
 		r.lead = standby{""}
-		r.change = func(_ *Config, m *fakeMirror) { m.snapshot.State = StateDegraded }
+		r.change = func(_ *Config, m *fakeMirror) { m.partial, m.lost = true, errors.New("lost") }
 	}
 	return r
 }
@@ -332,21 +349,21 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 	d, operations := readDescription(t)
 	for _, o := range operations {
 		for text, node := range table(o.node, "responses") {
-			status, err := strconv.Atoi(text)
+			code, err := strconv.Atoi(text)
 			require.NoError(t, err)
 			response, err := d.resolve(node.(map[string]any))
 			require.NoError(t, err)
 			for _, role := range o.roles {
-				if testedInDiagnostics(o) || role != "controller" && needsLeader(o, status) {
+				if testedInDiagnostics(o) || role != "controller" && needsLeader(o, code) {
 					continue
 				}
 				t.Run(role+" "+o.method+" "+o.path+" "+text, func(t *testing.T) {
 					t.Parallel()
-					in := requestFor(t, o, status)
+					in := requestFor(t, o, code)
 					r := httptest.NewRequestWithContext(t.Context(), o.method, in.path, strings.NewReader(in.body))
 					w := httptest.NewRecorder()
 					serverOf(t, role, in.lead, in.change).ServeHTTP(w, r)
-					require.Equal(t, status, w.Code, w.Body)
+					require.Equal(t, code, w.Code, w.Body)
 					for name := range table(response, "headers") {
 						require.NotEmpty(t, w.Header().Get(name), name)
 					}
@@ -359,8 +376,8 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 
 // needsLeader reports whether a response means that the leader is unavailable. Only a controller returns such a
 // response.
-func needsLeader(o operation, status int) bool {
-	return status == http.StatusServiceUnavailable && o.path != "/readyz"
+func needsLeader(o operation, code int) bool {
+	return code == http.StatusServiceUnavailable && o.path != "/readyz"
 }
 
 // compare validates a response against its documented content.

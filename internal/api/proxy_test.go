@@ -200,7 +200,7 @@ func TestStandbyForwardsToALeaderWithTheSameID(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8081"}, unchanged)
 	require.Equal(t, "w1", s.deps.Identity.Worker)
 	s.deps.Address = "http://me:8080"
-	leader, ok := s.leaderURL(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/status", http.NoBody))
+	leader, ok := s.leaderURL(t.Context())
 	require.True(t, ok)
 	require.Equal(t, "me:8081", leader.Host)
 }

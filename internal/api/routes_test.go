@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 type listedRoutes struct {
@@ -35,7 +35,7 @@ func newProcessHarness(t *testing.T) (harness, *listedRoutes) {
 	var err error
 	h.server, err = New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), Routes: routes})
 	require.NoError(t, err)
-	h.mirror.snapshot.Partitions = []Partition{{Topic: "orders", State: StateMirroring}}
+	h.mirror.partitions = []status.Partition{partition("orders", 0, 0)}
 	good := HostedRoute{Server: h.server.ForRoute(Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(),
 		Identity: Identity{Route: route.Route{Name: "good"}},
@@ -52,7 +52,7 @@ func TestRouteThatIsNotRunningIsNotReady(t *testing.T) {
 	failed.Name, starting.Name = "failed", "starting"
 	routes.hosted = append(routes.hosted, failed, starting)
 	for name, want := range map[string]int{
-		"": http.StatusOK, "good": http.StatusOK,
+		"": http.StatusServiceUnavailable, "good": http.StatusOK,
 		"failed": http.StatusServiceUnavailable, "starting": http.StatusServiceUnavailable, "typo": http.StatusServiceUnavailable,
 	} {
 		code, _, body := h.do(t, http.MethodGet, "/readyz?route="+name)
@@ -81,8 +81,10 @@ func TestOnlyKnownRouteDoesNotHideAnIncompleteListOfRoutes(t *testing.T) {
 		code, _, body = h.do(t, http.MethodGet, "/api/v1/wait?"+query)
 		require.Equal(t, want, code, "%s: %s", query, body)
 	}
-	var status Status
-	_, _, body = h.do(t, http.MethodGet, "/api/v1/status")
-	require.NoError(t, json.Unmarshal([]byte(body), &status))
-	require.Len(t, status.Route.Warnings, 1)
+	_, list := get[RouteList](t, h.server, "/api/v1/routes")
+	require.False(t, list.Healthy)
+	require.Equal(t, http.StatusServiceUnavailable, send(t, h.server, http.MethodGet, "/readyz").Code)
+	_, only := get[Status](t, h.server, "/api/v1/status")
+	require.False(t, only.Route.Healthy)
+	require.True(t, status.Has(only.Route.Conditions, status.RoutesUnknown))
 }

@@ -23,22 +23,54 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
-// fakeMirror returns the values of its fields. WaitCaughtUp succeeds immediately if lag is low enough, and otherwise
+// fakeMirror evaluates the facts in its fields. WaitCaughtUp succeeds immediately if lag is low enough, and otherwise
 // blocks until it times out.
 type fakeMirror struct {
-	snapshot Snapshot
-	excluded []Excluded
-	lag      atomic.Int64
-	err      error
+	partitions []status.Partition // the report of the only worker, sorted
+	conditions []status.Condition // the conditions of the process
+	partial    bool               // the process has no leader
+	excluded   []status.Excluded
+	lag        atomic.Int64
+	err        error // the error of WaitCaughtUp
+	lost       error // the error of ConfirmTarget
 }
 
-func (f *fakeMirror) Snapshot() Snapshot   { return f.snapshot }
-func (f *fakeMirror) Excluded() []Excluded { return f.excluded }
+// partition returns a partition that has the given conditions. Without conditions, it is being copied.
+func partition(topic string, n int32, lag int64, codes ...status.Code) status.Partition {
+	p := status.UnknownPartition(route.Partition{Topic: topic, Partition: n})
+	p.TargetTopic, p.LagRecords, p.RecoveryPointSeconds, p.Copying = "a."+topic, lag, 0, len(codes) == 0
+	for _, code := range codes {
+		p.Add(code, "because of "+string(code))
+	}
+	return p
+}
+
+func (f *fakeMirror) Status() *status.Status {
+	now := time.Now()
+	fresh := status.Observed(now)
+	report := &status.Report{Observation: fresh, Partitions: f.partitions}
+	facts := status.Facts{
+		Process: status.Observed(now, f.conditions...), Source: fresh, Target: fresh, Topics: fresh, Groups: fresh, Inventory: fresh,
+		Expected: report.Expected("w1"), Reports: map[string]*status.Report{"w1": report},
+	}
+	for i := range facts.Expected { // the controller measures the same lag
+		facts.Expected[i].LagRecords = f.partitions[i].LagRecords
+	}
+	if !f.partial {
+		facts.CompleteAt = now
+	}
+	return status.Evaluate(&facts, now)
+}
+
+func (f *fakeMirror) Excluded() []status.Excluded { return f.excluded }
+
+func (f *fakeMirror) ConfirmTarget(context.Context, string) error { return f.lost }
 
 func (f *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int64, bool, error) {
 	if f.err != nil {
@@ -66,15 +98,17 @@ func newHarness(t *testing.T) harness {
 		reg: reg,
 		log: events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg),
 		mirror: &fakeMirror{
-			snapshot: Snapshot{State: StateMirroring, Partitions: []Partition{
-				{Topic: "orders", Partition: 10, TargetTopic: "a.orders", State: StateMirroring, LagRecords: 5, LagSeconds: 1, RecordsPerSecond: 2, BytesPerSecond: 3, Path: "raw"},
-				{Topic: "orders", Partition: 2, TargetTopic: "a.orders", State: StateHalted, Reason: "record too large", LagRecords: 7, LagSeconds: 4, RecordsPerSecond: 1},
-				{Topic: "bills", Partition: 0, TargetTopic: "a.bills", State: StateMirroring, LagRecords: -1, BytesPerSecond: 9},
-				{Topic: "zebra", Partition: 0, TargetTopic: "a.zebra", State: StateStarting},
-			}},
-			excluded: []Excluded{{"__consumer_offsets", "internal topic"}, {"gone", "does not exist"}},
+			partitions: []status.Partition{
+				partition("bills", 0, 1), partition("orders", 2, 7, status.RecordTooLarge), partition("orders", 10, 5),
+				partition("zebra", 0, 2, status.PartitionNotStarted),
+			},
+			excluded: []status.Excluded{{Topic: "__consumer_offsets", Reason: "internal topic"}, {Topic: "gone", Reason: "does not exist"}},
 		},
 	}
+	parts := h.mirror.partitions
+	parts[0].BytesPerSecond = 9
+	parts[1].LagSeconds, parts[1].RecordsPerSecond = 4, 1
+	parts[2].LagSeconds, parts[2].RecordsPerSecond, parts[2].BytesPerSecond = 1, 2, 3
 	server, err := New(DefaultConfig(), Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg,
 		Identity: Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
@@ -103,7 +137,7 @@ func TestResponses(t *testing.T) {
 		code               int
 		has, lacks         []string
 	}{
-		{"status", "GET", "/api/v1/status", 200, []string{`"role":"controller"`, `"leader":"w1"`, `"name":"@a@b@1"`, `"state":"mirroring"`, `"partitions":{"halted":1,"mirroring":2,"starting":1}`, `"lag_records":12`, `"records_per_second":3`, `"bytes_per_second":12`, `"workers":1`, `"uptime_seconds":`}, nil},
+		{"status", "GET", "/api/v1/status", 200, []string{`"role":"controller"`, `"leader":"w1"`, `"name":"default"`, `"healthy":false`, `"code":"record_too_large"`, `"state":"degraded"`, `"partitions":{"halted":1,"mirroring":2,"starting":1}`, `"lag_records":15`, `"records_per_second":3`, `"bytes_per_second":12`, `"workers":1`, `"uptime_seconds":`}, nil},
 		{"topics sorted by name", "GET", "/api/v1/topics?limit=2", 200, []string{`{"items":[{"topic":"bills","target_topic":"a.bills","partition_count":1,`, `{"topic":"orders"`, `"next":"orders"`}, []string{`zebra`, `"partitions":`}},
 		{"next page", "GET", "/api/v1/topics?limit=2&after=orders", 200, []string{`"topic":"zebra"`, `"next":""`}, []string{`"orders"`}},
 		{"page after a removed topic", "GET", "/api/v1/topics?after=c", 200, []string{`{"items":[{"topic":"orders"`}, []string{"bills"}},
@@ -111,9 +145,9 @@ func TestResponses(t *testing.T) {
 		{"descending order", "GET", "/api/v1/topics?sort=-lag_records", 200, []string{`{"items":[{"topic":"orders"`}, nil},
 		{"sorted, second page", "GET", "/api/v1/topics?sort=-lag_records&after=orders", 200, []string{`{"items":[{"topic":"zebra"`}, []string{`"orders"`}},
 		{"filter by name", "GET", "/api/v1/topics?filter=ORD", 200, []string{`"orders"`}, []string{"bills"}},
-		{"filter by state", "GET", "/api/v1/partitions?filter=halted", 200, []string{`"record too large"`}, []string{"bills"}},
+		{"filter by state", "GET", "/api/v1/partitions?filter=halted", 200, []string{`"record_too_large"`}, []string{"bills"}},
 		{"partitions by number", "GET", "/api/v1/partitions?topic=orders&limit=1", 200, []string{`"partition":2`, `"next":"orders/0000000002"`}, []string{`"partition":10`}},
-		{"one topic", "GET", "/api/v1/topics/orders", 200, []string{`"partition_count":2`, `"partitions":[{"topic":"orders","partition":2,`, `"lag_seconds":4`, `"path":"raw"`, `"source_last_stable":0`, `"last_error":""`}, nil},
+		{"one topic", "GET", "/api/v1/topics/orders", 200, []string{`"partition_count":2`, `"partitions":[{"topic":"orders","partition":2,`, `"lag_seconds":4`, `"path":"raw"`, `"source_last_stable":-1`, `"last_error":""`}, nil},
 		{"unknown topic", "GET", "/api/v1/topics/nope", 404, []string{`"code":"not_found"`, `nope`}, nil},
 		{"excluded", "GET", "/api/v1/excluded-topics", 200, []string{`{"topic":"gone","reason":"does not exist"}`}, nil},
 		{"repeated parameter", "GET", "/api/v1/topics?limit=1&limit=2", 422, []string{`"code":"invalid"`, `limit occurs 2 times`}, nil},
@@ -121,7 +155,7 @@ func TestResponses(t *testing.T) {
 		{"bad limit", "GET", "/api/v1/topics?limit=x", 422, []string{`"code":"invalid"`, `limit`}, nil},
 		{"bad sort", "GET", "/api/v1/topics?sort=colour", 422, []string{`colour`, `lag_records`}, nil},
 		{"sorted page after an unknown item", "GET", "/api/v1/topics?sort=lag_records&after=nope", 422, []string{`nope`}, nil},
-		{"wait for a topic with a halted partition", "GET", "/api/v1/wait?topic=orders&timeout=1ms", 408, []string{`orders-2 is halted`}, nil},
+		{"wait for a topic with a halted partition", "GET", "/api/v1/wait?topic=orders&timeout=1ms", 408, []string{`(orders-2): because of record_too_large`}, nil},
 		{"wait for an unknown topic", "GET", "/api/v1/wait?topic=nope", 404, []string{`not_found`}, nil},
 		{"wait with bad numbers", "GET", "/api/v1/wait?topic=orders&lag=-1&timeout=soon", 422, []string{`lag`, `timeout`}, nil},
 		{"wait too long", "GET", "/api/v1/wait?topic=orders&timeout=24h", 422, []string{`10m0s`}, nil},
@@ -133,7 +167,7 @@ func TestResponses(t *testing.T) {
 		{"no such path", "GET", "/api/v1/nothing", 404, []string{`"code":"not_found"`}, nil},
 		{"no such method", "POST", "/api/v1/status", 405, []string{`"code":"method_not_allowed"`, `GET`}, nil},
 		{"healthz", "GET", "/healthz", 200, []string{`alive`}, nil},
-		{"readyz lists halted partitions", "GET", "/readyz", 200, []string{`{"ready":true,"reason":"","halted":["orders-2"]}`}, nil},
+		{"readyz lists halted partitions", "GET", "/readyz", 503, []string{`"ready":false`, `because of record_too_large`, `"halted":["orders-2"]`}, nil},
 		{"web UI", "GET", "/ui/", 200, []string{`<title>Causeway</title>`}, nil},
 		{"script", "GET", "/ui/app.js", 200, []string{`../api/v1/`}, nil},
 	} {
@@ -176,7 +210,7 @@ func TestWaitTimesOutWithCurrentLag(t *testing.T) {
 	require.Equal(t, http.StatusRequestTimeout, code)
 	require.Contains(t, body, `"lag_records":42`)
 	require.Contains(t, body, `"code":"timeout"`)
-	h.mirror.snapshot.Partitions[1].State = StateMirroring
+	h.mirror.partitions = []status.Partition{partition("orders", 0, 42)}
 	code, _, body = h.do(t, "GET", "/api/v1/wait?topic=orders&lag=42&timeout=10ms")
 	require.Equal(t, http.StatusOK, code)
 	require.JSONEq(t, `{"topic":"orders","lag_records":42}`, body)
@@ -190,92 +224,40 @@ func TestWaitTimesOutWithCurrentLag(t *testing.T) {
 func TestWaitReportsUnknownLagOnEarlyTimeout(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.mirror.lag.Store(42)
-	_, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=10ms")
-	require.Contains(t, body, `"message":"still 42 records behind; 1 of 2 partitions is halted, orders-2: record too large"`, "the message does not repeat the timeout")
 	h.mirror.err = fmt.Errorf("list source offsets: dial a:9092: %w", context.DeadlineExceeded)
 	code, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=0s")
 	require.Equal(t, http.StatusRequestTimeout, code)
-	require.Contains(t, body, `"message":"list source offsets: dial a:9092: context deadline exceeded; orders-2 is halted: record too large"`)
+	require.Regexp(t, `dial a:9092: context deadline exceeded; .*because of record_too_large`, body)
 	require.Contains(t, body, `"lag_records":-1`)
 }
 
-func TestUnknownTopicLagIsNotReportedAsZero(t *testing.T) {
+func TestTopicTotalsAreUnknownIfOnePartitionIsUnknown(t *testing.T) {
 	t.Parallel()
-	topics := totalsOfTopics([]Partition{
-		{Topic: "bills", Partition: 0, State: StateStarting, LagRecords: -1},
-		{Topic: "bills", Partition: 1, State: StateHalted, LagRecords: -1},
-		{Topic: "orders", Partition: 0, LagRecords: -1},
-		{Topic: "orders", Partition: 1, LagRecords: 0},
-		{Topic: "orders", Partition: 2, LagRecords: 3},
+	topics := totalsOfTopics([]status.Partition{
+		{Topic: "a", LagRecords: 3, RecoveryPointSeconds: 9},
+		{Topic: "a", LagRecords: 1},
+		{Topic: "b", LagRecords: -1, RecoveryPointSeconds: -1},
+		{Topic: "b", LagRecords: 3, RecoveryPointSeconds: 3},
 	})
 	require.Len(t, topics, 2)
-	require.Equal(t, int64(-1), topics[0].LagRecords)
-	require.Equal(t, int64(3), topics[1].LagRecords)
+	require.Equal(t, []int64{4, -1}, []int64{topics[0].LagRecords, topics[1].LagRecords})
+	require.Equal(t, []float64{9, -1}, []float64{topics[0].RecoveryPointSeconds, topics[1].RecoveryPointSeconds})
+	require.Positive(t, compareRecoveryPoints(-1, 9), "an unknown recovery point is sorted as the worst one")
 }
 
-// Regression test: the status must not show `lag 0` while a cluster is unreachable or all partitions are halted.
-func TestUnknownRouteLagIsNotReportedAsZero(t *testing.T) {
-	t.Parallel()
-	for _, row := range []struct {
-		name string
-		in   Snapshot
-		want int64
-	}{
-		{"starting", Snapshot{State: StateStarting}, -1},
-		{"nothing to mirror", Snapshot{State: StateMirroring}, 0},
-		{"no lag is known", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: -1}}}, -1},
-		{"one lag is known", Snapshot{State: StateDegraded, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 3}}}, 3},
-		{"the only known lag is 0", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: -1}, {LagRecords: 0}}}, -1},
-		{"zero lag", Snapshot{State: StateMirroring, Partitions: []Partition{{LagRecords: 0}}}, 0},
-	} {
-		require.Equal(t, row.want, totalsOfRoute("r", row.in).LagRecords, row.name)
-	}
-}
-
-// Regression test: the route's state must not be `mirroring` if all of its partitions are halted or unassigned.
-func TestRouteStateWhenAllPartitionsAreHaltedOrUnassigned(t *testing.T) {
-	t.Parallel()
-	for _, row := range []struct {
-		name          string
-		in            Snapshot
-		state, reason string
-	}{
-		{"all halted", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateHalted}}}, "halted", "all 2 partitions"},
-		{"single partition halted", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}}}, "halted", "its only partition"},
-		{"no worker", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateUnassigned}, {State: StateUnassigned}}}, "unassigned", "all 2 partitions"},
-		{"one partition mirroring", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateMirroring}}}, "mirroring", ""},
-		{"halted and unassigned", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateUnassigned}}}, "mirroring", ""},
-		{"paused", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StatePaused}}}, "mirroring", ""},
-		{"route already degraded", Snapshot{State: StateDegraded, Reason: "target b", Partitions: []Partition{{State: StateHalted}}}, "degraded", "target b"},
-		{"standby", Snapshot{State: StateStandby, Reason: "c1 leads"}, "standby", "c1 leads"},
-	} {
-		got := totalsOfRoute("r", row.in)
-		require.Equal(t, row.state, got.State, row.name)
-		require.Equal(t, row.reason, got.Reason, row.name)
-	}
-}
-
-// Regression test: if a wait for catch-up times out because partitions are halted, the message must mention the halted
-// partitions and not only the lag.
-func TestWaitTimeoutNamesHaltedPartitions(t *testing.T) {
+// Regression test: if a wait for catch-up times out, the message must name the cause and not only the lag.
+func TestWaitTimeoutNamesTheCause(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.mirror.lag.Store(42)
-	for _, row := range []struct {
-		states  []string
-		message string
-	}{
-		{[]string{StateMirroring, StateMirroring}, "still 42 records behind"},
-		{[]string{StateMirroring, StateHalted}, "still 42 records behind; 1 of 2 partitions is halted, orders-1: too large"},
-		{[]string{StateHalted, StateHalted}, "still 42 records behind; all 2 partitions are halted, orders-0: too large"},
-	} {
-		h.mirror.snapshot.Partitions = []Partition{{Topic: "bills", State: StateHalted}}
-		for p, state := range row.states {
-			h.mirror.snapshot.Partitions = append(h.mirror.snapshot.Partitions, Partition{Topic: "orders", Partition: int32(p), State: state, Reason: "too large"})
-		}
-		_, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=1ms")
-		require.Contains(t, body, `"message":"`+row.message+`"`)
+	h.mirror.partitions = []status.Partition{partition("bills", 0, 0, status.ACLMissing), partition("orders", 0, 0), partition("orders", 1, 42)}
+	_, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=1ms")
+	require.Contains(t, body, `"message":"still 42 records behind"`)
+	for _, code := range []status.Code{status.RecordTooLarge, status.PartitionPaused, status.RateLimited} {
+		h.mirror.partitions[2] = partition("orders", 1, 42, code)
+		h.mirror.partitions[2].Copying = code == status.RateLimited
+		_, _, body = h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=1ms")
+		require.Regexp(t, `"still 42 records behind; .*orders-1.*because of `+string(code), body)
 	}
 }
 
@@ -292,44 +274,49 @@ func TestNotFoundIncludesExclusionReason(t *testing.T) {
 func TestNotFoundMentionsStartingMirror(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
+	h.mirror.partitions = nil
 	for _, path := range []string{"/api/v1/topics/nope", "/api/v1/wait?topic=nope"} {
-		h.mirror.snapshot.State = StateMirroring
+		h.mirror.conditions = nil
 		_, _, body := h.do(t, "GET", path)
 		require.Contains(t, body, `"message":"topic \"nope\" is not mirrored"`)
-		h.mirror.snapshot.State, h.mirror.snapshot.Reason = StateStarting, "listing the topics of both clusters"
+		h.mirror.conditions = []status.Condition{status.RouteStarting.OfRoute("listing the topics")}
 		code, _, body := h.do(t, "GET", path)
 		require.Equal(t, http.StatusNotFound, code)
-		require.Contains(t, body, `is not mirrored; the mirror is still starting: listing the topics of both clusters"`)
+		require.Regexp(t, `is not mirrored; .*starting: listing the topics"`, body)
 	}
 }
 
-func TestReadiness(t *testing.T) {
+func TestReadinessIsTheVerdict(t *testing.T) {
 	t.Parallel()
-	for _, row := range []struct {
-		name   string
-		in     Snapshot
-		ready  bool
-		reason string
+	atRisk := partition("orders", 1, 0, status.ConfigConflict)
+	atRisk.Copying = true
+	for name, row := range map[string]struct {
+		second status.Partition
+		route  []status.Condition
+		want   Readiness
 	}{
-		{"mirroring", Snapshot{State: StateMirroring}, true, ""},
-		{"starting", Snapshot{State: StateStarting, Reason: "source a unreachable: refused"}, false, "route is starting: source a unreachable: refused"},
-		{"degraded", Snapshot{State: StateDegraded, Reason: "target b"}, false, "route is degraded: target b"},
-		{"suspended", Snapshot{State: StateSuspended}, false, "route is suspended"},
-		{"all halted", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateHalted}}}, false, "all 2 partitions are halted"},
-		{"one halted", Snapshot{State: StateMirroring, Partitions: []Partition{{State: StateHalted}, {State: StateMirroring}}}, true, ""},
+		"mirroring":         {partition("orders", 1, 5), nil, Readiness{Ready: true}},
+		"only informative":  {partition("orders", 1, 5), []status.Condition{status.Throttled.OfRoute("")}, Readiness{Ready: true}},
+		"outage":            {partition("orders", 1, 5), []status.Condition{status.TargetUnreachable.OfRoute("refused")}, Readiness{}},
+		"one is halted":     {partition("orders", 1, 5, status.ACLMissing), nil, Readiness{Halted: []string{"orders-1"}}},
+		"one lacks records": {atRisk, nil, Readiness{AtRisk: []string{"orders-1"}}},
 	} {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			h := newHarness(t)
-			h.mirror.snapshot = row.in
-			code, _, body := h.do(t, "GET", "/readyz")
-			require.Equal(t, row.ready, code == http.StatusOK)
-			var got Readiness
-			require.NoError(t, json.Unmarshal([]byte(body), &got))
-			require.Equal(t, row.ready, got.Ready)
-			require.Equal(t, row.reason, got.Reason)
-		})
+		h := newHarness(t)
+		h.mirror.partitions, h.mirror.conditions = []status.Partition{partition("orders", 0, 0), row.second}, row.route
+		code, got := get[Readiness](t, h.server, "/readyz")
+		require.Equal(t, []bool{row.want.Ready, row.want.Ready}, []bool{code == http.StatusOK, got.Ready}, name)
+		require.Equal(t, h.mirror.Status().Route.Reason, got.Reason, name)
+		require.ElementsMatch(t, row.want.Halted, got.Halted, name)
+		require.ElementsMatch(t, row.want.AtRisk, got.AtRisk, name)
 	}
+}
+
+// get sends a GET request, and returns the HTTP status and the decoded body.
+func get[T any](t *testing.T, s *Server, path string, header ...string) (code int, body T) {
+	t.Helper()
+	w := send(t, s, http.MethodGet, path, header...)
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &body), w.Body)
+	return w.Code, body
 }
 
 func TestEventList(t *testing.T) {
@@ -438,8 +425,8 @@ func TestMetrics(t *testing.T) {
 	require.Empty(t, problems)
 	code, _, body := h.do(t, "GET", "/metrics")
 	require.Equal(t, http.StatusOK, code)
-	require.Contains(t, body, `causeway_http_requests_total{code="200",pattern="GET /api/v1/status",route="@a@b@1"} 1`)
-	require.Contains(t, body, `causeway_http_requests_total{code="404",pattern="none",route="@a@b@1"} 1`)
+	require.Contains(t, body, `causeway_http_requests_total{code="200",pattern="GET /api/v1/status",route="default"} 1`)
+	require.Contains(t, body, `causeway_http_requests_total{code="404",pattern="none",route="default"} 1`)
 	require.Contains(t, body, `causeway_build_info{`)
 }
 

@@ -55,11 +55,10 @@ func TestManyTranslationsDoNotReadLogsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serverOf(t, "worker", nil, unchanged)
 		translator := &blockedTranslator{release: make(chan struct{})}
-		s.deps.Translator = translator
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {
-				s.translate(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?topic=orders&offset=5", http.NoBody))
+				s.translate(translator, s.admission.scans)(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/?topic=orders&offset=5", http.NoBody))
 			})
 		}
 		synctest.Wait()
