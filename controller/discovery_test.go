@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -120,8 +121,8 @@ func TestTypoThatDeselectsEverythingIsReportedAndKeepsPauses(t *testing.T) {
 
 		r.SetDiscovery(selecting([]string{"odrers"}))
 		synctest.Wait()
-		_, problem := term.DiscoveryStatus()
-		require.Contains(t, problem, "odrers")
+		missing, _ := status.Find(topicConditions(term), status.TopicMissing)
+		require.Equal(t, []string{"odrers"}, missing.Subjects)
 		require.Equal(t, map[string]bool{"odrers": true}, blocking(term))
 		require.Equal(t, map[string]string{"orders": "not included", "odrers": selection.ReasonMissing}, term.Excluded())
 
@@ -202,16 +203,15 @@ func TestFailedDiscoveryIsReportedAndRetriedSoon(t *testing.T) {
 		r.target.err = errFake
 		term := r.lead(t)
 		pass(time.Second)
-		known, problem := term.DiscoveryStatus()
-		require.False(t, known)
-		require.Contains(t, problem, errFake.Error())
+		require.False(t, term.Discovered())
+		failure, _ := status.Find(topicConditions(term), status.DiscoveryFailed)
+		require.Contains(t, failure.Message, errFake.Error())
 		require.Empty(t, term.Topics())
 
 		r.target.set(func() { r.target.err = nil })
 		pass(time.Second)
-		known, problem = term.DiscoveryStatus()
-		require.True(t, known)
-		require.Empty(t, problem)
+		require.True(t, term.Discovered())
+		require.Empty(t, topicConditions(term))
 		for _, once := range []events.Type{events.RouteDegraded, events.RouteRecovered, events.TopicDiscovered} {
 			require.Len(t, r.topicsOf(once), 1, once)
 		}
@@ -232,24 +232,38 @@ func TestRouteThatRanBeforeStartsWithoutItsTarget(t *testing.T) {
 // silentKafka accepts requests and never responds.
 type silentKafka struct{ Kafka }
 
-func (silentKafka) String() string { return "silent target" }
-
 func (silentKafka) Counts(ctx context.Context, _ ...string) (map[string]int32, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
-func TestSilentClusterIsNamedWithinSeconds(t *testing.T) {
+// topicConditions returns the conditions that discovery contributes to the verdict now.
+func topicConditions(term *Term) []status.Condition {
+	observed := term.TopicsObservation(time.Now())
+	return observed.Current(time.Now(), status.TopicsUnknown)
+}
+
+func TestTopicsAreUnknownWhileAClusterDoesNotRespond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
 		r.deps.Target = silentKafka{}
 		term := r.lead(t)
-		_, problem := term.DiscoveryStatus()
-		require.Empty(t, problem)
-		pass(slowResponse + time.Second)
-		known, problem := term.DiscoveryStatus()
-		require.False(t, known)
-		require.Contains(t, problem, "silent target")
+		pass(10 * time.Second)
+		require.False(t, term.Discovered())
+		require.True(t, status.Has(topicConditions(term), status.TopicsUnknown))
+	})
+}
+
+func TestResultOfDiscoveryExpiresOnlyIfDiscoveryStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
+		term := r.lead(t)
+		for range 60 {
+			pass(10 * time.Second)
+			require.Empty(t, topicConditions(term))
+		}
+		later := time.Now().Add(time.Hour)
+		require.True(t, term.TopicsObservation(later).ValidUntil.Before(later))
 	})
 }
 

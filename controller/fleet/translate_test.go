@@ -28,7 +28,7 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	var requests atomic.Int32
 	cutOff := serving(t, func(r *http.Request) (int, any) {
 		if !strings.HasSuffix(r.URL.Path, "/translate") {
-			return http.StatusOK, api.Status{Route: status.Route{State: status.StateDegraded, Unreachable: "target"}}
+			return http.StatusOK, reportWith(status.TargetUnreachable)
 		}
 		requests.Add(1)
 		return http.StatusServiceUnavailable, api.ErrorResponse{Message: "timeout"}

@@ -32,7 +32,7 @@ func (c *mutableMirror) Status() *status.Status {
 	return (&fakeMirror{partitions: *c.now.Load()}).Status()
 }
 
-func (c *mutableMirror) set(parts ...Partition) { c.now.Store(&parts) }
+func (c *mutableMirror) set(parts ...status.Partition) { c.now.Store(&parts) }
 
 // queryHistory sends GET /api/v1/history.
 func queryHistory(t *testing.T, s *Server, query string) (int, History) {

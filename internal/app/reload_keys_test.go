@@ -63,7 +63,7 @@ func (m *liveMirror) client(options ...kgo.Opt) *kgo.Client {
 
 // partition returns the worker's status of a topic's only partition, or the zero value.
 func (m *liveMirror) partition(topic string) status.Partition {
-	for _, p := range m.Worker.Snapshot().Partitions {
+	for _, p := range m.Worker.Status().Partitions {
 		if p.Topic == topic {
 			return p
 		}

@@ -23,8 +23,8 @@ import (
 // runningOrders is a fake mirror that reports the topic "orders" as running.
 type runningOrders struct{ api.Mirror }
 
-func (runningOrders) Snapshot() api.Snapshot {
-	return api.Snapshot{Partitions: []status.Partition{{Topic: "orders"}}}
+func (runningOrders) Status() *status.Status {
+	return &status.Status{Partitions: []status.Partition{{Topic: "orders"}}}
 }
 
 func TestReloadAppliesAllOrNothing(t *testing.T) {
@@ -111,7 +111,7 @@ func TestProcessThatIsNotTheLeaderRejectsANewFilterForItsRunningTopic(t *testing
 		p, err = launch(t, &own, prog)
 		require.NoError(t, err)
 		r, _ = p.routes.Route(route.DefaultName)
-		require.Eventually(t, func() bool { return len(r.Worker.Snapshot().Partitions) > 0 }, time.Minute, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return len(r.Worker.Status().Partitions) > 0 }, time.Minute, 20*time.Millisecond)
 	}
 	_, err := r.Controller.Term()
 	require.Error(t, err, "the second process must not be the leader")

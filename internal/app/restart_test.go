@@ -38,7 +38,7 @@ func TestRestartCopiesNoRecordOfADeselectedTopic(t *testing.T) {
 		require.NoError(t, err)
 		r, _ := p.routes.Route(route.DefaultName)
 		require.Eventually(t, func() bool {
-			all := r.Worker.Snapshot().Partitions
+			all := r.Worker.Status().Partitions
 			for i := range all {
 				if all[i].State != status.StateMirroring {
 					return false

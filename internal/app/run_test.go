@@ -108,7 +108,7 @@ func TestSetupErrorsAreReportedTogether(t *testing.T) {
 	require.ErrorContains(t, err, "offsets.dir")
 }
 
-func TestRouteIsStartingAndNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
+func TestRouteIsNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 	t.Parallel()
 	p, err := launch(t, unreachable(t), bothRoles())
 	require.NoError(t, err)
@@ -117,9 +117,12 @@ func TestRouteIsStartingAndNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 	_, ok, err := r.Mirror().WaitCaughtUp(t.Context(), "", 0)
 	require.False(t, ok, "unknown topics are not the same as no lag")
 	require.Error(t, err)
-	snapshot := r.Mirror().Snapshot()
-	require.Equal(t, status.StateStarting, snapshot.State)
-	require.Contains(t, snapshot.Reason, "127.0.0.1:1")
+	verdict := r.Mirror().Status().Route
+	require.False(t, verdict.Healthy || verdict.CaughtUp)
+	require.Eventually(t, func() bool {
+		outage, _ := status.Find(r.Mirror().Status().Route.Conditions, status.SourceUnreachable)
+		return strings.Contains(outage.Message, "127.0.0.1:1")
+	}, time.Minute, 20*time.Millisecond)
 	p.stop()
 	require.NoError(t, p.ended())
 }
@@ -152,16 +155,15 @@ func TestAPIShowsTheWorkerWhileItDrains(t *testing.T) {
 	<-joined
 	p.stop()
 	<-leaving
-	request, err := http.NewRequest(http.MethodGet, p.ListenURL()+"/api/v1/status", http.NoBody)
+	request, err := http.NewRequest(http.MethodGet, p.ListenURL()+api.ReportPath, http.NoBody)
 	require.NoError(t, err)
 	request.Close = true
-	request.Header.Set(api.WorkerHeader, "1")
 	response, err := http.DefaultClient.Do(request)
 	require.NoError(t, err)
 	defer response.Body.Close()
-	var status api.Status
-	require.NoError(t, json.NewDecoder(response.Body).Decode(&status))
-	require.Equal(t, status.StateDraining, status.Route.State)
+	var report status.Report
+	require.NoError(t, json.NewDecoder(response.Body).Decode(&report))
+	require.True(t, status.Has(report.Conditions, status.Draining), report.Conditions)
 }
 
 // Regression test: the whole shutdown must finish within one shutdown timeout. Releasing the partitions and stopping

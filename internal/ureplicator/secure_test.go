@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -75,19 +76,19 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	second.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_1","state":"active"`)
 
 	const body = `{"topic":"orders","numPartitions":2}`
-	status, text := second.request(http.MethodPost, "/topics", body)
-	require.Equal(t, http.StatusUnauthorized, status, text)
+	code, text := second.request(http.MethodPost, "/topics", body)
+	require.Equal(t, http.StatusUnauthorized, code, text)
 	second.token = "s3cret"
-	status, text = second.request(http.MethodPost, "/topics", body)
-	require.Equal(t, http.StatusOK, status, text)
-	status, text = second.request(http.MethodPost, "/api/v1/rebalance", "")
-	require.Equal(t, http.StatusAccepted, status, text)
+	code, text = second.request(http.MethodPost, "/topics", body)
+	require.Equal(t, http.StatusOK, code, text)
+	code, text = second.request(http.MethodPost, "/api/v1/rebalance", "")
+	require.Equal(t, http.StatusAccepted, code, text)
 	first.token = "s3cret"
-	status, text = first.request(http.MethodPost, "/api/v1/rebalance", "")
-	require.Equal(t, http.StatusAccepted, status, text)
+	code, text = first.request(http.MethodPost, "/api/v1/rebalance", "")
+	require.Equal(t, http.StatusAccepted, code, text)
 
-	status, text = second.request(http.MethodGet, "/api/v1/status", "")
-	require.Equal(t, http.StatusOK, status, text)
+	code, text = second.request(http.MethodGet, "/api/v1/status", "")
+	require.Equal(t, http.StatusOK, code, text)
 	require.Contains(t, text, `"leader":"c1"`)
 
 	pair, err := tls.LoadX509KeyPair(ca.Files(t, "w_1"))
@@ -100,8 +101,9 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 		if r.Header.Get("Causeway-Peer-Challenge") != "" {
 			challenged.Store(true)
 		}
-		one := status.Partition{Topic: "orders", Worker: "w_1", State: status.StateDegraded, Reason: "reported over TLS"}
-		_ = json.NewEncoder(w).Encode(api.List[status.Partition]{Items: []status.Partition{one}})
+		one := status.Partition{Topic: "orders"}
+		one.Add(status.TargetFailing, "reported over TLS")
+		_ = json.NewEncoder(w).Encode(status.Report{Partitions: []status.Partition{one}})
 	}))
 	worker.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 	worker.StartTLS()

@@ -243,7 +243,7 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 		}
 	}
 	require.NoError(t, stop())
-	require.Equal(t, status.StateDraining, r.Worker.Snapshot().State)
+	require.Equal(t, status.StateDraining, r.Worker.Status().Route.State)
 }
 
 func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {
