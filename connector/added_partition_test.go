@@ -54,8 +54,8 @@ func awaitCopied(t *testing.T, c *connector.Connector, parts ...route.Partition)
 	quiet, before := 0, route.Offset(0)
 	require.Eventually(t, func() bool {
 		copied, acked := 0, route.Offset(0)
-		for _, p := range c.Status().Partitions {
-			if p.LagRecords == 0 && slices.Contains(parts, p.Source) {
+		for _, p := range c.Shown() {
+			if p.LagRecords == 0 && slices.Contains(parts, p.Source()) {
 				copied, acked = copied+1, acked+p.Acked
 			}
 		}

@@ -100,8 +100,8 @@ func (c *Connector) setSuspended(suspended bool) {
 	}
 }
 
-// sourceTopics returns the source topics that have a partition on this worker.
-func (c *Connector) sourceTopics() map[string]bool {
+// SourceTopics returns the source topics that have a partition on this worker.
+func (c *Connector) SourceTopics() map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	names := map[string]bool{}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -84,13 +85,13 @@ func (s *flakyStore) at(t *testing.T, p route.Partition) (c offsets.Checkpoint, 
 	return c, ok
 }
 
-func stateOf(c *connector.Connector, p route.Partition) connector.PartitionStatus {
-	for _, s := range c.Status().Partitions {
-		if s.Source == p {
+func stateOf(c *connector.Connector, p route.Partition) status.Partition {
+	for _, s := range c.Shown() {
+		if s.Source() == p {
 			return s
 		}
 	}
-	return connector.PartitionStatus{}
+	return status.Partition{}
 }
 
 // Regression test: if another worker has written to the target in a newer producer epoch, this worker must reload the
@@ -148,7 +149,7 @@ func TestOfflinePartitionIsCommittedAndRemoved(t *testing.T) {
 	require.Equal(t, acked, at.SourceOffset)
 	require.True(t, at.Clean)
 	require.NoError(t, c.Offline(t.Context(), both[0]), "Offline is idempotent")
-	require.Len(t, c.Status().Partitions, 1)
+	require.Len(t, c.Shown(), 1)
 
 	require.NoError(t, c.Online(t.Context(), both[0]))
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 1000, Records: 1000})
@@ -173,9 +174,9 @@ func TestOnlineAndOfflineDoNotWaitForKafka(t *testing.T) {
 	require.Equal(t, "w1", at.Writer, "not claimed")
 	require.True(t, at.Clean, "a claim must not change Clean")
 	require.NoError(t, c.Online(ctx, route.Partition{Topic: "nowhere", Partition: 1}), "without a checkpoint there is nothing to claim")
-	require.Eventually(t, func() bool { return stateOf(c, part).State == "starting" }, 5*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateStarting }, 5*time.Second, 5*time.Millisecond)
 	require.NoError(t, c.Offline(ctx, part))
-	require.Len(t, c.Status().Partitions, 1)
+	require.Len(t, c.Shown(), 1)
 }
 
 func TestUnavailableStoreIsRetried(t *testing.T) {
@@ -204,7 +205,7 @@ func TestUnavailableStoreIsRetried(t *testing.T) {
 	require.Empty(t, claimed)
 	c.Add(both[1]) // assign the partition without writing to the store
 	require.Eventually(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) }, 10*time.Second, 5*time.Millisecond)
-	require.Equal(t, "starting", stateOf(c, both[1]).State, "an unavailable store must not halt a partition")
+	require.Equal(t, status.StateStarting, stateOf(c, both[1]).State, "an unavailable store must not halt a partition")
 
 	store.down.Store(false)
 	require.NoError(t, <-claimed)
@@ -228,7 +229,8 @@ func TestPartitionStartedWhileSuspendedWaitsForResume(t *testing.T) {
 	part := route.Partition{Topic: topic}
 	c.Suspend()
 	require.NoError(t, c.Online(t.Context(), part))
-	require.Eventually(t, func() bool { return stateOf(c, part).State == "suspended" }, 20*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, part).Acked >= 0 }, 20*time.Second, 5*time.Millisecond)
+	require.False(t, stateOf(c, part).Copying)
 	require.Zero(t, stateOf(c, part).Position, "fetched while suspended")
 	c.Resume()
 	caughtUp(t, c, topic)

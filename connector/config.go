@@ -156,7 +156,7 @@ func (c Config) mirror() mirror.Config {
 		m.CommitInterval = min(m.CommitInterval, atLeastOnceCommitInterval)
 	}
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
-	m.DataLossGracePeriod, m.RetryInterval = c.DataLossGracePeriod, c.Timers.HaltRetryInterval
+	m.DataLossGracePeriod, m.RetryInterval, m.FailingAfter = c.DataLossGracePeriod, c.Timers.HaltRetryInterval, c.Timers.FailingAfter
 	m.ReadUncommitted = !c.readCommitted()
 	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
 	if l := c.Spill.Limits; c.spills() { // the spill's memory limits apply to the lane's buffer
@@ -198,7 +198,7 @@ func (c Config) recovery(deps Deps) recovery.Config {
 
 func (c Config) producer() producer.Config {
 	p := producer.DefaultConfig()
-	p.InFlightBytes, p.UnresponsiveAfter = c.InFlightBytes, c.Timers.UnresponsiveAfter
+	p.InFlightBytes, p.UnresponsiveAfter = c.InFlightBytes, c.Timers.FailingAfter
 	p.Gather = c.Linger / gatherShare
 	if c.MaxRequestBytes > 0 {
 		p.MaxRequestBytes = c.MaxRequestBytes
@@ -208,9 +208,8 @@ func (c Config) producer() producer.Config {
 
 // Timers are the intervals and grace periods of a Connector. They have no config keys; tests shorten them.
 type Timers struct {
-	// HealthInterval is the interval between health checks of the route. At the same interval, the worker restarts the
-	// partitions that need a new producer epoch.
-	HealthInterval time.Duration
+	// RestartInterval is how often the worker restarts the partitions that need a new producer epoch.
+	RestartInterval time.Duration
 	// PollInterval is how often log end offsets and size limits are requested for the partitions that need them.
 	PollInterval time.Duration
 	// RetryBackoffMax is the longest backoff between attempts to start a partition or to fetch from a broker.
@@ -224,25 +223,17 @@ type Timers struct {
 	MissingTopicAfter time.Duration
 	// RecreatedTopicAfter is how long the source must report a different topic ID before the topic counts as recreated.
 	RecreatedTopicAfter time.Duration
-	// UnresponsiveAfter is how long a target broker may fail to respond or to accept connections. After that time, the
-	// broker counts as unreachable.
-	UnresponsiveAfter time.Duration
-	// NoProgressAfter is how long the requests of a running partition may fail before this is treated as a problem of
-	// the whole route.
-	NoProgressAfter time.Duration
-	// DegradedAfter is how long a problem must last before the route is degraded. A leader election takes less time.
-	// The sum of DegradedAfter and NoProgressAfter must stay below 30 s, because a stalled route must be reported
-	// within 30 s.
-	DegradedAfter time.Duration
+	// FailingAfter is how long requests may fail or get no response before the status has a condition. A leader election
+	// takes less time, and so does the detection of the outage of a whole cluster, which is then reported as such.
+	FailingAfter time.Duration
 }
 
 // DefaultTimers returns the timers for production.
 func DefaultTimers() Timers {
 	return Timers{
-		HealthInterval: time.Second, PollInterval: 2 * time.Second, RetryBackoffMax: 5 * time.Second,
+		RestartInterval: time.Second, PollInterval: 2 * time.Second, RetryBackoffMax: 5 * time.Second,
 		HaltRetryInterval: 10 * time.Second, SpillRetryInterval: 3 * time.Second, MissingTopicAfter: 30 * time.Second,
-		RecreatedTopicAfter: 3 * time.Second, UnresponsiveAfter: 5 * time.Second, NoProgressAfter: 15 * time.Second,
-		DegradedAfter: 4 * time.Second,
+		RecreatedTopicAfter: 3 * time.Second, FailingAfter: mirror.DefaultConfig().FailingAfter,
 	}
 }
 
@@ -256,8 +247,8 @@ func (t Timers) Divided(n int) Timers {
 
 func (t *Timers) all() []*time.Duration {
 	return []*time.Duration{
-		&t.HealthInterval, &t.PollInterval, &t.RetryBackoffMax, &t.HaltRetryInterval, &t.SpillRetryInterval,
-		&t.MissingTopicAfter, &t.RecreatedTopicAfter, &t.UnresponsiveAfter, &t.NoProgressAfter, &t.DegradedAfter,
+		&t.RestartInterval, &t.PollInterval, &t.RetryBackoffMax, &t.HaltRetryInterval, &t.SpillRetryInterval,
+		&t.MissingTopicAfter, &t.RecreatedTopicAfter, &t.FailingAfter,
 	}
 }
 

@@ -37,7 +37,7 @@ type Deps struct {
 	Registerer     prometheus.Registerer
 	Route          route.Route
 	Worker         string
-	Source, Target *clients.Set // the caller closes them after Run has returned
+	Source, Target *clients.Set // the caller runs their Watch, and closes them after Run has returned
 	Store          offsets.Store
 	Events         *events.Log
 	Handler        *handler.Handler
@@ -55,9 +55,8 @@ type AdmitFunc func(ctx context.Context, sourceID, targetID string, targets map[
 
 // Connector is one route on one worker.
 type Connector struct {
-	cfg     Config
-	deps    Deps
-	created time.Time
+	cfg  Config
+	deps Deps
 
 	// The Kafka clients and the data path.
 	source, target *wire.Client
@@ -78,8 +77,6 @@ type Connector struct {
 	targetLoss   recovery.LossChecker
 	transactions *transactionMonitor
 
-	sourceProbe, targetProbe probe
-
 	startRequests chan struct{}                // wakes startLoop
 	drains        sync.WaitGroup               // the partitions that are being drained in the background
 	waits         *purgatory.Purgatory[string] // callers of WaitCaughtUp, by source topic
@@ -89,7 +86,6 @@ type Connector struct {
 	parts     map[route.Partition]*partition
 	suspended bool
 	settings  map[string]control.Topic // pauses and rate limits that operators have set, by topic
-	health    health
 
 	limiting         sync.Mutex // makes limitTopic atomic; taken before mu
 	configuredLimits []string   // the topics that had limits in the Handler at the last Reconfigure
@@ -104,7 +100,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 		return nil, err
 	}
 	c := &Connector{
-		cfg: cfg, deps: deps, created: time.Now(), startRequests: make(chan struct{}, 1),
+		cfg: cfg, deps: deps, startRequests: make(chan struct{}, 1),
 		source: deps.Source.Data, target: deps.Target.Data,
 		parts: map[route.Partition]*partition{}, settings: map[string]control.Topic{},
 	}
@@ -122,7 +118,7 @@ func (c *Connector) buildDataPath() {
 	c.waits = purgatory.New[string]("positions", label, registerer)
 	c.mirror = mirror.New(c.cfg.mirror(), mirror.Deps{
 		Saver: c.deps.Store, Events: c.deps.Events, Pool: c.pool, Log: log.Named("mirror"), Registerer: registerer, Route: label,
-		Worker: c.deps.Worker, Waiting: c.countWaiting, Moved: func(p route.Partition) { c.waits.Signal(p.Topic) },
+		Worker: c.deps.Worker, Moved: func(p route.Partition) { c.waits.Signal(p.Topic) },
 	})
 	c.mirror.SetLimits(c.cfg.Limits)
 	c.limitConfiguredTopics()
@@ -154,7 +150,7 @@ func (c *Connector) buildComponents() {
 	})
 	c.loopCheck = loops.NewChecker(loops.CheckerConfig{Interval: cfg.LoopInterval, Wait: cfg.LoopWait, Drop: cfg.DropLoops}, loops.CheckerDeps{
 		Watch: c.loops, Store: deps.Store, ProducerID: c.recovery.ProducerID,
-		Assigned: c.sourceTopics, StopRejected: c.stopLooping, Wake: c.requestStart,
+		Assigned: c.SourceTopics, StopRejected: c.stopLooping, Wake: c.requestStart,
 	})
 	c.targetLoss = recovery.LossChecker{
 		Route: deps.Route.Key(), Source: c.source, Target: c.target, Store: deps.Store, Handler: deps.Handler, Topics: c.topics,
@@ -241,10 +237,7 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 		})
 	}
 	timers, reloads := c.cfg.Timers, &checkpointReloads{due: map[route.Partition]laneCheckpoint{}}
-	every(timers.HealthInterval, func(context.Context) { c.checkHealth() })
-	every(timers.HealthInterval, c.restartStale)
-	every(timers.PollInterval, func(ctx context.Context) { c.sourceProbe.check(ctx, c.source) })
-	every(timers.PollInterval, func(ctx context.Context) { c.targetProbe.check(ctx, c.target) })
+	every(timers.RestartInterval, c.restartStale)
 	every(reloadTick, func(ctx context.Context) { c.reloadCheckpoints(ctx, reloads, time.Now()) })
 	every(timers.PollInterval, c.checkSizeLimits)
 	every(timers.PollInterval, c.checkTruncation)
@@ -258,7 +251,7 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 			c.transactions.update(c.sourceLogOffsets(ctx), time.Now())
 		})
 	}
-	monitors.Go(func() { c.conflicts.Run(ctx, c.cfg.LoopInterval, timers.HealthInterval) })
+	monitors.Go(func() { c.conflicts.Run(ctx, c.cfg.LoopInterval, timers.RestartInterval) })
 	monitors.Go(func() { c.loopCheck.Run(ctx) })
 	monitors.Go(func() { c.loops.RunLookups(ctx) })
 	return &monitors

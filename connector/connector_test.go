@@ -26,7 +26,7 @@ import (
 func testConfig() connector.Config {
 	cfg := connector.ConfigForTests()
 	cfg.CommitInterval = 200 * time.Millisecond
-	cfg.Timers.HealthInterval, cfg.Timers.PollInterval = 50*time.Millisecond, 100*time.Millisecond
+	cfg.Timers.RestartInterval, cfg.Timers.PollInterval = 50*time.Millisecond, 100*time.Millisecond
 	cfg.Timers.RetryBackoffMax, cfg.Timers.RecreatedTopicAfter = time.Second, 500*time.Millisecond
 	return cfg
 }
@@ -148,7 +148,7 @@ func TestTopicIsCopiedAndResumed(t *testing.T) {
 			return err == nil && ok
 		}, 30*time.Second, 10*time.Millisecond)
 		cancel()
-		s := c.Status()
+		s := c.Shown()
 		t.Logf("round %d: %+v", round, s)
 		stop()
 		d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), "copied", "copied-copy")

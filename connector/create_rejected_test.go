@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -24,7 +25,7 @@ func TestRejectedTopicCreationHaltsOnlyThatTopic(t *testing.T) {
 	c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	part := route.Partition{Topic: "clash.of_names"}
 	c.Add(part)
-	require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 20*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 20*time.Second, 5*time.Millisecond)
 	require.Contains(t, stateOf(c, part).Reason, "collides with existing topic")
 	require.Contains(t, eventTypes(eventLog, part), events.PartitionHalted)
 }

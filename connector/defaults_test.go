@@ -5,6 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -17,4 +18,11 @@ func ConfigForTests() Config {
 	c.Isolation, c.Start, c.CreateTopics = ReadCommitted, StartEarliest, true
 	c.On, c.DeadLetter, c.Spill = mirror.PoliciesOf(nil), route.DefaultDeadLetter, queue.DefaultConfig()
 	return c
+}
+
+// Shown returns the partitions as the API would show them.
+func (c *Connector) Shown() []status.Partition {
+	r := status.Report{Partitions: c.Partitions()}
+	r.Derive()
+	return r.Partitions
 }

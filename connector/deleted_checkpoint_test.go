@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
-	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -76,7 +76,7 @@ func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 				require.NoError(t, operator.Delete(group+node, -1))
 			}
 			load(100)
-			require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 20*time.Second, 5*time.Millisecond)
+			require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 20*time.Second, 5*time.Millisecond)
 			require.Contains(t, stateOf(c, part).Reason, "a previously stored checkpoint is missing")
 			require.Eventually(t, func() bool { return slices.Contains(eventTypes(eventLog, part), events.CheckpointMissing) }, 10*time.Second, 5*time.Millisecond)
 
@@ -125,7 +125,7 @@ func TestRemovedTopicIsCopiedWhenAddedAgain(t *testing.T) {
 		part := route.Partition{Topic: topic}
 		c.Add(part)
 		if first > 0 { // the target has records of this route, so the operator has to decide where to start
-			awaitState(t, c, part, mirror.Halted)
+			awaitState(t, c, part, status.StateHalted)
 			require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "earliest")}))
 		}
 		caughtUp(t, c, topic)

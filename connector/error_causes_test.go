@@ -24,6 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -109,7 +110,7 @@ func (o *observedConnector) requireHalted(t *testing.T, topic, text string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		s := stateOf(o.Connector, route.Partition{Topic: topic})
-		return s.State == string(mirror.Halted) && strings.Contains(s.Reason, text)
+		return s.State == status.StateHalted && strings.Contains(s.Reason, text)
 	}, time.Minute, 10*time.Millisecond, "%s is not halted with %q", topic, text)
 	o.requireEvent(t, events.PartitionHalted, topic, text)
 }
@@ -218,7 +219,7 @@ func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, tar
 		diff := kafkatest.Compare(t, source.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")
 		require.True(t, diff.Equal(), diff.String())
 	}
-	require.Equal(t, "mirroring", o.Status().State)
+	require.Empty(t, o.BrokerConditions())
 	for _, e := range o.events.Since(0) {
 		require.False(t, e.Type == events.PartitionHalted && e.Topic != record, "another partition halted: %+v", e)
 	}

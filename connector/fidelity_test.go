@@ -31,7 +31,7 @@ func caughtUp(t *testing.T, c *connector.Connector, topic string) {
 			return
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%s is %d records behind after a minute: %v; %+v", topic, remainingLag, err, c.Status())
+			t.Fatalf("%s is %d records behind after a minute: %v; %+v", topic, remainingLag, err, c.Shown())
 		}
 		select { // the topic may be unknown to the brokers for a moment
 		case <-time.After(20 * time.Millisecond):
@@ -90,8 +90,8 @@ func TestC1AbortedAndOpenTransactionsAreNotCopied(t *testing.T) {
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	c.Add(parts("txn", 1)...)
 	require.Eventually(t, func() bool {
-		p := c.Status().Partitions[0]
-		return p.LagRecords == 0 && p.HeldBack == 10
+		p := c.Shown()[0]
+		return p.LagRecords == 0 && p.HeldBackRecords == 10
 	}, time.Minute, 20*time.Millisecond)
 	require.Len(t, read(t, k.Bootstrap(), "txn-copy", 100), 100)
 	equal(t, k, "txn")
@@ -100,7 +100,7 @@ func TestC1AbortedAndOpenTransactionsAreNotCopied(t *testing.T) {
 	caughtUp(t, c, "txn")
 	require.Len(t, read(t, k.Bootstrap(), "txn-copy", 110), 110)
 	equal(t, k, "txn")
-	require.Zero(t, c.Status().Partitions[0].LagRecords, "the transaction marker at the end of the log must not count as lag")
+	require.Zero(t, c.Shown()[0].LagRecords, "the transaction marker at the end of the log must not count as lag")
 }
 
 func TestC3NullsHeadersAndUnusualRecordsArePreserved(t *testing.T) {
@@ -152,8 +152,8 @@ func TestCompactedBatchesAreCopiedWithoutOffsetGaps(t *testing.T) {
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	c.Add(parts("thin", 1)...)
 	caughtUp(t, c, "thin")
-	p := c.Status().Partitions[0]
-	require.Less(t, p.TargetEnd, p.LogOffsets.End, "no record was compacted, so the test proves nothing")
+	p := c.Shown()[0]
+	require.Less(t, p.TargetEnd, p.SourceEnd, "no record was compacted, so the test proves nothing")
 	equal(t, k, "thin")
 }
 
@@ -212,7 +212,7 @@ func TestC4TimestampTypes(t *testing.T) {
 					if src == "LogAppendTime" && dst == "CreateTime" {
 						want = "rewrite" // otherwise consumers of the target would see the producers' timestamps
 					}
-					require.Equal(t, want, c.Status().Partitions[0].Path)
+					require.Equal(t, want, c.Shown()[0].Path)
 					if dst == "LogAppendTime" {
 						require.WithinRange(t, read(t, k.Bootstrap(), topic+"-copy", 100)[99].Timestamp, started.Add(-time.Second), time.Now())
 					}
@@ -236,7 +236,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		c, stop := start(t, k.Bootstrap(), k.ProxyBootstrap(), t.TempDir(), nil)
 		c.Add(parts("zstd", 2)...)
 		caughtUp(t, c, "zstd")
-		require.Equal(t, "rewrite", c.Status().Partitions[0].Path)
+		require.Equal(t, "rewrite", c.Shown()[0].Path)
 		stop()
 		equal(t, k, "zstd")
 	})
@@ -251,7 +251,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		c, stop := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 		c.Add(parts("old", 2)...)
 		caughtUp(t, c, "old")
-		require.Equal(t, "rewrite", c.Status().Partitions[0].Path)
+		require.Equal(t, "rewrite", c.Shown()[0].Path)
 		stop()
 		equal(t, k, "old")
 	})
@@ -265,7 +265,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		c, _, stop := startLogged(t, bootstraps{k.Bootstrap(), k.Bootstrap()}, store, log, func(*connector.Config, *handler.Config) {})
 		c.Add(parts("gzip", 2)...)
 		caughtUp(t, c, "gzip")
-		require.Equal(t, "raw", c.Status().Partitions[0].Path)
+		require.Equal(t, "raw", c.Shown()[0].Path)
 		require.Equal(t, 1, log.count(recompresses("gzip-copy", "gzip")))
 		stop()
 		equal(t, k, "gzip")
@@ -281,6 +281,6 @@ func TestOversizedBatchIsSplit(t *testing.T) {
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	c.Add(parts("large", 1)...)
 	caughtUp(t, c, "large")
-	require.Equal(t, "rewrite", c.Status().Partitions[0].Path)
+	require.Equal(t, "rewrite", c.Shown()[0].Path)
 	equal(t, k, "large")
 }

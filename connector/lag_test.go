@@ -43,11 +43,11 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			for end := int64(2); end <= 5; end++ { // a fetch that is already in flight may report the first few end offsets
 				produce(t, cl, kgo.StringRecord("y"))
 				require.Eventually(t, func() bool {
-					p := c.Status().Partitions[0]
-					return int64(p.LogOffsets.End) == end && int64(p.Acked)+p.LagRecords == end
+					p := c.Shown()[0]
+					return int64(p.SourceEnd) == end && int64(p.Acked)+p.LagRecords == end
 				}, 15*time.Second, 20*time.Millisecond, "the source ends at %d", end)
 			}
-			require.Positive(t, c.Status().Partitions[0].LagSeconds)
+			require.Positive(t, c.Shown()[0].LagSeconds)
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // twoOrders returns a cluster with a two-partition topic named orders, and a client with a manual partitioner.
@@ -70,11 +71,11 @@ func TestNonexistentPartitionDoesNotHaltOthers(t *testing.T) {
 	c.Add(parts("orders", 4)...)
 	awaitCopied(t, c, route.Partition{Topic: "orders"})
 	awaitCopied(t, c, route.Partition{Topic: "orders", Partition: 1})
-	s := c.Status().Partitions
+	s := c.Shown()
 	require.Len(t, s, 4)
 	for _, p := range s[2:] {
-		require.Equal(t, "halted", p.State)
-		require.Equal(t, "source: partition "+p.Source.String()+" does not exist: the topic has 2 partitions", p.Reason)
+		require.Equal(t, status.StateHalted, p.State)
+		require.Equal(t, "source: partition "+p.Source().String()+" does not exist: the topic has 2 partitions", p.Reason)
 	}
 	stop()
 }

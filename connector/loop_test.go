@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
@@ -54,9 +55,9 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	last, eventLog := startRoute("c", "a", 50*time.Millisecond, "alone")
 	last.Add(parts("ring", 1)...)
 
-	require.Eventually(t, func() bool { return len(last.LoopingTopics()) == 1 }, 20*time.Second, 10*time.Millisecond)
-	require.Eventually(t, func() bool { return last.Status().Partitions[1].State == "halted" }, 20*time.Second, 10*time.Millisecond)
-	require.Contains(t, last.Status().Partitions[1].Reason, "replication loop")
+	require.Eventually(t, func() bool { return len(last.Excluded()) == 1 }, 20*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return last.Shown()[1].State == status.StateHalted }, 20*time.Second, 10*time.Millisecond)
+	require.Contains(t, last.Shown()[1].Reason, "replication loop")
 	var rejected []events.Event
 	for _, e := range eventLog.Since(0) {
 		if e.Type == events.LoopRejected {
@@ -71,8 +72,8 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	write("c", "alone")
 	require.Eventually(t, func() bool { return end("c", "ring") == 1 && end("a", "alone") == 1 }, 20*time.Second, 10*time.Millisecond)
 	require.Equal(t, before+1, end("a", "ring"))
-	require.Empty(t, first.LoopingTopics())
-	require.Empty(t, second.LoopingTopics())
+	require.Empty(t, first.Excluded())
+	require.Empty(t, second.Excluded())
 }
 
 // startDropping starts a route with `loops: drop` that keeps topic names.
@@ -114,10 +115,10 @@ func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
 	writeTo(t, b, 2)
 	sum += 4
 	holds()
-	require.Empty(t, forward.LoopingTopics())
-	require.Empty(t, back.LoopingTopics())
+	require.Empty(t, forward.Excluded())
+	require.Empty(t, back.Excluded())
 	require.Eventually(t, func() bool { // the last mirrored batch may not have been fetched yet
-		return int64(forward.Status().Partitions[0].Acked) == sum
+		return int64(forward.Shown()[0].Acked) == sum
 	}, 20*time.Second, 10*time.Millisecond, "dropped batches must advance the acknowledged offset")
 }
 
@@ -170,7 +171,7 @@ func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 	})
 	forward := startDropping(t, a, b)
 	forward.Add(parts("both", 1)...)
-	require.Eventually(t, func() bool { return strings.Contains(forward.Status().Partitions[0].Reason, "loop marker") }, 20*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(forward.Shown()[0].Reason, "loop marker") }, 20*time.Second, 10*time.Millisecond)
 	require.Zero(t, b.PartitionInfo("both", 0).HighWatermark)
 	denied.Store(false)
 	awaitCopied(t, forward, parts("both", 1)...)

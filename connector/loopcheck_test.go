@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
@@ -112,7 +113,7 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 	stop()
 	hidden.Store(false)
 
-	halted := func() bool { return stateOf(reverse, ring).State == "halted" }
+	halted := func() bool { return stateOf(reverse, ring).State == status.StateHalted }
 	reverse, _, stop = startSameName(t, b, a, dir, func(cfg *connector.Config) { cfg.LoopInterval = time.Hour })
 	reverse.Add(ring)
 	require.Eventually(t, halted, 20*time.Second, 5*time.Millisecond)

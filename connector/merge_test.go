@@ -38,7 +38,7 @@ func TestTinyBatchesOfAllCodecsAreMerged(t *testing.T) {
 			caughtUp(t, c, topic)
 			equal(t, k, topic)
 			if row.path != "" {
-				require.Equal(t, row.path, c.Status().Partitions[0].Path)
+				require.Equal(t, row.path, c.Shown()[0].Path)
 			}
 		})
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -50,9 +50,9 @@ func appendTime() map[string]string {
 	return map[string]string{"message.timestamp.type": "LogAppendTime"}
 }
 
-func awaitState(t *testing.T, c *connector.Connector, p route.Partition, state mirror.State) {
+func awaitState(t *testing.T, c *connector.Connector, p route.Partition, state status.State) {
 	t.Helper()
-	require.Eventually(t, func() bool { return stateOf(c, p).State == string(state) }, 60*time.Second, 5*time.Millisecond, "state of %s", p)
+	require.Eventually(t, func() bool { return stateOf(c, p).State == state }, 60*time.Second, 5*time.Millisecond, "state of %s", p)
 }
 
 // writeTo writes one record for each number in the range [first, end). Records with the same number have the same
@@ -107,7 +107,7 @@ func (r *recoveryFixture) targetEnd() int {
 func (r *recoveryFixture) requireCheckpointMissing(targetEnd int) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool { return slices.Contains(eventTypes(r.events, r.part), events.CheckpointMissing) }, 60*time.Second, 5*time.Millisecond)
-	require.EqualValues(r.t, mirror.Halted, stateOf(r.c, r.part).State)
+	require.EqualValues(r.t, status.StateHalted, stateOf(r.c, r.part).State)
 	require.Equal(r.t, targetEnd, r.targetEnd())
 }
 
@@ -175,7 +175,7 @@ func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
 
 			r.state = backup // the old checkpoint is fenced, because the partition resumed in a newer producer epoch
 			r.start(connector.StartEarliest)
-			awaitState(t, r.c, r.part, mirror.Degraded)
+			awaitState(t, r.c, r.part, status.StateDegraded)
 			require.Equal(t, 150, r.targetEnd())
 		})
 	}
@@ -210,7 +210,7 @@ func TestLostStateHaltsAnIdlePartitionThatWouldSkipRecords(t *testing.T) {
 	t.Parallel()
 	r := newRecovery(t, "lost-idle", nil)
 	r.start(connector.StartLatest)
-	awaitState(t, r.c, r.part, mirror.Mirroring)
+	awaitState(t, r.c, r.part, status.StateMirroring)
 	r.stop()
 	r.write(0, 10)
 
@@ -268,7 +268,7 @@ func TestStartTargetContinuesAPartitionThatIsEmptyOnBothClusters(t *testing.T) {
 	_, err := kadm.NewClient(r.writer).DeleteRecords(t.Context(), deleted)
 	require.NoError(t, err)
 	r.start(connector.StartTarget)
-	awaitState(t, r.c, r.part, mirror.Mirroring)
+	awaitState(t, r.c, r.part, status.StateMirroring)
 	r.write(10, 20)
 	caughtUp(t, r.c, r.part.Topic)
 	require.Equal(t, numbers(10, 20), values(t, r.k, r.part.Topic, 10))

@@ -34,7 +34,7 @@ func TestUnsupportedKafkaVersionIsNamedAsTheReason(t *testing.T) {
 			c, _ := start(t, addrs["source"], addrs["target"], t.TempDir(), nil)
 			c.Add(parts("orders", 1)...)
 			require.Eventually(t, func() bool {
-				reason := c.Status().Partitions[0].Reason
+				reason := c.Shown()[0].Reason
 				return strings.HasPrefix(reason, side) && strings.Contains(reason, old.want.Error())
 			}, 20*time.Second, 20*time.Millisecond)
 		})

@@ -1,8 +1,8 @@
 package connector_test
 
 import (
+	"errors"
 	"net"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Regression test: an outage of the source or the target must mark the route as degraded within a few seconds.
@@ -35,13 +36,12 @@ func TestOutageOfEitherClusterIsReportedQuickly(t *testing.T) {
 			c, _ := start(t, clusters["source"].ListenAddrs(), clusters["target"].ListenAddrs(), t.TempDir(), shortTimers)
 			c.Add(parts("orders", 1)...)
 			awaitCopied(t, c, parts("orders", 1)...)
-			require.Equal(t, "mirroring", c.Status().State)
+			require.Empty(t, c.BrokerConditions())
 			clusters[side].Close()
 			if side == "target" { // the producer detects the outage when it has something to send
 				produce(t, cl, kgo.StringRecord("y"))
 			}
-			require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 8*time.Second, 20*time.Millisecond)
-			require.True(t, strings.HasPrefix(c.Status().Reason, side+" cluster "), c.Status().Reason)
+			require.Contains(t, awaitBroker(t, c, status.Code(side+"_broker_unreachable")), side+" cluster ")
 		})
 	}
 }
@@ -76,19 +76,15 @@ func TestTargetRejectingConnectionsIsReportedQuickly(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(o.target.Close)
 	o.produce(1)
-	c, _ := o.start(func(cfg *connector.Config) {
-		shortTimers(cfg)
-		cfg.Timers.NoProgressAfter = time.Hour // the rejected connections alone must degrade the route
-	})
+	c, _ := o.start(shortTimers)
 	caughtUp(t, c, "orders")
 	d.rejecting.Store(true)
 	o.target.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) { return nil, net.ErrClosed, true })
 	o.produce(1)
-	require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 30*time.Second, 20*time.Millisecond)
-	require.Contains(t, c.Status().Reason, "target cluster")
+	require.Contains(t, awaitBroker(t, c, status.TargetBrokerUnreachable), "target cluster")
 	d.rejecting.Store(false)
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return len(c.BrokerConditions()) == 0 }, 30*time.Second, 20*time.Millisecond)
 }
 
 // Regression test: the route must quickly be reported as degraded if one partition leader fails, even though the rest
@@ -108,16 +104,46 @@ func TestFailingLeaderIsReportedQuickly(t *testing.T) {
 	})
 	o.failProduce.Store(true)
 	o.produce(1)
-	require.Eventually(t, func() bool { return c.Status().State == "degraded" }, 30*time.Second, 20*time.Millisecond)
+	o.awaitState(c, status.StateDegraded)
+	require.True(t, status.Has(c.Shown()[0].Conditions, status.TargetFailing))
 	o.failProduce.Store(false)
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return c.Status().State == "mirroring" }, 30*time.Second, 20*time.Millisecond)
+	o.awaitState(c, status.StateMirroring)
 }
 
-// The tests above use short timers. This test checks that the default timers report a stalled route within 30 seconds.
-func TestDefaultTimersReportAStalledRouteWithin30Seconds(t *testing.T) {
+// One dead source broker leaves the log end offsets of its partitions out of date, so they must not look caught up.
+func TestOnlyThePartitionsOfADeadSourceBrokerAreFailing(t *testing.T) {
 	t.Parallel()
-	timers := connector.DefaultTimers()
-	detection := max(timers.NoProgressAfter, timers.UnresponsiveAfter)
-	require.Less(t, detection+timers.DegradedAfter+2*timers.HealthInterval, 25*time.Second)
+	source, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.ClusterID("a"), kfake.SeedTopics(2, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(source.Close)
+	require.NoError(t, errors.Join(source.MoveTopicPartition("orders", 0, 0), source.MoveTopicPartition("orders", 1, 1)))
+	var dead atomic.Bool
+	source.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		return nil, net.ErrClosed, dead.Load() && source.CurrentNode() == 0
+	})
+	c, _, _ := startSameName(t, source, fakeCluster(t, "b"), t.TempDir(), shortTimers)
+	both := parts("orders", 2)
+	c.Add(both...)
+	awaitCopied(t, c, both...)
+	dead.Store(true)
+	awaitBroker(t, c, status.SourceBrokerUnreachable)
+	awaitState(t, c, both[0], status.StateDegraded)
+	require.True(t, status.Has(stateOf(c, both[0]).Conditions, status.SourceFailing))
+	require.EqualValues(t, -1, stateOf(c, both[0]).LagRecords)
+	require.Equal(t, status.StateMirroring, stateOf(c, both[1]).State)
+	dead.Store(false)
+	awaitState(t, c, both[0], status.StateMirroring)
+}
+
+// awaitBroker waits for a condition of a broker, and returns its message.
+func awaitBroker(t *testing.T, c *connector.Connector, code status.Code) (message string) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		condition, found := status.Find(c.BrokerConditions(), code)
+		message = condition.Message
+		return found
+	}, 30*time.Second, 20*time.Millisecond, code)
+	return message
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/producer"
 )
@@ -52,6 +53,9 @@ type partition struct {
 	reason       string    // why the partition has not started
 	haltReported bool      // a halt event was emitted, so a recovery event must follow
 	missingSince time.Time // when the source first reported the topic as unknown; zero if the topic exists
+	// halt is the condition of the latest halt, or nil. It outlasts attempts that end with a retriable error, because such
+	// an attempt does not show that the cause of the halt is gone.
+	halt *status.Condition
 
 	// The components that move the partition's records. If the target is unreachable, spill and identity can be set
 	// before lane.
@@ -77,21 +81,6 @@ func (p *partition) successor() *partition {
 	next.resume.NotPadded, next.divergenceReported = p.resume.NotPadded, p.divergenceReported
 	next.resume.Reset.Store(p.resume.Reset.Load())
 	return next
-}
-
-// waitingStateLocked returns the public state of a partition that has no lane.
-func (c *Connector) waitingStateLocked(p *partition) mirror.State {
-	switch {
-	case c.pausedLocked(p.source):
-		return mirror.Paused
-	case p.state == halted:
-		return mirror.Halted
-	case p.state == stopped:
-		return mirror.Stopped
-	case p.state == awaitingPadding:
-		return mirror.Padding
-	}
-	return mirror.Starting
 }
 
 // activeLocked lists the running partitions whose lanes are not idle. Frequent checks use it, so that their cost does

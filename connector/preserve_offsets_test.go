@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -75,27 +76,27 @@ func (r *paddingRig) write(t *testing.T, timestamp time.Time) {
 	require.NoError(t, r.k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), records...).FirstErr())
 }
 
-func (r *paddingRig) await(t *testing.T, n int, condition func(connector.PartitionStatus) bool) {
+func (r *paddingRig) await(t *testing.T, n int, condition func(status.Partition) bool) {
 	t.Helper()
 	defer func() {
 		if t.Failed() {
-			t.Logf("%+v", r.Status().Partitions[n])
+			t.Logf("%+v", r.Shown()[n])
 		}
 	}()
-	require.Eventually(t, func() bool { return condition(r.Status().Partitions[n]) }, 2*time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return condition(r.Shown()[n]) }, 2*time.Minute, 10*time.Millisecond)
 }
 
 func (r *paddingRig) awaitPadding(t *testing.T) {
 	t.Helper()
-	r.await(t, 0, func(p connector.PartitionStatus) bool {
-		return p.State == "padding" && p.Padding != nil && p.Padding.Remaining > 0 && p.LagRecords == -1
+	r.await(t, 0, func(p status.Partition) bool {
+		return p.State == status.StatePadding && p.Padding != nil && p.Padding.SecondsRemaining > 0 && p.LagRecords == -1
 	})
 }
 
 func (r *paddingRig) awaitCopied(t *testing.T, n int, end route.Offset, want mirror.Alignment) {
 	t.Helper()
-	r.await(t, n, func(p connector.PartitionStatus) bool {
-		return p.State == "mirroring" && p.Acked == end && p.Offsets.Alignment == want
+	r.await(t, n, func(p status.Partition) bool {
+		return p.State == status.StateMirroring && p.Acked == end && p.Offsets == string(want)
 	})
 }
 
@@ -204,7 +205,7 @@ func TestResetDuringPaddingPadsToTheNewOffset(t *testing.T) {
 	require.True(t, connector.ResetRejected(r.reset(t, 0, "7")))
 	require.NoError(t, r.reset(t, 0, "latest"))
 	require.True(t, r.emitted(events.RangeSkipped))
-	r.await(t, 0, func(p connector.PartitionStatus) bool { return p.Padding != nil && p.Padding.To == paddedStart+10 })
+	r.await(t, 0, func(p status.Partition) bool { return p.Padding != nil && p.Padding.To == paddedStart+10 })
 	r.restart(t, preserve)
 	r.awaitCopied(t, 0, paddedStart+10, mirror.Identical)
 	require.Empty(t, kafkatest.Records(t, r.k.Bootstrap(), r.topic+"-copy")[0])

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -67,7 +68,7 @@ func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	require.Equal(t, 15, fresh)
 	for _, p := range parts(topic, 3) {
 		require.Equal(t, []events.Type{events.PartitionHalted, events.TopicRecreated, events.PartitionRecovered}, eventTypes(log, p))
-		require.Equal(t, "mirroring", stateOf(c, p).State)
+		require.Equal(t, status.StateMirroring, stateOf(c, p).State)
 	}
 }
 

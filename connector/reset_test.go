@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -102,7 +103,7 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	write(t, cl, 10, 20)
 	require.NoError(t, reset("15"))
 	require.Contains(t, eventTypes(eventLog, part), events.RangeSkipped)
-	require.Eventually(t, func() bool { return stateOf(c, part).State == "paused" }, 20*time.Second, 5*time.Millisecond, "a reset must not resume a paused partition")
+	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StatePaused }, 20*time.Second, 5*time.Millisecond, "a reset must not resume a paused partition")
 	c.Configure(topic, control.Topic{})
 	caughtUp(t, c, topic)
 	want = append(want, numbers(15, 20)...)
@@ -201,7 +202,7 @@ func TestResetResumesPartitionWithRecreatedTarget(t *testing.T) {
 	}, 20*time.Second, 20*time.Millisecond)
 	c, _ = start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
 	c.Add(part)
-	require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 30*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 30*time.Second, 5*time.Millisecond)
 	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "2")}))
 	caughtUp(t, c, topic)
 	require.Equal(t, numbers(2, 5), values(t, k, topic, 3))
@@ -227,12 +228,12 @@ func TestRetryResumesHaltedPartitionImmediately(t *testing.T) {
 	part := route.Partition{Topic: topic}
 	c.Add(part)
 	produce(t, cl, &kgo.Record{Value: make([]byte, 5000)})
-	require.Eventually(t, func() bool { return stateOf(c, part).State == "halted" }, 30*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 30*time.Second, 5*time.Millisecond)
 	_, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("100000")}}, topic+"-copy")
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
 		require.True(t, c.Retry(part))
-		return stateOf(c, part).State == "mirroring"
+		return stateOf(c, part).State == status.StateMirroring
 	}, 5*time.Second, 200*time.Millisecond, "the periodic retry would take twice as long")
 	caughtUp(t, c, topic)
 	require.False(t, c.Retry(route.Partition{Topic: "nowhere"}))
@@ -254,7 +255,7 @@ func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
 	started := time.Now()
 	c.Add(both...)
 	acked := func(p route.Partition) int { return int(max(stateOf(c, p).Acked, 0)) }
-	require.Eventually(t, func() bool { return stateOf(c, both[0]).State == "paused" && acked(both[1]) >= 4*limit }, 60*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, both[0]).State == status.StatePaused && acked(both[1]) >= 4*limit }, 60*time.Second, 5*time.Millisecond)
 	require.Zero(t, acked(both[0]), "copied records while paused")
 	require.Less(t, acked(both[1]), int((time.Since(started).Seconds()+2)*limit), "faster than the limit")
 	c.Configure(topic, control.Topic{})

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -54,8 +55,8 @@ func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 
 	c, _, stop := startSameName(t, a, b, dir, func(*connector.Config) {})
 	c.Add(parts("t", partitions)...)
-	require.Eventually(t, func() bool { return c.Status().Partitions[0].State == string(mirror.Halted) }, time.Minute, 10*time.Millisecond)
-	require.Contains(t, c.Status().Partitions[0].Reason, route.AtLeastOnceHint)
+	require.Eventually(t, func() bool { return c.Shown()[0].State == status.StateHalted }, time.Minute, 10*time.Millisecond)
+	require.Contains(t, c.Shown()[0].Reason, route.AtLeastOnceHint)
 	stop()
 
 	c, _, stop = startSameName(t, a, b, dir, func(cfg *connector.Config) {

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -68,7 +68,7 @@ func (c *Connector) lanesNotFetching() laneSet {
 }
 
 // listSourceEnds lists the source's last stable offsets if stable is true, and otherwise its log end offsets. It also
-// returns the metadata, which has the topic IDs. Partitions with an error are omitted; checkHealth reports an
+// returns the metadata, which has the topic IDs. Partitions with an error are omitted; the status reports an
 // unreachable source.
 func (c *Connector) listSourceEnds(ctx context.Context, lanes laneSet, stable bool) (map[route.Partition]route.Offset, *wire.Metadata) {
 	if len(lanes) == 0 {
@@ -94,7 +94,8 @@ func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]ro
 	c.mu.Unlock()
 	extents := make(map[route.Partition]route.LogOffsets, len(lanes))
 	for p, lane := range lanes {
-		extents[p] = lane.Status().Extent
+		s := lane.Status()
+		extents[p] = logOffsets(&s)
 	}
 	// List the log end offsets before the last stable offsets. Otherwise, records produced between the two requests
 	// would appear to be blocked by an open transaction.
@@ -190,19 +191,17 @@ func (m *transactionMonitor) update(extents map[route.Partition]route.LogOffsets
 }
 
 // apply adds the records that open transactions hold back to the status of a partition.
-func (m *transactionMonitor) apply(s *PartitionStatus) {
-	// The log end offset of a lane that does not fetch is out of date.
-	if t, ok := m.all()[s.Source]; ok && t.extent.LastStable == s.LogOffsets.LastStable {
-		s.LogOffsets.End = max(s.LogOffsets.End, t.extent.End)
+func (m *transactionMonitor) apply(s *status.Partition) {
+	t, open := m.all()[s.Source()]
+	if open && t.extent.LastStable == s.SourceLastStable { // the log end offset of a lane that does not fetch is out of date
+		s.SourceEnd = max(s.SourceEnd, t.extent.End)
 	}
-	s.HeldBack = heldBack(s.LogOffsets)
+	s.HeldBackRecords = heldBack(logOffsets(s))
+	if t.risk != "" {
+		s.Add(status.TransactionStalled, t.risk)
+	}
 }
 
-// countHeldBack returns the records that are held back, by topic and partition.
-func (m *transactionMonitor) countHeldBack() map[[2]string]int64 {
-	counts := map[[2]string]int64{}
-	for p, t := range m.all() {
-		counts[[2]string{p.Topic, strconv.Itoa(int(p.Partition))}] = heldBack(t.extent)
-	}
-	return counts
+func logOffsets(s *status.Partition) route.LogOffsets {
+	return route.LogOffsets{Start: s.SourceStart, LastStable: s.SourceLastStable, End: s.SourceEnd}
 }

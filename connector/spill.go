@@ -21,7 +21,7 @@ func (c *Connector) OpenSpill() error {
 		Events: c.deps.Events, Pool: c.pool, Space: c.deps.SpillSpace, Log: c.deps.Log.Named("spill"),
 		Registerer: c.deps.Registerer, Route: c.deps.Route.Key(),
 	})
-	c.mu.Lock() // Status may be called before Run
+	c.mu.Lock() // Partitions may be called before Run
 	defer c.mu.Unlock()
 	c.spill = opened
 	return err

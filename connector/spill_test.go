@@ -23,7 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
@@ -349,10 +349,10 @@ func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
 	o := leftOnDisk(t, nil)
 	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.OverflowTimeout = time.Hour })
 	defer stop()
-	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes > 700*outageRecord }, 20*time.Second, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return c.Shown()[0].SpilledBytes > 700*outageRecord }, 20*time.Second, 20*time.Millisecond)
 	o.targetDown.Store(false)
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return c.Status().Partitions[0].SpilledBytes == 0 }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return c.Shown()[0].SpilledBytes == 0 }, time.Minute, 20*time.Millisecond)
 }
 
 // Spill files that were written with read_uncommitted may contain aborted records, which cannot be identified on disk.
@@ -374,7 +374,7 @@ func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt)
 	c, stop := o.start(change)
 	defer stop()
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return c.Status().Partitions[0].Acked == 50 }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return c.Shown()[0].Acked == 50 }, time.Minute, 20*time.Millisecond)
 	o.targetDown.Store(true)
 	o.produce(700)
 	o.awaitSpilled(700)
@@ -402,7 +402,7 @@ func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 			o.state, o.dir = state, dir
 			unread := o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.NotLeaderForPartition, Count: -1})
 			c, stop = o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = capacity })
-			require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
+			require.Eventually(t, func() bool { return c.Shown()[0].Position == 750 }, time.Minute, 20*time.Millisecond)
 			o.recreateSource()
 			unread.Remove()
 			o.produce(20)
@@ -412,9 +412,9 @@ func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 	}
 }
 
-func (o *outage) awaitState(c *connector.Connector, state mirror.State) {
+func (o *outage) awaitState(c *connector.Connector, state status.State) {
 	o.t.Helper()
-	require.Eventually(o.t, func() bool { return c.Status().Partitions[0].State == string(state) }, time.Minute, 20*time.Millisecond, "not %s", state)
+	require.Eventually(o.t, func() bool { return c.Shown()[0].State == state }, time.Minute, 20*time.Millisecond, "not %s", state)
 }
 
 // Regression test: a fetch session reports unchanged log offsets only once (KIP-227). An idle partition must start even
@@ -432,7 +432,7 @@ func TestIdlePartitionStartsAfterSpillingWithoutLane(t *testing.T) {
 	defer stop()
 	require.Eventually(t, func() bool { return cold.Load() > 1 }, time.Minute, 20*time.Millisecond)
 	o.targetDown.Store(false)
-	o.awaitState(c, mirror.Mirroring)
+	o.awaitState(c, status.StateMirroring)
 }
 
 // coldFetches counts the source's long polls from now on.
@@ -464,9 +464,9 @@ func TestIdlePartitionRecoversWithDiskOnlySpill(t *testing.T) {
 	defer stop()
 	caughtUp(t, c, "orders")
 	denied := o.deny()
-	o.awaitState(c, mirror.Halted)
+	o.awaitState(c, status.StateHalted)
 	denied.Remove()
-	o.awaitState(c, mirror.Mirroring)
+	o.awaitState(c, status.StateMirroring)
 }
 
 // Regression test: when a pause ends, a halted partition must be retried before fetching to disk resumes. Otherwise an
@@ -479,12 +479,12 @@ func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 	defer stop()
 	caughtUp(t, c, "orders")
 	denied := o.deny()
-	o.awaitState(c, mirror.Halted)
+	o.awaitState(c, status.StateHalted)
 	c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
-	o.awaitState(c, mirror.Paused)
+	o.awaitState(c, status.StatePaused)
 	denied.Remove()
 	c.Configure("orders", control.Topic{})
-	o.awaitState(c, mirror.Mirroring)
+	o.awaitState(c, status.StateMirroring)
 	o.produce(20)
 	o.requireExactCopy()
 }
@@ -496,7 +496,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	o.produce(100)
 	c, stop := o.start(nil)
 	defer stop()
-	require.Eventually(t, func() bool { return c.Status().Partitions[0].Position == 750 }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return c.Shown()[0].Position == 750 }, time.Minute, 20*time.Millisecond)
 	to, err := control.ParseOffsetSpec("60")
 	require.NoError(t, err)
 	results := make(chan error, 2)
@@ -506,7 +506,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	require.ErrorIs(t, <-results, connector.ErrBusy)
 	o.targetDown.Store(false)
 	require.NoError(t, <-results)
-	require.Eventually(t, func() bool { return c.Status().Partitions[0].Acked >= 100 }, 30*time.Second, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return c.Shown()[0].Acked >= 100 }, 30*time.Second, 20*time.Millisecond)
 	copied := read(t, o.target.ListenAddrs(), "orders-copy", 90)
 	require.Equal(t, "00000810", string(copied[50].Value[:8]), "the record at offset 60 of the new topic")
 	o.produce(1)

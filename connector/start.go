@@ -174,7 +174,7 @@ func (a *startAttempt) mapTopics(source *wire.Metadata) {
 		case t.Source.Err != nil || len(t.Source.Partitions) == 0:
 			a.c.markSourceMissing(t.parts, t.Source.Err, time.Now())
 			delete(a.topics, name)
-		default: // until the partition mapping is known, Status shows the source's partition number for the target
+		default: // until the partition mapping is known, the status shows the source's partition number for the target
 			a.c.setTargets(t, func(p route.Partition) route.Partition {
 				return route.Partition{Topic: mapping.Target, Partition: p.Partition}
 			})
@@ -362,8 +362,12 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 // markFailed records why partitions have not started. A halt is reported with an event, and any other error with a log
 // line. Each is reported only once, even if the start is retried.
 func (c *Connector) markFailed(parts []*partition, err error) {
+	code, halts := status.HaltCode(err)
+	if cluster.Classify(err) == cluster.Authorization { // whichever step was denied, the remedy is the same
+		code, halts = status.ACLMissing, true
+	}
 	shutdown, next := errors.Is(err, context.Canceled), starting
-	if !shutdown && (status.IsHalt(err) || cluster.Classify(err) == cluster.Authorization) {
+	if halts && !shutdown {
 		next = halted
 	}
 	var newlyHalted []*partition
@@ -372,6 +376,9 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 	for _, p := range parts {
 		if next == halted && !p.haltReported {
 			p.haltReported, newlyHalted = true, append(newlyHalted, p)
+		}
+		if next == halted {
+			p.halt = new(code.OfPartition(p.source, err.Error()))
 		}
 		changed = changed || p.reason != err.Error()
 		p.state, p.reason = next, err.Error()
@@ -401,7 +408,7 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 }
 
 // markSourceMissing records that the source returns no partitions for a topic. cause is the topic's error in the
-// metadata, or nil. A deleted topic halts or stops its own partitions, and does not degrade the route.
+// metadata, or nil. A deleted topic halts or stops its own partitions.
 func (c *Connector) markSourceMissing(parts []*partition, cause error, now time.Time) {
 	err := fmt.Errorf("source topic %s: %w", parts[0].source.Topic, cmp.Or(cause, topics.ErrUnknown))
 	deleted := false
@@ -422,7 +429,7 @@ func (c *Connector) markSourceMissing(parts []*partition, cause error, now time.
 		for _, p := range parts {
 			c.mu.Lock()
 			was := p.state
-			p.state, p.reason, p.haltReported = stopped, mirror.ReasonDeleted, true
+			p.state, p.reason, p.halt, p.haltReported = stopped, mirror.ReasonDeleted, nil, true
 			c.mu.Unlock()
 			if was != stopped {
 				c.deps.Events.Emit(events.Of(p.source, events.TopicDeleted, events.Warning, mirror.ReasonDeleted).Because(err.Error()))

@@ -19,25 +19,25 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
-// Regression test: a partition that fails to start must be included in the partition counts by state. Its target
+// Regression test: a partition that fails to start must be shown as halted. Its target
 // partition must not be shown as "-0".
 func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	pair, part := assignOne(t, c, nil)
-	require.Equal(t, map[mirror.State]int{mirror.Starting: 1}, c.countWaiting())
+	require.Equal(t, status.StateStarting, c.Shown()[0].State)
 	c.setTargets(pair, pair.TargetOf)
 	c.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("no such target"))
-	require.Equal(t, map[mirror.State]int{mirror.Halted: 1}, c.countWaiting())
-	s := c.Status().Partitions[0]
-	require.Equal(t, "halted", s.State)
-	require.Equal(t, route.Partition{Topic: "t"}, s.Target)
+	s := c.Shown()[0]
+	require.Equal(t, status.StateHalted, s.State)
+	require.Equal(t, "t", s.TargetTopic)
 	require.EqualValues(t, -1, s.LagRecords)
 
 	c.markFailed(pair.parts, io.EOF)
+	require.True(t, status.Has(c.Shown()[0].Conditions, status.TargetTopicUnusable), "a retriable error must not hide the halt")
 	c.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("again"))
 	require.NoError(t, c.startTopic(t.Context(), pair))
-	require.Empty(t, c.countWaiting())
+	require.Equal(t, status.StateStarting, c.Shown()[0].State)
 	require.NotNil(t, part.lane)
 	emitted := c.deps.Events.Since(0)
 	require.Len(t, emitted, 2, "one event for the halt and one for the recovery")
@@ -51,7 +51,7 @@ func TestUnknownTargetShowsSourcePartitionNumber(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	c.Add(route.Partition{Topic: "t", Partition: 3})
-	require.Equal(t, route.Partition{Partition: 3}, c.Status().Partitions[0].Target)
+	require.EqualValues(t, 3, c.Shown()[0].TargetPartition)
 }
 
 // Regression test: if new partitions cannot start because one of them has no leader, the worker must log one warning
@@ -87,26 +87,26 @@ func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 	require.Contains(t, logged.String(), "[WARN]")
 }
 
-// Regression test: a worker must not stay degraded because an assigned topic was deleted from the source before the
-// worker started.
+// An assigned topic may have been deleted from the source before the worker started.
 func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	topic, part := assignOne(t, c, nil)
 	now := time.Now()
-	part.since = now.Add(-time.Hour)
 	c.markSourceMissing(topic.parts, kerr.UnknownTopicOrPartition, now)
 	require.Equal(t, starting, part.state, "a broker that has just started knows no topic")
-	require.Empty(t, c.startProblemLocked(now))
 	now = now.Add(c.cfg.Timers.MissingTopicAfter)
 	c.markSourceMissing(topic.parts, nil, now)
 	require.Equal(t, halted, part.state)
-	require.Empty(t, c.startProblemLocked(now))
 
 	c.markSourceMissing(topic.parts, kerr.LeaderNotAvailable, now)
 	require.Equal(t, starting, part.state)
 	c.markSourceMissing(topic.parts, kerr.TopicAuthorizationFailed, now)
 	require.Equal(t, halted, part.state)
+	require.Equal(t, status.ACLMissing, part.halt.Code)
+
+	c.markFailed(topic.parts, status.TargetTopicUnusable.Haltf("create target topic: %w", kerr.ClusterAuthorizationFailed))
+	require.Equal(t, status.ACLMissing, part.halt.Code)
 }
 
 func TestMissingSourceTopicStopsByPolicy(t *testing.T) {
@@ -117,14 +117,13 @@ func TestMissingSourceTopicStopsByPolicy(t *testing.T) {
 	part.missingSince = time.Now().Add(-c.cfg.Timers.MissingTopicAfter)
 	for range 2 {
 		c.newStartAttempt().mapTopics(&wire.Metadata{Topics: map[string]wire.TopicMetadata{"t": {Err: kerr.UnknownTopicOrPartition}}})
-		s := c.Status().Partitions[0]
-		require.Equal(t, []string{"stopped", mirror.ReasonDeleted, ""}, []string{s.State, s.Reason, s.LastError})
+		s := c.Shown()[0]
+		require.Equal(t, []string{"stopped", mirror.ReasonDeleted, ""}, []string{string(s.State), s.Reason, s.LastError})
 	}
-	require.Equal(t, 1, c.countWaiting()[mirror.Stopped])
 	emitted := c.deps.Events.Since(0)
 	require.Len(t, emitted, 1)
 	require.Equal(t, []any{events.TopicDeleted, events.Warning}, []any{emitted[0].Type, emitted[0].Severity})
 
 	c.markFailed(topic.parts, kerr.LeaderNotAvailable)
-	require.Equal(t, "starting", c.Status().Partitions[0].State)
+	require.Equal(t, status.StateStarting, c.Shown()[0].State)
 }

@@ -3,111 +3,110 @@ package connector
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/padding"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/spill"
-	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Status is the route as this worker sees it.
-type Status struct {
-	State, Reason                    string // mirroring, or degraded with the reason
-	Partitions                       []PartitionStatus
-	RecordsTotal, BytesTotal         int64
-	RecordsPerSecond, BytesPerSecond float64
-	Uptime                           time.Duration
-
-	// Unreachable is "source" or "target" while the route is degraded because that cluster cannot be reached.
-	Unreachable string
-	// Delivery is route.ExactlyOnce or route.AtLeastOnce.
-	Delivery string
-}
-
-// PartitionStatus is the status of one partition. Unknown offsets are route.NoOffset. LagRecords and LagBytes are -1 if
-// they are unknown.
-type PartitionStatus struct {
-	Source, Target                               route.Partition
-	State, Reason                                string
-	LogOffsets                                   route.LogOffsets
-	Position, Acked, Committed, TargetEnd        route.Offset
-	LagRecords, LagBytes                         int64
-	LagSeconds, RecordsPerSecond, BytesPerSecond float64
-	Path, LastError                              string
-	RecordsTotal, BytesTotal                     int64
-	SpilledBytes                                 int64 // on disk, waiting for the target
-
-	// OldestQueued is the timestamp of the first fetched record that the target has not acknowledged, or zero.
-	OldestQueued time.Time
-	// Risk is the reason why records may be missing from the target even though the partition is running, or "".
-	Risk string
-	// Throttled names a broker whose quota slows down the route, if this partition lags. Otherwise it is "".
-	Throttled string
-	// HeldBack is the number of records that open transactions on the source hold back. They are not part of the lag.
-	HeldBack int64
-	// SourceTopicID is the ID of the source topic that is being read. If the partition is not running, it is the topic
-	// ID that the latest start attempt found.
-	SourceTopicID route.TopicID
-	// Offsets states whether records have the same offsets on the target as on the source.
-	Offsets OffsetsStatus
-	// Padding is nil unless the target partition is being padded.
-	Padding *padding.Progress
-}
-
-// Status returns the status of the route, and of its partitions sorted by topic and partition.
-func (c *Connector) Status() Status {
-	s := Status{State: "mirroring", Uptime: time.Since(c.created), Delivery: route.ExactlyOnce}
-	if c.cfg.AtLeastOnce {
-		s.Delivery = route.AtLeastOnce
-	}
+// Partitions returns the facts and the conditions of the assigned partitions, sorted by topic and partition. It does no I/O.
+func (c *Connector) Partitions() []status.Partition {
 	c.mu.Lock()
 	parts := slices.Collect(maps.Values(c.parts))
 	c.mu.Unlock()
 	slices.SortFunc(parts, compareSources) // sort the partitions first, because sorting the larger status values is slower
-	s.Partitions = make([]PartitionStatus, len(parts))
+	all := make([]status.Partition, len(parts))
 	c.mu.Lock()
-	if c.health.degraded {
-		s.State, s.Reason, s.Unreachable = "degraded", c.health.problem, c.health.unreachable
-	}
-	s.RecordsPerSecond = c.health.recordsPerSecond
 	for i, p := range parts {
-		if p.lane == nil {
-			s.Partitions[i] = waitingStatus(p, c.waitingStateLocked(p))
-			c.addPaddingLocked(&s.Partitions[i], p)
-		} else {
-			s.Partitions[i] = laneStatus(p.lane.Status())
-			s.Partitions[i].Offsets = c.offsetsLocked(p)
+		all[i] = c.statusLocked(p)
+	}
+	c.mu.Unlock()
+	sourceDown := status.Has(c.deps.Source.Status().Conditions, status.SourceUnreachable)
+	throttled := cmp.Or(c.source.ThrottleReason(), c.target.ThrottleReason())
+	for i := range all {
+		s := &all[i]
+		c.addSpill(s, parts[i])
+		if s.Copying && !sourceDown { // the outage of the whole source is one condition, not one for each partition
+			c.addFetchError(s)
+		}
+		if c.cfg.readCommitted() {
+			c.transactions.apply(s)
+		}
+		if risk := c.conflicts.Risk(s.Topic); risk != "" {
+			s.Add(status.ConfigConflict, risk)
+		}
+		if throttled != "" && s.LagRecords != 0 && (s.Copying || status.Has(s.Conditions, status.PartitionNotStarted)) {
+			s.Add(status.Throttled, throttled)
 		}
 	}
-	disk := c.spill
-	c.mu.Unlock()
-	throttled := c.throttleReason()
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
-		if disk != nil {
-			addSpill(p, disk, c.spillOf(parts[i]))
+	return all
+}
+
+// BrokerConditions returns the conditions of the brokers that the data path needs. Its cost does not depend on the number
+// of partitions. The client sets report the outage of a whole cluster.
+func (c *Connector) BrokerConditions() (all []status.Condition) {
+	if e, down := errors.AsType[*fetcher.UnreachableError](c.fetchers.Reachable()); down && c.lasting(e.Since) {
+		all = append(all, status.SourceBrokerUnreachable.OfRoute(e.Err.Error()).From(e.Since))
+	}
+	if since, err := c.producer.Reachable(); err != nil && c.lasting(since) {
+		all = append(all, status.TargetBrokerUnreachable.OfRoute(err.Error()).From(since))
+	}
+	return all
+}
+
+// lasting reports whether a failure has lasted long enough to be a condition.
+func (c *Connector) lasting(since time.Time) bool {
+	return time.Since(since) >= c.cfg.Timers.FailingAfter
+}
+
+// statusLocked returns the status of a partition's lane, or the reason why the partition has no lane.
+func (c *Connector) statusLocked(p *partition) (s status.Partition) {
+	paused := c.pausedLocked(p.source)
+	if p.lane != nil {
+		s = p.lane.Status()
+		c.addOffsetsLocked(&s, p)
+	} else {
+		s = status.UnknownPartition(p.source)
+		s.TargetTopic, s.TargetPartition, s.SourceTopicID, s.LastError = p.target.Topic, p.target.Partition, p.sourceID, p.reason
+		switch {
+		case p.state == stopped:
+			s.LastError = ""
+			s.Add(status.SourceTopicDeleted, p.reason)
+		case p.halt != nil:
+			s.Conditions = append(s.Conditions, *p.halt)
+		case p.state == awaitingPadding:
+			c.addPadding(&s, paused)
+		case !paused:
+			s.Add(status.PartitionNotStarted, p.reason)
 		}
-		c.addSourceError(p)
-		if c.cfg.readCommitted() {
-			c.transactions.apply(p)
-		}
-		addThrottling(p, throttled)
-		addRisks(p, c.risksOf(p.Source))
-		s.RecordsTotal += p.RecordsTotal
-		s.BytesTotal += p.BytesTotal
-		s.BytesPerSecond += p.BytesPerSecond
+	}
+	if paused {
+		s.Add(status.PartitionPaused, "by an operator")
+	}
+	if s.Worker, s.Delivery = c.deps.Worker, route.ExactlyOnce; c.cfg.AtLeastOnce {
+		s.Delivery = route.AtLeastOnce
 	}
 	return s
 }
 
-// addSpill adds the state of a partition's spill files to its status. The spill.Partition may be nil. Files that are
-// not open yet count too, because the controller must not move a partition that has spilled data.
-func addSpill(s *PartitionStatus, disk *spill.Manager, open *spill.Partition) {
-	s.SpilledBytes = disk.ClosedBytes(s.Source)
+// addSpill adds the state of a partition's spill files to its status. Files that are not open yet count too, because the
+// controller must not move a partition that has spilled data.
+func (c *Connector) addSpill(s *status.Partition, p *partition) {
+	if !c.cfg.spills() {
+		return
+	}
+	c.mu.Lock()
+	disk, open := c.spill, p.spill
+	c.mu.Unlock()
+	if disk != nil {
+		s.SpilledBytes = disk.ClosedBytes(p.source)
+	}
 	if open == nil {
 		return
 	}
@@ -115,120 +114,41 @@ func addSpill(s *PartitionStatus, disk *spill.Manager, open *spill.Partition) {
 	s.SpilledBytes, s.Position = max(s.SpilledBytes, spilled.Bytes), max(s.Position, spilled.Next)
 	if problem := open.LastError(); problem != "" {
 		s.LastError = "spill: " + problem
+		s.Add(status.SpillFailed, problem)
 	}
 }
 
-// addSourceError adds a fetch error to the status of a partition that otherwise appears to be mirroring.
-func (c *Connector) addSourceError(s *PartitionStatus) {
-	failure := c.fetchers.RetryStatus(s.Source)
-	if failure == nil || s.State != string(mirror.Mirroring) {
+// addFetchError adds the error that the fetcher is retrying for a partition. The lane does not see such errors, and its
+// log end offset is out of date.
+func (c *Connector) addFetchError(s *status.Partition) {
+	failure := c.fetchers.RetryStatus(s.Source())
+	if failure == nil {
 		return
 	}
 	if slices.Contains([]string{"INCONSISTENT_TOPIC_ID", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"}, failure.Code) {
 		s.LagRecords, s.LagBytes = -1, -1 // the known end offset may belong to a deleted topic
 	}
-	if time.Since(failure.Since) > sourceErrorAfter {
-		s.State, s.Reason = string(mirror.Degraded), "source: fetch requests fail with "+failure.Code
+	if !c.lasting(failure.Since) {
+		return
+	}
+	switch s.Copying = false; {
+	case failure.Err != nil:
+		s.Add(status.SourceFailing, failure.Err.Error())
+	case failure.Code == kerr.LeaderNotAvailable.Message:
+		s.Add(status.SourcePartitionOffline, "")
+	default:
+		s.Add(status.SourceFailing, "source: fetch requests fail with "+failure.Code)
 	}
 }
 
-// countWaiting counts the assigned partitions that have not started, by state.
-func (c *Connector) countWaiting() map[mirror.State]int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	counts := map[mirror.State]int{}
-	for _, p := range c.parts {
-		if p.lane == nil {
-			counts[c.waitingStateLocked(p)]++
-		}
+// Excluded lists the assigned topics that are not copied because they would form a replication loop.
+func (c *Connector) Excluded() []status.Excluded {
+	looping, all := c.loops.Rejected(), []status.Excluded{}
+	for _, topic := range slices.Sorted(maps.Keys(looping)) {
+		all = append(all, status.Excluded{Topic: topic, Reason: looping[topic].Error()})
 	}
-	return counts
-}
-
-func waitingStatus(p *partition, shown mirror.State) PartitionStatus {
-	s := PartitionStatus{
-		Source: p.source, Target: p.target, SourceTopicID: p.sourceID, State: string(shown), Reason: p.reason, Path: "raw",
-		LogOffsets: route.LogOffsets{Start: -1, LastStable: -1, End: -1}, Position: -1, Acked: -1, Committed: -1, TargetEnd: -1,
-		LagRecords: -1, LagBytes: -1,
-	}
-	if shown != mirror.Stopped {
-		s.LastError = p.reason
-	}
-	return s
-}
-
-func laneStatus(l mirror.Status) PartitionStatus {
-	s := PartitionStatus{
-		Source: l.Source, Target: l.Target, State: string(l.State), Reason: l.Reason, LogOffsets: l.Extent,
-		Position: l.Position, Acked: l.Acked, Committed: l.Committed, TargetEnd: l.TargetEnd,
-		LagRecords: l.LagRecords, LagBytes: l.LagBytes, LagSeconds: l.LagSeconds, BytesPerSecond: l.BytesPerSecond,
-		Path: "rewrite", LastError: l.LastError, RecordsTotal: l.Records, BytesTotal: l.Bytes, SourceTopicID: l.SourceTopicID,
-		OldestQueued: l.OldestQueued,
-	}
-	if l.TargetSuspect {
-		s.Risk = "the target appears to have lost records: " + l.LastError
-	}
-	if l.Raw {
-		s.Path = "raw"
-	}
-	if l.Bytes > 0 {
-		s.RecordsPerSecond = l.BytesPerSecond * float64(l.Records) / float64(l.Bytes)
-	}
-	return s
+	return all
 }
 
 // CommitCheckpoints commits the changed checkpoints now; see mirror.Mirror.CommitCheckpoints.
 func (c *Connector) CommitCheckpoints(ctx context.Context) { c.mirror.CommitCheckpoints(ctx) }
-
-// LoopingTopics returns the topics that are not copied because of a replication loop, each with the reason.
-func (c *Connector) LoopingTopics() map[string]string {
-	reasons := map[string]string{}
-	for topic, err := range c.loops.Rejected() {
-		reasons[topic] = err.Error()
-	}
-	return reasons
-}
-
-// risk is a reason why a running partition's records may be missing from the target, such as a hanging source
-// transaction or a shorter retention on the target.
-//
-// A partition keeps copying while it has a risk, that is, while records may be missing from the target. Its status is
-// degraded, with the risk as the reason. The API does not report the partition as caught up, and the readiness check
-// treats it like a halted partition.
-type risk struct {
-	kind   string // the label of causeway_partitions_at_risk
-	reason string
-}
-
-// risksOf returns the current risks of a partition. The caller may hold mu.
-func (c *Connector) risksOf(p route.Partition) []risk {
-	return slices.DeleteFunc([]risk{
-		{"open_transaction", c.transactions.all()[p].risk},
-		{"config_conflict", c.conflicts.Risk(p.Topic)},
-	}, func(r risk) bool { return r.reason == "" })
-}
-
-// addRisks appends risks to a partition's status, after any risk that the lane has already reported. The risks replace
-// the status reason only if the partition's state is mirroring.
-func addRisks(s *PartitionStatus, risks []risk) {
-	for _, r := range risks {
-		s.Risk = strings.TrimPrefix(s.Risk+"; "+r.reason, "; ")
-	}
-	if len(risks) > 0 && s.State == string(mirror.Mirroring) {
-		s.State, s.Reason = string(mirror.Degraded), s.Risk
-	}
-}
-
-// throttleReason names a broker that has recently throttled the route, or returns "".
-func (c *Connector) throttleReason() string {
-	return cmp.Or(c.source.ThrottleReason(), c.target.ThrottleReason())
-}
-
-// addThrottling explains the lag of a partition that has no other problem. A quota is not a failure, so the state does
-// not change.
-func addThrottling(s *PartitionStatus, reason string) {
-	running := s.State == string(mirror.Mirroring) || s.State == string(mirror.Starting)
-	if running && s.LagRecords != 0 {
-		s.Throttled, s.Reason = reason, cmp.Or(s.Reason, reason)
-	}
-}

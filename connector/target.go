@@ -29,7 +29,7 @@ func (c *Connector) checkTargets(ctx context.Context) {
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(byTarget)), topics.MaxPerRequest) {
 		target, err := c.checkTargetChanges(ctx, names, byTarget)
 		if err != nil {
-			return // checkHealth reports an unreachable target
+			return // the status reports an unreachable target
 		}
 		c.checkTargetLoss(ctx, target, byTarget) // this check runs last, because it waits for every partition leader
 	}
@@ -138,9 +138,10 @@ func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, 
 
 // position returns the acknowledged source and target offsets of a running partition.
 func (p *partition) position() recovery.AckedPosition {
+	copied := p.lane.HasCopied() // read first, so that it is never true for older offsets
 	s := p.lane.Status()
 	return recovery.AckedPosition{
-		Source: p.source, Target: p.target, TargetID: p.planned.ID, SourceEnd: s.Acked, TargetEnd: s.TargetEnd, Copied: s.Records > 0,
+		Source: p.source, Target: p.target, TargetID: p.planned.ID, SourceEnd: s.Acked, TargetEnd: s.TargetEnd, Copied: copied,
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -214,7 +215,7 @@ func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 }
 
 func (l *configFixture) risk() string {
-	return l.connector.Status().Partitions[0].Risk
+	return l.connector.Shown()[0].Risk
 }
 
 func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
@@ -223,13 +224,13 @@ func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"cleanup.policy": "compact"}))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"max.message.bytes": "1000"}))
 	l.mirror(nil)
-	var status connector.PartitionStatus
+	var shown status.Partition
 	require.Eventually(t, func() bool {
-		status = l.connector.Status().Partitions[0]
-		return status.State != "starting"
+		shown = l.connector.Shown()[0]
+		return shown.State != status.StateStarting
 	}, 20*time.Second, time.Millisecond)
-	require.Equal(t, "degraded", status.State, "the partition must never appear healthy")
-	require.Contains(t, status.Risk, "cleanup.policy")
+	require.Equal(t, status.StateDegraded, shown.State, "the partition must never appear healthy")
+	require.Contains(t, shown.Risk, "cleanup.policy")
 	l.alter(l.target, "orders-copy", "cleanup.policy", "compact")
 	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond,
 		"a lower max.message.bytes is a conflict, but it deletes nothing")
@@ -259,7 +260,7 @@ func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
 	require.NoError(t, l.target.CreateTopic("stock-copy", 2, map[string]string{"retention.ms": "1000"}))
 	l.mirror(nil)
 	l.connector.Add(parts("stock", 2)[1])
-	require.Eventually(t, func() bool { return l.connector.Status().Partitions[1].State == "degraded" }, 20*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return l.connector.Shown()[1].State == status.StateDegraded }, 20*time.Second, 5*time.Millisecond)
 	require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))
 	l.connector.Add(parts("stock", 2)[0])
 	require.Len(t, l.awaitEvents(events.ConfigConflict, 1), 1)
@@ -293,9 +294,9 @@ func TestSlowDescribeConfigsDoesNotDelayTheStart(t *testing.T) {
 		return nil, nil, false
 	})
 	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.LoopInterval = time.Hour })
-	require.Eventually(t, func() bool { return l.connector.Status().Partitions[0].Acked == 0 }, 9*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return l.connector.Shown()[0].Acked == 0 }, 9*time.Second, 5*time.Millisecond)
 	require.NotEmpty(t, l.risk())
-	require.Equal(t, route.TopicID(l.source.TopicInfo("orders").TopicID), l.connector.Status().Partitions[0].SourceTopicID)
+	require.Equal(t, route.TopicID(l.source.TopicInfo("orders").TopicID), l.connector.Shown()[0].SourceTopicID)
 	respond()
 	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -53,16 +54,16 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 				return n
 			}
 			require.Eventually(t, func() bool {
-				p := c.Status().Partitions[0]
-				return p.HeldBack == 3 && p.Risk != "" && p.State != "mirroring" && stalls() > 0
+				p := c.Shown()[0]
+				return p.HeldBackRecords == 3 && p.Risk != "" && p.State != status.StateMirroring && stalls() > 0
 			}, time.Minute, 20*time.Millisecond)
 
 			require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
 			c.Configure(topic, control.Topic{})
 			caughtUp(t, c, topic)
 			require.Eventually(t, func() bool {
-				p := c.Status().Partitions[0]
-				return p.HeldBack == 0 && p.Risk == "" && p.State == "mirroring"
+				p := c.Shown()[0]
+				return p.HeldBackRecords == 0 && p.Risk == "" && p.State == status.StateMirroring
 			}, time.Minute, 20*time.Millisecond)
 			require.Equal(t, 1, stalls())
 			require.Len(t, read(t, k.Bootstrap(), topic+"-copy", 3), 3)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -53,7 +52,7 @@ func (c *Connector) Translate(ctx context.Context, source route.Partition, at ro
 	c.mu.Lock()
 	p, reason := c.parts[source], ""
 	if p != nil {
-		out.Target, reason = p.target, inactiveReasonLocked(p)
+		out.Target, reason = p.target, c.inactiveReasonLocked(p)
 	}
 	c.mu.Unlock()
 	switch {
@@ -74,17 +73,12 @@ func (c *Connector) Translate(ctx context.Context, source route.Partition, at ro
 }
 
 // inactiveReasonLocked returns why a halted or stopped partition is not mirrored, or "" for any other partition.
-func inactiveReasonLocked(p *partition) string {
-	inactive, reason := p.state == halted || p.state == stopped, p.reason
-	if p.lane != nil {
-		var laneState mirror.State
-		laneState, reason = p.lane.State()
-		inactive = laneState == mirror.Halted || laneState == mirror.Stopped
+func (c *Connector) inactiveReasonLocked(p *partition) string {
+	s := c.statusLocked(p)
+	if halt := s.Halt(); halt != nil {
+		return "the partition is not being mirrored: " + halt.Message
 	}
-	if !inactive {
-		return ""
-	}
-	return "the partition is not being mirrored: " + reason
+	return ""
 }
 
 // translateSourceTimeout is how long an offset translation waits for a source that does not respond.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -27,7 +28,7 @@ func TestTranslateRejectsAHaltedPartitionWithItsReason(t *testing.T) {
 	k.DeleteTopic(t, p.Topic+"-copy")
 	c, _ = start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
 	c.Add(p)
-	require.Eventually(t, func() bool { return stateOf(c, p).State == "halted" }, 30*time.Second, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return stateOf(c, p).State == status.StateHalted }, 30*time.Second, 20*time.Millisecond)
 	got, err := c.Translate(t.Context(), p, 10)
 	require.NoError(t, err)
 	require.False(t, got.Exact)

@@ -125,10 +125,16 @@ func (f *Fetchers) wake(m *member) {
 func (f *Fetchers) RetryStatus(p route.Partition) *RetryStatus {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if m := f.members[p]; m != nil {
-		return m.retryStatus.Load()
+	m := f.members[p]
+	if m == nil {
+		return nil
 	}
-	return nil
+	if owner := m.owner.Load(); owner != nil { // a fetch loop keeps its partitions while it reconnects
+		if e, down := f.health.of(owner); down {
+			return &RetryStatus{Code: linkLabel, Since: e.Since, Err: e.Err}
+		}
+	}
+	return m.retryStatus.Load()
 }
 
 // Reachable returns an *UnreachableError if the source cluster or a required broker is unreachable, and nil otherwise.

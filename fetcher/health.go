@@ -66,12 +66,12 @@ func (h *health) up(l *loop) bool {
 	return was
 }
 
-// isDown reports whether a fetch loop cannot reach its broker.
-func (h *health) isDown(l *loop) bool {
+// of returns the failure of a fetch loop that cannot reach its broker.
+func (h *health) of(l *loop) (e UnreachableError, down bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	_, is := h.down[l]
-	return is
+	e, down = h.down[l]
+	return e, down
 }
 
 // worst returns the failure of Metadata requests if there is one, and otherwise the oldest failure of a fetch loop.

@@ -135,7 +135,7 @@ func (r *router) retryLookup(m *member, err error, now time.Time) {
 // persist only for RecreatedAfter. The caller checks the topic ID again before it handles the error.
 func (r *router) handleMissing(m *member, err error, now time.Time) {
 	if owner := m.owner.Load(); owner != nil {
-		if !errors.Is(err, kerr.InconsistentTopicID) && !r.f.health.isDown(owner) {
+		if _, down := r.f.health.of(owner); !down && !errors.Is(err, kerr.InconsistentTopicID) {
 			r.stopWaiting(m)
 			return // fetching still works, so the partition exists
 		}

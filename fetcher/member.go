@@ -53,6 +53,7 @@ type placement struct {
 type RetryStatus struct {
 	Code  string    // name of the Kafka error code
 	Since time.Time // time of the first of the consecutive errors
+	Err   error     // the failure of the connection to the broker; nil for a Kafka error code
 }
 
 // offer allows another fetch loop to take over the partition. It returns false if the calling loop no longer owns the

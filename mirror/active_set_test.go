@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -31,7 +32,7 @@ func TestIdleLaneLeavesTheActiveSet(t *testing.T) {
 	require.False(t, idle(), "the checkpoint was only just committed")
 	require.EqualValues(t, 2, r.saved[len(r.saved)-1].SourceOffset)
 	require.True(t, idle())
-	require.EqualValues(t, 2, r.mirror.Records())
+	require.EqualValues(t, 2, r.lane.meter.records)
 
 	_, generation, _ := r.lane.Want()
 	require.True(t, idle())
@@ -89,12 +90,13 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 		require.NotEqual(t, offsets.NoQuery, q.Kind)
 		r.lane.HandleQueryResult(offsets.QueryResult{}, partitionError(route.Unreachable, "UNREACHABLE"))
 	}
-	state, _ := r.lane.State()
-	require.Equal(t, Degraded, state)
+	r.after(DefaultConfig().FailingAfter)
+	state := shown(r.lane).State
+	require.Equal(t, status.StateDegraded, state)
 	r.lane.Extent(route.LogOffsets{}) // an empty log
 	r.respond(fresh)
-	state, _ = r.lane.State()
-	require.Equal(t, Mirroring, state)
+	state = shown(r.lane).State
+	require.Equal(t, status.StateMirroring, state)
 
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	r.take(0, 0, 1)
@@ -107,8 +109,9 @@ func TestIdleLaneRecoversWhenItsTargetResponds(t *testing.T) {
 		}
 		r.take(0, 0, 1)
 	}
-	state, _ = r.lane.State()
-	require.Equal(t, Degraded, state, "the lane is empty only because it freed its rejected batches")
+	r.after(DefaultConfig().FailingAfter)
+	state = shown(r.lane).State
+	require.Equal(t, status.StateDegraded, state, "the lane is empty only because it freed its rejected batches")
 }
 
 // Regression test: the status must show a partition's mean throughput. It used to show the peak throughput, which was

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -68,12 +69,12 @@ func TestAtLeastOnceStopsWhileCheckpointsCannotBeCommitted(t *testing.T) {
 		require.Error(t, r.mirror.Commit(t.Context()))
 		require.Zero(t, r.lane.Next())
 	}
-	require.Equal(t, Degraded, r.lane.Status().State)
+	require.Equal(t, status.StateDegraded, shown(r.lane).State)
 	r.saveErr = nil
 	r.commit()
 	r.takeAlone(1)
 	r.ok(1)
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 }
 
 func TestAtLeastOnceDetectsAShortenedTarget(t *testing.T) {
@@ -85,6 +86,6 @@ func TestAtLeastOnceDetectsAShortenedTarget(t *testing.T) {
 	for r.lane.Next() < 0 {
 		r.respond(offsets.QueryResult{End: 0})
 	}
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	require.Equal(t, 1, r.countEvents(events.TargetChanged))
 }

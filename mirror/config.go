@@ -24,6 +24,8 @@ type Config struct {
 	HoldFor time.Duration
 	// RetryInterval is the time between two automatic retries of a halted partition.
 	RetryInterval time.Duration
+	// FailingAfter is how long a lane may retry before its status has a condition.
+	FailingAfter time.Duration
 	// DataLossGracePeriod is the time to wait after the target first appears to have lost records. If the records are
 	// still missing after this time, the route.on.target_lost policy is applied.
 	DataLossGracePeriod time.Duration
@@ -38,7 +40,8 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Streams: 4, LaneBytes: 32 << 20, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
-		RetryInterval: 10 * time.Second, DataLossGracePeriod: takeover.StaleViewTimeout, LateWriteWindow: 5 * time.Second,
+		RetryInterval: 10 * time.Second, FailingAfter: 7 * time.Second,
+		DataLossGracePeriod: takeover.StaleViewTimeout, LateWriteWindow: 5 * time.Second,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Regression test: a partition whose source topic was deleted must not be reported as "mirroring" while the fetch is
@@ -16,23 +17,23 @@ func TestDeletedTopicStaysHaltedDuringRetries(t *testing.T) {
 	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	ends := route.LogOffsets{Start: 0, LastStable: 2, End: 2}
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	require.Zero(t, r.lane.Status().LagRecords)
 
 	gone := &route.PartitionError{Class: route.SourceChanged, Code: codeNoTopic}
 	_, generation, _ := r.lane.Want()
 	for range 2 {
 		r.lane.Fail(generation, gone)
-		require.Equal(t, Halted, r.lane.Status().State)
+		require.Equal(t, status.StateHalted, shown(r.lane).State)
 		require.EqualValues(t, -1, r.lane.Status().LagRecords, "the known offsets belong to the deleted topic")
 		r.lane.Retry()
-		s := r.lane.Status()
-		require.Equal(t, Halted, s.State)
+		s := shown(r.lane)
+		require.Equal(t, status.StateHalted, s.State)
 		require.Equal(t, gone.Error(), s.Reason)
 	}
 	require.True(t, r.lane.Halted())
 	r.lane.Extent(ends)
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered))
 }
@@ -45,23 +46,23 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	_, generation, _ := r.lane.Want()
 	for range 2 {
 		r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeNoTopic})
-		require.Equal(t, Stopped, r.lane.Status().State)
+		require.Equal(t, status.StateStopped, shown(r.lane).State)
 		r.lane.Retry()
-		s := r.lane.Status()
-		require.Equal(t, []any{Stopped, ReasonDeleted, "", int64(-1)}, []any{s.State, s.Reason, s.LastError, s.LagRecords})
+		s := shown(r.lane)
+		require.Equal(t, []any{status.StateStopped, ReasonDeleted, "", int64(-1)}, []any{s.State, s.Reason, s.LastError, s.LagRecords})
 	}
 	require.False(t, r.lane.Halted())
 	require.Equal(t, 1, r.countEvents(events.TopicDeleted))
 	require.Zero(t, r.countEvents(events.PartitionHalted))
 
 	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 2, End: 2})
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered))
 	r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeNoTopic})
 	require.Equal(t, 2, r.countEvents(events.TopicDeleted))
 	r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeOtherTopic})
 	require.Equal(t, Recreated, r.lane.PendingEpochBump().Cause, "the topic was recreated")
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 }
 
 // A partition that was halted by a source error must stay halted when the target acknowledges records that were fetched
@@ -75,6 +76,6 @@ func TestAcknowledgementDoesNotEndAHaltOfTheSource(t *testing.T) {
 	_, generation, _ := r.lane.Want()
 	r.lane.Fail(generation, &route.PartitionError{Class: route.Corrupt, Code: "CORRUPT_BATCH"})
 	r.ok(2)
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	require.Zero(t, r.countEvents(events.PartitionRecovered))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -66,8 +67,8 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 				require.Zero(t, r.countEvents(events.SourceDiverged))
 				return
 			}
-			s := r.lane.Status()
-			require.Equal(t, Halted, s.State)
+			s := shown(r.lane)
+			require.Equal(t, status.StateHalted, s.State)
 			require.Contains(t, s.Reason, codeDiverged)
 			require.Equal(t, route.Offset(100), s.Acked)
 			require.Zero(t, r.lane.Next(), "the lane sends although the target has diverged from the source")
@@ -76,7 +77,7 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 			if !row.noRead {
 				r.lane.Retry()
 				reconcile()
-				require.Equal(t, Halted, r.lane.Status().State)
+				require.Equal(t, status.StateHalted, shown(r.lane).State)
 				require.Equal(t, 1, r.countEvents(events.SourceDiverged), "the event is emitted once, not at each retry")
 			}
 		})

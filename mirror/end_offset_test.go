@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func TestListedEndOffsetUpdatesLagWithoutEndingAHalt(t *testing.T) {
@@ -21,7 +22,7 @@ func TestListedEndOffsetUpdatesLagWithoutEndingAHalt(t *testing.T) {
 	r.lane.Retry()
 	r.lane.SetListedEnd(at.SourceTopicID, 10)
 	require.EqualValues(t, 8, r.lane.Status().LagRecords)
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 
 	r.lane.Fail(generation, partitionError(route.SourceChanged, codeOtherTopic))
 	require.EqualValues(t, -1, r.lane.Status().LagRecords)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // at returns the lane's fetch position.
@@ -36,7 +37,7 @@ func TestPositionCarriesItsLeaderEpoch(t *testing.T) {
 	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch})
 	r.take(1, 11, 12, 13)
 	r.fail(route.Rejected)
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	r.lane.Retry()
 	require.Equal(t, route.Position{Offset: 11, LeaderEpoch: 4}, r.at(), "the checkpoint's epoch again after a reset")
 }
@@ -62,9 +63,9 @@ func TestDivergenceAtTheFirstFetchIsReported(t *testing.T) {
 	r := newRig(t, from, Plan{})
 	r.lane.Fail(0, partitionError(route.SourceChanged, codeDiverged))
 	require.Equal(t, 1, r.countEvents(events.SourceDiverged))
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	r.lane.Retry()
 	require.Equal(t, route.Position{Offset: 10, LeaderEpoch: 3}, r.at(), "without the epoch, the lane would continue in the diverged log")
 	r.lane.Fail(0, partitionError(route.SourceChanged, codeDiverged))
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
@@ -196,9 +197,10 @@ func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 		l.truncatedLocked(f.LogOffsets)
 		return
 	}
+	code := haltCode(f)
 	if f.Code == codeDiverged || f.Code == CodeOutOfRange {
 		l.report.diverged(l.in.position, f)
-		f = l.applyDivergedPolicyLocked(f)
+		code, f = status.SourceDiverged, l.applyDivergedPolicyLocked(f)
 	}
 	if f.Code == route.CodeTopicRecreated {
 		l.pos.requestBump(EpochBump{Cause: RecreatedWithoutID, Reason: f.Error()})
@@ -206,12 +208,20 @@ func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 	if f.Class == route.SourceChanged && (f.Code == codeNoTopic || f.Code == codeOtherTopic || f.Code == route.CodeTopicRecreated) {
 		l.in.forgetOffsets() // they belong to the deleted topic
 	}
-	l.in.fail(f)
 	if f.Class == route.SourceChanged && f.Code == codeNoTopic {
-		l.report.topicDeleted(l.plan.On.Deleted, l.pos.checkpoint.SourceOffset, f)
-		return
+		if l.report.topicDeleted(l.plan.On.Deleted, f); l.plan.On.Deleted == Stop {
+			l.in.fail(f)
+			return
+		}
 	}
 	l.report.end(condDeleted)
+	l.haltFetchingLocked(code, f)
+}
+
+// haltFetchingLocked stops fetching until the next retry, and reports the halt.
+func (l *Lane) haltFetchingLocked(code status.Code, f *route.PartitionError) {
+	l.in.fail(f)
+	l.report.sourceHalt = halt{code: code, message: f.Error(), at: l.in.position}
 	l.report.halted(l.pos.checkpoint.SourceOffset, f)
 }
 

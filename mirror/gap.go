@@ -5,6 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -27,8 +28,7 @@ func (l *Lane) truncatedLocked(x route.LogOffsets) {
 		if !r.has(condHalted) {
 			r.truncated(gap)
 		}
-		l.in.fail(f)
-		r.halted(l.pos.checkpoint.SourceOffset, f)
+		l.haltFetchingLocked(status.SourceTruncated, f)
 		return
 	}
 	l.in.gap = gap.to

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func TestRawOrRewritten(t *testing.T) {
@@ -62,7 +63,7 @@ func TestRawOrRewritten(t *testing.T) {
 					require.Equal(t, row.in.bytes().MaxTimestamp(), b.MaxTimestamp())
 				}
 				r.ok(route.Offset(seq))
-				require.Equal(t, row.raw, r.lane.Status().Raw)
+				require.Equal(t, row.raw, r.lane.Status().Path == "raw")
 				seq += int32(len(want))
 			}
 			require.Zero(t, r.lane.Next())
@@ -108,7 +109,7 @@ func TestUnreadableBatchHaltsAfterTheReadableOnes(t *testing.T) {
 	r.feed(4, ms...)
 	r.take(0, 0, 1)
 	r.ok(0)
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	require.Zero(t, r.pool.Budget().Used())
 	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
 	require.Equal(t, route.Offset(2), r.commit().SourceOffset)
@@ -122,7 +123,7 @@ func TestUnreadableBatchHaltsAfterTheReadableOnes(t *testing.T) {
 	r.take(3, 3)
 	r.ok(2)
 	r.ok(3)
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 }
 
 func TestLaneResetWhileTheStreamHandlesABatch(t *testing.T) {
@@ -141,7 +142,7 @@ func TestLaneResetWhileTheStreamHandlesABatch(t *testing.T) {
 		r.fail(route.Rejected)
 	}
 	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	require.Zero(t, r.pool.Budget().Used())
 	at, _, _ := r.lane.Want()
 	require.Equal(t, route.Offset(2), at.Offset)

@@ -133,7 +133,7 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 		plan: plan, stream: s, wake: wake, active: true,
 		pos:     newProgress(s, plan.Source, at),
 		mem:     laneMemory{rewritten: s.budget()},
-		report:  reporter{source: plan.Source, log: s.deps.Events, note: plan.Skipped.note()},
+		report:  reporter{source: plan.Source, log: s.deps.Events, note: plan.Skipped.note(), interrupted: s.now()},
 		merging: merging{maxBytes: plan.Merge, backlogs: s.backlogs},
 	}
 	l.in = newFetchSide(&l.mem, &at, s.cfg.ReadUncommitted)
@@ -202,9 +202,6 @@ func (l *Lane) discard() {
 	l.resetLocked()
 }
 
-// errSuspended is the status reason of a suspended lane.
-var errSuspended = errors.New("no contact with the coordinator; the partition may have been assigned to another worker")
-
 // errHeld is the error for batches that are still in flight when a paused or suspended partition resumes. It makes the
 // lane query the target's last sequence again before it sends.
 var errHeld = errors.New("the partition was paused or suspended, and another worker may have produced in the meantime")
@@ -264,6 +261,7 @@ func (l *Lane) freeIfPausedLocked() {
 // haltLocked stops sending until Retry is called. It frees the queued batches, which are fetched again later.
 func (l *Lane) haltLocked(err *route.PartitionError) {
 	l.out.takeover.Halt(l.stream.now())
+	l.report.targetHalt = halt{code: haltCode(err), message: err.Error()}
 	l.report.halted(l.pos.checkpoint.SourceOffset, err)
 	l.merging.setBacklog(false)
 	l.resetLocked()
@@ -272,6 +270,7 @@ func (l *Lane) haltLocked(err *route.PartitionError) {
 // clearErrorLocked emits the partition_recovered event for a halted partition. It does so only if the partition is
 // replicating again or has nothing to send.
 func (l *Lane) clearErrorLocked() {
+	l.noteProgressLocked()
 	if l.report.has(condHalted) && (l.out.state() == takeover.Replicating || l.caughtUpLocked()) {
 		l.reportRecoveryLocked()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -87,8 +88,8 @@ func TestRejectionHaltsUntilRetried(t *testing.T) {
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(2, 2)
 	r.fail(route.Rejected)
-	require.Equal(t, Halted, r.lane.Status().State)
-	require.Contains(t, r.lane.Status().Reason, "CODE")
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
+	require.Contains(t, shown(r.lane).Reason, "CODE")
 	require.Zero(t, r.lane.Next())
 	require.Zero(t, r.pool.Budget().Used(), "a halted lane holds memory")
 	_, _, capacity := r.lane.Want()
@@ -98,7 +99,7 @@ func TestRejectionHaltsUntilRetried(t *testing.T) {
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(2, 2)
 	r.ok(2)
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
 	require.Equal(t, 1, r.countEvents(events.PartitionRecovered))
 }
@@ -112,7 +113,7 @@ func TestSourceErrorHaltsOnlyFetching(t *testing.T) {
 	r.lane.Fail(generation, partitionError(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity)
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	r.take(2, 2)
 	r.lane.Retry()
 	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 3, End: 3})
@@ -239,14 +240,14 @@ func TestCommit(t *testing.T) {
 	require.ErrorIs(t, r.mirror.Commit(t.Context()), errDisk)
 	require.Equal(t, route.Offset(0), r.lane.Status().Committed)
 	r.after(time.Second)
-	require.Positive(t, r.lane.Status().Uncommitted)
+	require.Positive(t, r.lane.uncommittedFor())
 	r.saveErr = nil
 	c := r.commit()
 	require.Equal(t, route.Offset(2), c.SourceOffset)
 	require.True(t, c.Opened)
 	require.False(t, c.Clean)
 	require.Equal(t, route.Offset(2), r.lane.Status().Committed)
-	require.Zero(t, r.lane.Status().Uncommitted)
+	require.Zero(t, r.lane.uncommittedFor())
 	r.commit()
 	require.Len(t, r.saved, 1, "an unchanged checkpoint was committed")
 }
@@ -288,7 +289,7 @@ func TestTakeoverResumesAfterTheTargetsLastRecord(t *testing.T) {
 		}},
 		{"producer ID expired: never resend", opened, []offsets.QueryResult{{Known: true, Last: 7, First: 7, Read: true, FromLogOnly: true}}, func(r *rig) {
 			require.Zero(t, r.lane.Next())
-			require.Contains(t, r.lane.Status().Reason, "unconfirmed")
+			require.Contains(t, shown(r.lane).Reason, "unconfirmed")
 			r.feed(9, batchSpec{base: 8, numbers: []int{8}})
 			r.take(8, 8)
 		}},
@@ -326,7 +327,7 @@ func TestRejectedResendIsRebuiltWithTheTargetsBoundaries(t *testing.T) {
 	r.take(1, 1, 2, 3, 4)
 	r.ok(1)
 	require.Equal(t, route.Offset(5), r.commit().SourceOffset)
-	require.EqualValues(t, 5, r.lane.Status().Records)
+	require.EqualValues(t, 5, r.lane.meter.records)
 }
 
 func queryKind(r *rig) offsets.QueryKind {
@@ -340,7 +341,7 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
 	r := newRig(t, at, Plan{})
 	begun := r.clock
-	for r.lane.Status().State != Halted {
+	for shown(r.lane).State != status.StateHalted {
 		r.respond(lastSequence(4))
 		require.Less(t, r.clock.Sub(begun), 2*time.Minute)
 	}
@@ -348,8 +349,8 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	require.Equal(t, 1, r.countEvents(events.TargetChanged))
 
 	r.lane.Retry()
-	require.NotEqual(t, Halted, r.lane.Status().State)
-	for r.lane.Status().State != Halted {
+	r.requireHalted(status.TargetLostRecords, takeover.CodeTargetLost)
+	for r.lane.out.takeover.State() != takeover.Halted {
 		r.respond(lastSequence(4))
 	}
 	require.Equal(t, 1, r.countEvents(events.TargetChanged), "an event at each retry would push other errors out of the event store")
@@ -362,7 +363,7 @@ func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	r.respond(lastSequence(4))
 	r.after(time.Hour) // simulate a process that was suspended for an hour
 	r.respond(lastSequence(4))
-	require.NotEqual(t, Halted, r.lane.Status().State, "two results an hour apart were treated as a persistent loss")
+	require.NotEqual(t, status.StateHalted, shown(r.lane).State, "two results an hour apart were treated as a persistent loss")
 	r.respond(lastSequence(9))
 	require.Equal(t, takeover.Confirming, r.lane.out.takeover.State())
 }
@@ -407,7 +408,7 @@ func TestLaneWithUnreachableTargetFreesItsMemory(t *testing.T) {
 		r.after(3 * time.Second)
 	}
 	require.Zero(t, r.pool.Budget().Used())
-	require.Equal(t, Degraded, r.lane.Status().State)
+	require.Equal(t, status.StateDegraded, shown(r.lane).State)
 	at, _, _ := r.lane.Want()
 	require.Zero(t, at.Offset)
 }
@@ -420,15 +421,15 @@ func TestStatusReportsLag(t *testing.T) {
 	require.EqualValues(t, 90, r.lane.Status().LagRecords)
 	r.after(5 * time.Second)
 	require.InDelta(t, 5, r.lane.Status().LagSeconds, 0.1)
-	require.Equal(t, Starting, r.lane.Status().State)
+	require.Equal(t, status.StateStarting, shown(r.lane).State)
 	r.confirmFirst()
 	require.Zero(t, r.lane.Status().LagRecords)
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	problems, err := testutil.GatherAndLint(r.reg)
 	require.NoError(t, err)
 	require.Empty(t, problems)
 	r.mirror.Close(r.lane)
-	require.Equal(t, Draining, r.lane.Status().State)
+	require.Equal(t, status.StateDraining, shown(r.lane).State)
 	r.mirror.Remove(r.lane)
 	n, err := testutil.GatherAndCount(r.reg, "causeway_lag_records", "causeway_records_total", "causeway_batches_total")
 	require.NoError(t, err)

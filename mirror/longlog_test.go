@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -73,7 +74,7 @@ func TestReusedEpochHaltsInsteadOfSkippingRecords(t *testing.T) {
 	for range takeover.MaxReads {
 		r.respond(before)
 	}
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	require.Equal(t, route.Offset(2), r.lane.Status().Acked)
 	require.Zero(t, r.lane.Next())
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // fakeLoopFilter is a LoopFilter that the test controls.
@@ -84,15 +85,15 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	require.Zero(t, capacity, "the lane fetches during the lookup")
 	require.EqualValues(t, 2, at.Offset)
 	require.NotEqual(t, before, generation, "the generation must change, so that the caller sees that the batches were dropped")
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	r.after(loopLookupTimeout + time.Second)
-	require.Equal(t, Degraded, r.lane.Status().State)
-	require.Contains(t, r.lane.Status().Reason, "the loop markers on the source")
+	require.Equal(t, status.StateDegraded, shown(r.lane).State)
+	require.Contains(t, shown(r.lane).Reason, "the loop markers on the source")
 
 	woken := r.sources
 	s.learn(map[int64]bool{ours: true, theirs: false})
 	require.Greater(t, r.sources, woken)
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	r.feedTo(before, 5, response...) // a late response to a fetch that was sent before the position was reset
 	require.Zero(t, r.lane.Next())
 	r.feed(5, response...)
@@ -104,17 +105,16 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 }
 
 // Regression test: if the metadata for replication loop detection cannot be read from the source, nothing is copied.
-// Lane.Failing must report this promptly, because the route's status depends on it. The route's status used to show the
-// problem only after 104 s.
+// The status must show this promptly. It used to show the problem only after 104 s.
 func TestLaneIsFailingWhenTheLoopLookupTimesOut(t *testing.T) {
 	t.Parallel()
 	s := &fakeLoopFilter{}
 	r := newRig(t, firstAt(0), Plan{LoopFilter: s})
 	r.confirmFirst()
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}, producer: theirs})
-	require.False(t, r.lane.Failing(), "the lookup may still finish")
+	require.False(t, status.Has(r.lane.Status().Conditions, status.SourceFailing), "the lookup may still finish")
 	r.after(loopLookupTimeout + time.Second)
-	require.True(t, r.lane.Failing())
+	require.True(t, status.Has(r.lane.Status().Conditions, status.SourceFailing))
 	s.learn(map[int64]bool{theirs: false})
-	require.False(t, r.lane.Failing())
+	require.False(t, status.Has(r.lane.Status().Conditions, status.SourceFailing))
 }

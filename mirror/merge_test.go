@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const testMergeBytes = 512 << 10
@@ -189,7 +190,7 @@ func TestPartitionHaltsAtTheRejectedSourceBatch(t *testing.T) {
 	r.ok(2)
 	r.take(3, 3)
 	r.lane.HandleResponse(route.NoOffset, partitionError(route.Rejected, codeInvalidRecord))
-	require.Equal(t, Halted, r.lane.Status().State)
+	require.Equal(t, status.StateHalted, shown(r.lane).State)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -59,7 +60,7 @@ func TestRecordsBeforeAnInvalidRecordReachAnOldTarget(t *testing.T) {
 	r.feed(3, singles(0, 3, 0)...)
 	r.take(0, 0, 1, 2)
 	r.lane.HandleResponse(route.NoOffset, partitionError(route.Corrupt, "CORRUPT_MESSAGE"))
-	require.NotEqual(t, Halted, r.lane.Status().State)
+	require.NotEqual(t, status.StateHalted, shown(r.lane).State)
 	r.respond(fresh)
 	r.feed(3, singles(0, 3, 0)...)
 	r.take(0, 0)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -33,7 +34,7 @@ type counts struct {
 	latency                        prometheus.Histogram
 }
 
-func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane, waiting func() map[State]int) *metrics {
+func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *metrics {
 	f := promauto.With(reg)
 	labels := prometheus.Labels{"route": route}
 	counter := func(name, help string, names ...string) *prometheus.CounterVec {
@@ -41,11 +42,9 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane, w
 	}
 	reg.MustRegister(&gauges{
 		lanes:      lanes,
-		waiting:    waiting,
 		lag:        prometheus.NewDesc("causeway_lag_records", "Source records not yet acknowledged by the target.", []string{"topic", "partition"}, labels),
 		lagBytes:   prometheus.NewDesc("causeway_lag_bytes", "Bytes not yet acknowledged by the target. The value is estimated from the mean size of the records copied so far.", []string{"topic", "partition"}, labels),
 		lagSeconds: prometheus.NewDesc("causeway_lag_seconds", "Time since this worker last saw the partition caught up with the source's end offset.", []string{"topic", "partition"}, labels),
-		partitions: prometheus.NewDesc("causeway_partitions", "Partitions by state.", []string{"state"}, labels),
 		commitAge:  prometheus.NewDesc("causeway_commit_age_seconds", "How long the oldest uncommitted offset has waited for a checkpoint commit since the target acknowledged it.", nil, labels),
 	})
 	return &metrics{
@@ -124,9 +123,8 @@ func (c *counts) stored(records int64) {
 
 // gauges are computed at scrape time, so that a removed partition leaves no stale series.
 type gauges struct {
-	lanes                                            func() []*Lane
-	waiting                                          func() map[State]int // counts the partitions that have not started yet, by state; may be nil
-	lag, lagBytes, lagSeconds, partitions, commitAge *prometheus.Desc
+	lanes                                func() []*Lane
+	lag, lagBytes, lagSeconds, commitAge *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -134,19 +132,16 @@ func (g *gauges) Describe(ch chan<- *prometheus.Desc) {
 	ch <- g.lag
 	ch <- g.lagSeconds
 	ch <- g.lagBytes
-	ch <- g.partitions
 	ch <- g.commitAge
 }
 
 // Collect implements prometheus.Collector.
 func (g *gauges) Collect(ch chan<- prometheus.Metric) {
-	states := map[State]int{Starting: 0, Padding: 0, Mirroring: 0, Paused: 0, Suspended: 0, Draining: 0, Halted: 0, Degraded: 0, Stopped: 0}
 	oldest := time.Duration(0)
 	for _, l := range g.lanes() {
 		s := l.Status()
-		states[s.State]++
-		oldest = max(oldest, s.Uncommitted)
-		labels := []string{s.Source.Topic, itoa(s.Source.Partition)}
+		oldest = max(oldest, l.uncommittedFor())
+		labels := []string{s.Topic, strconv.Itoa(int(s.Partition))}
 		if s.LagRecords >= 0 {
 			ch <- prometheus.MustNewConstMetric(g.lag, prometheus.GaugeValue, float64(s.LagRecords), labels...)
 			ch <- prometheus.MustNewConstMetric(g.lagSeconds, prometheus.GaugeValue, s.LagSeconds, labels...)
@@ -154,14 +149,6 @@ func (g *gauges) Collect(ch chan<- prometheus.Metric) {
 		if s.LagBytes >= 0 {
 			ch <- prometheus.MustNewConstMetric(g.lagBytes, prometheus.GaugeValue, float64(s.LagBytes), labels...)
 		}
-	}
-	if g.waiting != nil {
-		for state, n := range g.waiting() {
-			states[state] += n
-		}
-	}
-	for state, n := range states {
-		ch <- prometheus.MustNewConstMetric(g.partitions, prometheus.GaugeValue, float64(n), string(state))
 	}
 	ch <- prometheus.MustNewConstMetric(g.commitAge, prometheus.GaugeValue, oldest.Seconds())
 }

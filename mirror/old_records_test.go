@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -49,7 +50,7 @@ func TestCheckpointAdvancesFromTheLogAfterProducerIDExpiry(t *testing.T) {
 	require.Equal(t, route.Offset(4), c.SourceOffset)
 	require.EqualValues(t, 4, c.Sequence)
 	require.Equal(t, route.Offset(14), c.TargetOffset)
-	require.Equal(t, Mirroring, r.lane.Status().State)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	require.Zero(t, r.lane.Status().LagRecords)
 
 	r.feed(5, batchSpec{base: 4, numbers: []int{4}})

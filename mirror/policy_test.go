@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -34,10 +35,11 @@ func (r *rig) requireBump(cause Cause) EpochBump {
 	return a
 }
 
-func (r *rig) requireHalted(why string) {
+func (r *rig) requireHalted(code status.Code, why string) {
 	r.t.Helper()
-	s := r.lane.Status()
-	require.Equal(r.t, Halted, s.State)
+	s := shown(r.lane)
+	require.Equal(r.t, status.StateHalted, s.State)
+	require.Equal(r.t, code, s.Halt().Code)
 	require.Contains(r.t, s.Reason, why)
 }
 
@@ -57,19 +59,19 @@ func TestTruncatedSourceHaltsByPolicy(t *testing.T) {
 	r.lane.Fail(0, truncatedTo(20))
 	r.take(2, 2)
 	r.ok(2)
-	r.requireHalted("the source deleted offsets 3 to 19 before they were copied")
+	r.requireHalted(status.SourceTruncated, "the source deleted offsets 3 to 19 before they were copied")
 	_, _, capacity := r.lane.Want()
 	require.Zero(t, capacity)
 	require.Equal(t, route.Offset(3), r.commit().SourceOffset)
 	for range 2 { // periodic retries
 		r.lane.Retry()
-		require.Equal(t, Halted, r.lane.Status().State, "the lane appears recovered during the retry")
+		require.Equal(t, status.StateHalted, shown(r.lane).State, "the lane appears recovered during the retry")
 		at, generation, capacity := r.lane.Want()
 		require.Positive(t, capacity)
 		require.Equal(t, route.Offset(3), at.Offset)
 		r.lane.Fail(generation, truncatedTo(25))
 	}
-	r.requireHalted("3 to 24")
+	r.requireHalted(status.SourceTruncated, "3 to 24")
 	require.Equal(t, 1, r.countEvents(events.SourceTruncated))
 	require.Equal(t, 1, r.countEvents(events.PartitionHalted))
 	require.Zero(t, r.countEvents(events.RangeSkipped))
@@ -87,8 +89,8 @@ func TestSkippedRangeShowsInTheState(t *testing.T) {
 		r.feed(21, batchSpec{base: 20, numbers: []int{20}})
 		r.take(0, 20)
 		r.ok(2)
-		s := r.lane.Status()
-		require.Equal(t, Mirroring, s.State)
+		s := shown(r.lane)
+		require.Equal(t, status.StateMirroring, s.State)
 		require.Equal(t, "offsets 2 to 19 were skipped: source_truncated", s.Reason)
 	}
 }
@@ -112,7 +114,7 @@ func TestDivergedSourceByPolicy(t *testing.T) {
 			r := newRig(t, firstAt(0), Plan{On: Policies{Diverged: row.policy}})
 			r.confirmFirst()
 			r.lane.Fail(0, row.partitionError)
-			r.requireHalted(row.why)
+			r.requireHalted(status.SourceDiverged, row.why)
 			a := r.requireBump(row.cause)
 			require.Equal(t, row.at, a.At)
 			if row.cause != 0 {
@@ -138,7 +140,7 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 		}
 		reconcile(lastSequence(52))
 		reconcile(logShows(52, 102))
-		r.requireHalted(codeDiverged)
+		r.requireHalted(status.SourceDiverged, codeDiverged)
 		r.requireBump(cause)
 		r.lane.Retry()
 		if cause != 0 {
@@ -177,7 +179,7 @@ func TestLaneResumesAtTheDivergingOffset(t *testing.T) {
 			r.lane.Fail(0, diverges(row.says))
 			if row.at == 0 {
 				r.requireBump(0)
-				r.requireHalted("causeway partitions reset")
+				r.requireHalted(status.SourceDiverged, "causeway partitions reset")
 				return
 			}
 			require.Equal(t, row.at, r.requireBump(Diverged).At)

@@ -94,8 +94,7 @@ func (l *Lane) handle(h *preparer) {
 	}
 	if decodeErr != nil { // the earlier batches are still sent, and the next retry fetches this batch again
 		l.in.reread()
-		l.in.fail(decodeErr)
-		l.report.halted(l.pos.checkpoint.SourceOffset, decodeErr)
+		l.haltFetchingLocked(haltCode(decodeErr), decodeErr)
 	}
 	l.preparedLocked()
 }

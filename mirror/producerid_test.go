@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -103,8 +104,8 @@ func TestTargetIsCheckedOnceBeforeTheFirstBatchAfterAnIdlePeriod(t *testing.T) {
 	r.after(2 * time.Second)
 	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
 	require.Negative(t, r.lane.Next())
-	state, _ := r.lane.State()
-	require.Equal(t, Mirroring, state)
+	state := shown(r.lane).State
+	require.Equal(t, status.StateMirroring, state)
 	r.respond(lastSequence(2))
 	r.after(2 * time.Second) // the connection is busy
 	r.take(3, 3)

@@ -125,10 +125,10 @@ func TestThrottledLaneReportsTheLimit(t *testing.T) {
 		r := newRig(t, firstAt(0), Plan{})
 		limit(r.mirror)
 		r.confirmFirst()
-		require.Empty(t, r.lane.Status().Reason, "there is no lag")
+		require.Empty(t, shown(r.lane).Reason, "there is no lag")
 		r.lane.Extent(route.LogOffsets{LastStable: 9, End: 9})
-		require.Equal(t, "throttled by "+want, r.lane.Status().Reason)
+		require.Equal(t, "throttled by "+want, shown(r.lane).Reason)
 		r.after(time.Hour)
-		require.Empty(t, r.lane.Status().Reason, "the lane may fetch again")
+		require.Empty(t, shown(r.lane).Reason, "the lane may fetch again")
 	}
 }

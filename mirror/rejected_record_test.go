@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const badTime = "INVALID_TIMESTAMP"
@@ -29,7 +30,7 @@ func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 	r.feed(4, four)
 	r.take(0, 0, 1, 2, 3)
 	r.rejectRecord(badTime)
-	require.NotEqual(t, Halted, r.lane.Status().State)
+	require.NotEqual(t, status.StateHalted, shown(r.lane).State)
 	r.respond(fresh)
 	r.feed(4, four)
 	r.take(0, 0)
@@ -56,7 +57,7 @@ func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 	next := newRig(t, behind, Plan{Skipped: a})
 	next.respond(fresh)
 	next.lane.Extent(route.LogOffsets{Start: 0, LastStable: 3, End: 3})
-	require.Equal(t, "the record at offset 2 was skipped: refused", next.lane.Status().Reason)
+	require.Equal(t, "the record at offset 2 was skipped: refused", shown(next.lane).Reason)
 }
 
 // Scenario: the previous worker is killed after producing records past the checkpoint, and the target rejects the next
@@ -156,7 +157,7 @@ func TestMissingACLAlwaysHalts(t *testing.T) {
 	r.feed(4, four)
 	r.take(0, 0, 1, 2, 3)
 	r.rejectRecord("TOPIC_AUTHORIZATION_FAILED")
-	r.requireHalted("TOPIC_AUTHORIZATION_FAILED")
+	r.requireHalted(status.ACLMissing, "TOPIC_AUTHORIZATION_FAILED")
 }
 
 // Regression test: a partition that is halted by an oversized batch must not resend that batch every ten seconds.
@@ -168,7 +169,7 @@ func TestOversizedBatchIsNotResentByTheRetryTimer(t *testing.T) {
 		r.feed(1, batchSpec{base: 0, numbers: []int{0}})
 		r.take(0, 0)
 		r.rejectRecord(codeTooLarge)
-		r.requireHalted(codeTooLarge)
+		r.requireHalted(status.RecordTooLarge, codeTooLarge)
 		r.lane.retryOnTimer()
 		require.Equal(t, again, r.lane.Next() < 0, "limit %d", limit)
 		if !again {

@@ -1,10 +1,13 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -29,7 +32,35 @@ type reporter struct {
 	conditions condition
 	gap        span // the range of deleted source offsets in the latest source_truncated event
 	lastError  string
-	note       string // status reason of a healthy partition, such as a skipped range
+	note       string // describes the records that the lane has skipped
+
+	// The fetch side and the send side halt and recover independently. Lane.noteProgressLocked ends both halts.
+	sourceHalt, targetHalt halt
+	started                bool      // a takeover has been completed
+	interrupted            time.Time // since when the lane has been trying to complete a takeover; zero afterwards
+}
+
+// halt is the reason why one side of a lane has stopped. The zero value means that the side has not halted.
+type halt struct {
+	code    status.Code
+	message string
+	at      route.Offset // the fetch position at which the fetch side has halted
+}
+
+// haltCode returns the code of the condition for an error that halts a lane.
+func haltCode(f *route.PartitionError) status.Code {
+	// Both clusters return the same errors for a missing or recreated topic. Only the class shows the cluster.
+	fallback := map[route.ErrorClass]status.Code{
+		route.SourceChanged: status.SourceTopicRecreated, route.Order: status.TargetLostRecords, route.Corrupt: status.BatchCorrupt,
+	}
+	return status.CodeOfError(f.Code, cmp.Or(fallback[f.Class], status.PartitionHalted))
+}
+
+// interrupt records that a takeover begins, unless an earlier one has not been completed.
+func (r *reporter) interrupt(now time.Time) {
+	if r.interrupted.IsZero() {
+		r.interrupted = now
+	}
 }
 
 // span is the half-open range of source offsets [from, to).
@@ -68,21 +99,18 @@ func (r *reporter) recovered() {
 	r.lastError = ""
 }
 
-// ReasonDeleted is the status reason of a partition in the state Stopped.
+// ReasonDeleted is the status reason of a partition whose source topic was deleted.
 const ReasonDeleted = "the source topic or partition no longer exists"
 
-// topicDeleted emits the topic_deleted event once, and applies the route.on.deleted policy.
-func (r *reporter) topicDeleted(policy Policy, at route.Offset, f *route.PartitionError) {
+// topicDeleted emits the topic_deleted event once. With the policy Stop, it also begins the condition.
+func (r *reporter) topicDeleted(policy Policy, f *route.PartitionError) {
 	if policy == Stop {
-		if r.begin(condDeleted) {
+		if r.sourceHalt = (halt{}); r.begin(condDeleted) {
 			r.log.Emit(events.Of(r.source, events.TopicDeleted, events.Warning, ReasonDeleted).Because(f.Error()))
 		}
-		return
-	}
-	if !r.has(condHalted) {
+	} else if !r.has(condHalted) {
 		r.log.Emit(events.Of(r.source, events.TopicDeleted, events.Error, ReasonDeleted).Because(f.Error()))
 	}
-	r.halted(at, f)
 }
 
 // diverged emits the source_diverged event for an offset, unless the partition is already halted.

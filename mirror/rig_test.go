@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -69,6 +70,13 @@ func (r *rig) Save(ctx context.Context, cs []offsets.Checkpoint) error {
 		r.saved = append(r.saved, cs...)
 	}
 	return r.saveErr
+}
+
+// shown returns the status of a lane as the API would show it.
+func shown(l *Lane) status.Partition {
+	r := status.Report{Partitions: []status.Partition{l.Status()}}
+	r.Derive()
+	return r.Partitions[0]
 }
 
 func (r *rig) after(d time.Duration) { r.clock = r.clock.Add(d) }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -78,11 +79,11 @@ func TestOwnerIsNotReadyBeforeTheSourceResponds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, sharedCheckpoint(), Plan{})
 	r.respond(lastSequence(99))
-	state, _ := r.lane.State()
-	require.Equal(t, Starting, state)
+	state := shown(r.lane).State
+	require.Equal(t, status.StateStarting, state)
 	r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 100, End: 100})
-	state, _ = r.lane.State()
-	require.Equal(t, Mirroring, state)
+	state = shown(r.lane).State
+	require.Equal(t, status.StateMirroring, state)
 }
 
 // While its target is unreachable, a lane frees its batches and does not fetch them again.

@@ -60,6 +60,7 @@ func (l *Lane) nextLocked() (uint64, bool) {
 
 // rewindLocked restarts sending at the checkpoint. If the queue is incomplete, the records are fetched again.
 func (l *Lane) rewindLocked() {
+	l.report.interrupt(l.stream.now())
 	l.out.sent = l.out.queue.head
 	if l.out.incomplete {
 		l.resetLocked()
@@ -143,7 +144,6 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	for q.head <= i {
 		if e := q.at(q.head); e.records > 0 {
 			l.meter.acked(now, e)
-			l.stream.records.Add(int64(e.records))
 			l.counts.acked(now, e)
 		}
 		o.pop()
@@ -154,6 +154,7 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 	}
 	l.check.shifted = false
 	l.report.end(condTargetLost | condDuplicates)
+	l.noteProgressLocked()
 	l.reportRecoveryLocked()
 	l.skipUnsentLocked()
 	if q.len() == 0 {
@@ -195,6 +196,7 @@ func (l *Lane) trimLocked() {
 // failedLocked stops sending after a failed batch, until the target has been queried for its last sequence again.
 func (l *Lane) failedLocked(err *route.PartitionError) {
 	l.out.fail(err)
+	l.report.interrupt(l.stream.now())
 	l.check.shifted = l.check.shifted || !l.out.idempotent() // the target may have stored the batch, and will store it again
 	l.report.lastError = err.Error()
 }

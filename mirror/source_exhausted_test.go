@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -55,7 +56,7 @@ func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 			r.respond(withBatchTimestamp(lastSequence(55), 1000))
 			feed()
 			require.True(t, r.lane.SourceExhausted())
-			require.Contains(t, r.lane.Status().Reason, "records after the checkpoint that were not found on the source")
+			require.Contains(t, shown(r.lane).Reason, "records after the checkpoint that were not found on the source")
 			r.lane.HandleSourceEnd(row.end + 1)
 			r.after(takeover.StaleViewTimeout - time.Second)
 			require.True(t, r.lane.SourceExhausted())
@@ -75,7 +76,7 @@ func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 			recount := r.lane.PendingEpochBump().Cause == Uncounted
 			require.Equal(t, row.recount, recount)
 			if row.cut {
-				require.Equal(t, Halted, r.lane.Status().State)
+				require.Equal(t, status.StateHalted, shown(r.lane).State)
 				require.Equal(t, 1, r.countEvents(events.SourceDiverged))
 			}
 			if row.cut || row.recount {

@@ -5,158 +5,147 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
-// State is the state of a partition as operators see it.
-type State string
-
-// The states of a partition on a worker.
-const (
-	Starting  State = "starting"  // finding out which records the target has
-	Padding   State = "padding"   // advancing the target's log end offset to the source offset; the partition has no lane yet
-	Mirroring State = "mirroring" // copying records, or caught up
-	Paused    State = "paused"    // paused by an operator
-	Suspended State = "suspended" // paused until the worker has verified that it still owns the partition
-	Draining  State = "draining"  // about to leave this worker
-	Halted    State = "halted"    // stopped by an error that needs an operator; retried periodically
-	Degraded  State = "degraded"  // retrying after errors from the source or the target
-	Stopped   State = "stopped"   // the source topic was deleted, and route.on.deleted is stop
-)
-
-// Status is a snapshot of a partition. Unknown offsets are NoOffset.
-type Status struct {
-	Source, Target route.Partition
-	SourceTopicID  route.TopicID // the topic to which the offsets refer; zero if unknown
-	State          State
-	Reason         string
-	Extent         route.LogOffsets // the source's log offsets
-	Position       route.Offset     // next source offset to fetch
-	Acked          route.Offset     // all records before this source offset are on the target
-	Committed      route.Offset     // source offset of the committed checkpoint
-	TargetEnd      route.Offset     // target offset after this route's last record
-	LagRecords     int64            // -1 until the source's end is known
-	LagBytes       int64            // estimated from the mean record size; -1 until that is known
-	LagSeconds     float64
-	OldestQueued   time.Time     // timestamp of the first fetched record that is not acknowledged; zero if unknown
-	Uncommitted    time.Duration // how long the checkpoint has had changes that are not committed
-	BytesPerSecond float64
-	Records, Bytes int64 // acknowledged since the lane started
-	Raw            bool  // the last batch was forwarded raw
-	LastError      string
-	TargetSuspect  bool // the target appears to have lost acknowledged records
-}
-
-// Status returns a snapshot of the lane.
-func (l *Lane) Status() Status {
+// Status returns the facts and the conditions of the lane. The recovery point is the age of the first queued record.
+func (l *Lane) Status() status.Partition {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c := &l.pos.checkpoint
-	s := Status{
-		Source: l.plan.Source, Target: l.plan.Target, SourceTopicID: c.SourceTopicID, Extent: l.in.reportedOffsets(), Position: l.in.position, Acked: c.SourceOffset,
-		Committed: l.pos.committed, TargetEnd: c.TargetOffset, LagRecords: -1, LastError: l.report.lastError,
-		Records: l.meter.records, Bytes: l.meter.bytes, Raw: l.meter.lastRaw || l.meter.bytes == 0,
+	c, x, s := &l.pos.checkpoint, l.in.reportedOffsets(), status.UnknownPartition(l.plan.Source)
+	s.TargetTopic, s.TargetPartition, s.SourceTopicID = l.plan.Target.Topic, l.plan.Target.Partition, c.SourceTopicID
+	s.SourceStart, s.SourceLastStable, s.SourceEnd = x.Start, x.LastStable, x.End
+	s.Position, s.Acked, s.Committed, s.TargetEnd = l.in.position, c.SourceOffset, l.pos.committed, c.TargetOffset
+	s.BytesPerSecond, s.LastError = l.meter.meanAt(now), l.report.lastError
+	l.setLagLocked(&s, now)
+	if l.meter.bytes > 0 {
+		s.RecordsPerSecond = s.BytesPerSecond / l.meter.bytesPerRecord()
+		if !l.meter.lastRaw {
+			s.Path = "rewrite"
+		}
 	}
-	s.State, s.Reason = l.stateLocked()
-	s.TargetSuspect = l.out.targetSuspect()
-	s.BytesPerSecond = l.meter.meanAt(now)
-	if end := l.in.reportedEnd(); end >= 0 {
-		s.LagRecords = max(int64(end-c.SourceOffset), 0)
+	l.noteProgressLocked()
+	l.addStopsLocked(&s)
+	if len(s.Conditions) == 0 && l.holds == 0 { // the reason for a hold is known only to the caller of Pause or Suspend
+		l.addProgressLocked(&s, now)
 	}
-	if s.State == Mirroring && s.Reason == "" && s.LagRecords > 0 {
-		s.Reason = l.limiters.throttleReason(now)
+	if s.Copying && s.LagRecords > 0 {
+		if reason := l.limiters.throttleReason(now); reason != "" {
+			s.Add(status.RateLimited, reason)
+		}
 	}
-	s.LagBytes, s.OldestQueued = lagBytes(s), l.oldestQueuedLocked()
-	l.pos.updateLag(now, l.in.reportedEnd())
-	if s.LagRecords > 0 && !l.pos.behindSince.IsZero() {
-		s.LagSeconds = now.Sub(l.pos.behindSince).Seconds()
+	if l.report.note != "" {
+		s.Add(status.RecordsSkipped, l.report.note)
 	}
-	if !l.pos.uncommittedSince.IsZero() && !c.AckedAt.IsZero() {
-		s.Uncommitted = now.Sub(l.pos.uncommittedSince)
+	if oldest := l.oldestQueuedLocked(); !oldest.IsZero() {
+		s.RecoveryPointSeconds = max(now.Sub(oldest), time.Millisecond).Seconds()
 	}
 	return s
 }
 
-// lagBytes estimates the lag in compressed bytes from the mean size of the records that the lane has copied. Brokers do
-// not report this number.
-func lagBytes(s Status) int64 {
+// setLagLocked sets the lag, if the source's end offset is known. Brokers do not report the lag in bytes, so it is
+// estimated from the mean size of the records that the lane has copied.
+func (l *Lane) setLagLocked(s *status.Partition, now time.Time) {
+	end := l.in.reportedEnd()
+	l.pos.updateLag(now, end)
+	if end < 0 {
+		return
+	}
+	s.LagRecords = max(int64(end-s.Acked), 0)
+	if s.LagRecords == 0 || l.meter.records > 0 {
+		s.LagBytes = int64(float64(s.LagRecords) * l.meter.bytesPerRecord())
+	}
+	if s.LagRecords > 0 && !l.pos.behindSince.IsZero() {
+		s.LagSeconds = now.Sub(l.pos.behindSince).Seconds()
+	}
+}
+
+// addStopsLocked adds the conditions of a lane that has halted or stopped.
+func (l *Lane) addStopsLocked(s *status.Partition) {
+	r := &l.report
+	if r.has(condDeleted) {
+		s.Add(status.SourceTopicDeleted, ReasonDeleted)
+	}
+	for _, h := range [...]*halt{&r.sourceHalt, &r.targetHalt} {
+		if h.code != "" {
+			s.Add(h.code, h.message)
+		}
+	}
+	if l.closingLocked() {
+		s.Add(status.PartitionDraining, "")
+	}
+}
+
+// addProgressLocked sets Copying, or adds the condition that states why a running lane is not copying.
+//
+// Every failed batch is followed by a takeover, which after a leader change needs a second or two. A lane that has been
+// copying therefore still counts as copying for Config.FailingAfter.
+func (l *Lane) addProgressLocked(s *status.Partition, now time.Time) {
+	r, o := &l.report, &l.out
+	brief := r.interrupted.IsZero() || now.Sub(r.interrupted) < l.stream.cfg.FailingAfter
 	switch {
-	case s.LagRecords == 0:
-		return 0
-	case s.LagRecords < 0 || s.Records == 0:
-		return -1
+	case o.targetSuspect():
+		s.Add(status.TargetMayLackRecords, r.lastError)
+	case l.in.lookupTimedOut(now):
+		s.Add(status.SourceFailing, "cannot read the loop markers on the source cluster; waiting, because the next records may have been copied by another route")
+	case !o.idempotent() && o.takeover.Producing() && o.lease.Stalled(now):
+		s.Add(status.StateUnavailable, reasonLeaseStalled)
+	case r.started && brief && o.state() != takeover.Halted:
+		s.Copying = true
+	case o.failing() && !brief:
+		s.Add(status.TargetFailing, r.lastError)
 	default:
-		return int64(float64(s.LagRecords) * float64(s.Bytes) / float64(s.Records))
+		s.Add(status.PartitionNotStarted, l.takeoverReasonLocked(now))
 	}
 }
 
-// State returns the State and Reason fields of Status, without computing the rest.
-func (l *Lane) State() (State, string) {
+// takeoverReasonLocked returns what a takeover is waiting for, or "" if it is only waiting for responses.
+func (l *Lane) takeoverReasonLocked(now time.Time) string {
+	m := &l.out.takeover
+	switch missing := l.shortfallLocked(); {
+	case m.State() == takeover.Reconciling && !m.CanResend():
+		return "unconfirmed: the target's last batch cannot be resent to verify the sequence number; waiting for the next source record"
+	case missing > 0:
+		return "the target has " + strconv.FormatInt(missing, 10) + " records after the checkpoint that were not found on the source; retrying"
+	case l.report.lastError == "" && m.AwaitsLateWrites(now, &l.pos.checkpoint):
+		return reasonLateWrites
+	}
+	return l.report.lastError
+}
+
+// noteProgressLocked ends the halts and the interruption that the lane has overcome.
+//
+// A retry alone ends nothing, or the status would flap at each retry. For example, the source responds with a corrupt
+// batch before the lane finds the error, and the target responds to a query before it rejects the same batch again.
+func (l *Lane) noteProgressLocked() {
+	r := &l.report
+	if h := &r.sourceHalt; l.in.state == fetchHealthy && (h.code != status.BatchCorrupt || l.in.handled > h.at) {
+		*h = halt{}
+	}
+	nothingToRetry := r.targetHalt.code == "" || l.in.end() <= l.pos.checkpoint.SourceOffset
+	if l.out.state() == takeover.Replicating || nothingToRetry && l.caughtUpLocked() {
+		r.started, r.interrupted, r.targetHalt = true, time.Time{}, halt{}
+	}
+}
+
+// HasCopied reports whether the target has acknowledged a record of this lane.
+func (l *Lane) HasCopied() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.stateLocked()
+	return l.meter.records > 0
 }
 
-// Failing reports whether the lane's last request to the target failed or timed out, or the metadata for replication
-// loop detection cannot be read from the source. It returns false while the lane is skipping records that the target
-// already has, reading the target's log, or checking a suspected data loss.
-func (l *Lane) Failing() bool {
+// uncommittedFor returns how long the checkpoint has had changes that are not committed.
+func (l *Lane) uncommittedFor() time.Duration {
+	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.out.failing() || l.in.lookupTimedOut(l.stream.now())
-}
-
-func (l *Lane) stateLocked() (State, string) {
-	switch {
-	case l.closingLocked():
-		return Draining, ""
-	case l.holds&holdSuspended != 0:
-		return Suspended, errSuspended.Error()
-	case l.holds&holdPaused != 0:
-		return Paused, "by an operator"
-	case l.report.has(condDeleted):
-		return Stopped, ReasonDeleted
-	case l.in.state == fetchFailed:
-		return Halted, l.in.err.Error()
-	case l.in.state == fetchRetrying: // still halted until the source responds
-		return Halted, l.report.lastError
+	if l.pos.uncommittedSince.IsZero() || l.pos.checkpoint.AckedAt.IsZero() {
+		return 0
 	}
-	why := l.report.lastError
-	if l.in.lookupTimedOut(l.stream.now()) && l.out.state() != takeover.Halted {
-		return Degraded, "cannot read the loop markers on the source cluster; waiting, because the next records may have been copied by another route"
-	}
-	if !l.out.idempotent() && l.out.takeover.Producing() && l.out.lease.Stalled(l.stream.now()) {
-		return Degraded, reasonLeaseStalled
-	}
-	if why == "" && l.out.takeover.AwaitsLateWrites(l.stream.now(), &l.pos.checkpoint) {
-		why = reasonLateWrites
-	}
-	switch l.out.state() {
-	case takeover.Replicating:
-		return Mirroring, l.report.note
-	case takeover.Confirming:
-		if l.caughtUpLocked() {
-			return Mirroring, l.report.note
-		}
-	case takeover.Halted:
-		return Halted, why
-	case takeover.Reconciling:
-		if !l.out.takeover.CanResend() {
-			return Starting, "unconfirmed: the target's last batch cannot be resent to verify the sequence number; waiting for the next source record"
-		}
-		if n := l.shortfallLocked(); n > 0 {
-			return Starting, "the target has " + strconv.FormatInt(n, 10) + " records after the checkpoint that were not found on the source; retrying"
-		}
-	case takeover.Querying, takeover.Failing:
-		if l.out.takeover.Routine() {
-			return Mirroring, l.report.note
-		}
-	}
-	if l.meter.records > 0 || l.out.takeover.Failures() > 2 {
-		return Degraded, why
-	}
-	return Starting, why
+	return now.Sub(l.pos.uncommittedSince)
 }
 
 // caughtUpLocked reports whether the target's last sequence is known, the source's end offset is known, and there is
@@ -165,16 +154,6 @@ func (l *Lane) caughtUpLocked() bool {
 	o := &l.out
 	end := l.in.end()
 	return l.out.state() == takeover.Confirming && o.confirm >= o.queue.tail && end >= 0 && (l.out.takeover.Failures() == 0 || end <= l.pos.checkpoint.SourceOffset)
-}
-
-func itoa(n int32) string { return strconv.Itoa(int(n)) }
-
-// Records returns the total number of acknowledged records, including those of removed lanes.
-func (m *Mirror) Records() (n int64) {
-	for _, s := range m.streams {
-		n += s.records.Load()
-	}
-	return n
 }
 
 // oldestQueuedLocked returns the timestamp of the first queued record, which is the oldest fetched record that the

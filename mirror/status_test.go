@@ -2,10 +2,12 @@ package mirror
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Regression test: with read_uncommitted, records after the start of an open transaction must count as lag.
@@ -19,4 +21,59 @@ func TestOpenTransactionsCountAsLagWithReadUncommitted(t *testing.T) {
 		r.lane.Extent(route.LogOffsets{Start: 0, LastStable: 2, End: 9})
 		require.Equal(t, lag, r.lane.Status().LagRecords)
 	}
+}
+
+func TestShortRetryIsNotACondition(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), Plan{})
+	require.True(t, status.Has(r.lane.Status().Conditions, status.PartitionNotStarted))
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
+	r.take(2, 2)
+	r.after(time.Hour) // only the time since the failure counts
+	r.fail(route.Moved)
+	r.after(DefaultConfig().FailingAfter - time.Second)
+	require.True(t, r.lane.Status().Copying)
+	require.Empty(t, r.lane.Status().Conditions)
+
+	r.after(time.Second)
+	require.False(t, r.lane.Status().Copying)
+	require.True(t, status.Has(r.lane.Status().Conditions, status.TargetFailing))
+
+	r.respond(lastSequence(1))
+	r.take(2, 2)
+	r.ok(2)
+	require.True(t, r.lane.Status().Copying)
+	require.Empty(t, r.lane.Status().Conditions)
+}
+
+func TestLaneStaysHaltedUntilARetrySucceeds(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), Plan{})
+	r.confirmFirst()
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
+	r.take(2, 2)
+	r.lane.HandleResponse(-1, partitionError(route.Rejected, "TOPIC_AUTHORIZATION_FAILED"))
+	for _, step := range []func(){
+		func() {}, r.lane.retryOnTimer, func() { r.respond(lastSequence(1)) },
+		func() { r.feed(3, batchSpec{base: 2, numbers: []int{2}}) }, func() { r.take(2, 2) },
+	} {
+		step()
+		r.requireHalted(status.ACLMissing, "TOPIC_AUTHORIZATION_FAILED")
+	}
+	r.ok(2)
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
+}
+
+func TestCorruptBatchStaysHaltedAlthoughTheSourceResponds(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), Plan{})
+	r.confirmFirst()
+	_, generation, _ := r.lane.Want()
+	r.lane.Fail(generation, partitionError(route.Corrupt, "CORRUPT_BATCH"))
+	r.lane.retryOnTimer()
+	r.lane.Extent(route.LogOffsets{LastStable: 3, End: 3})
+	r.requireHalted(status.BatchCorrupt, "CORRUPT_BATCH")
+	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
+	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 }

@@ -33,9 +33,6 @@ type Deps struct {
 	Log        hclog.Logger
 	Registerer prometheus.Registerer
 	Route      string // the name of the route in metrics and commands
-	// Waiting returns the number of partitions that have not started copying yet, for each state. It is used for
-	// metrics and may be nil.
-	Waiting func() map[State]int
 	// Moved is called when the checkpoint of a partition has advanced. The lane's lock is held, so it must not block or
 	// call the lane. It may be nil.
 	Moved  func(source route.Partition)
@@ -65,7 +62,7 @@ func New(cfg Config, deps Deps) *Mirror {
 	m := &Mirror{limits: newLimits()}
 	backlogs, largeMaps := &atomic.Int32{}, &atomic.Int32{}
 	output := newOutputBudget(deps.Pool.Budget(), cfg.Streams)
-	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes, deps.Waiting)
+	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes)
 	for range cfg.Streams {
 		s := &Stream{
 			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
@@ -190,16 +187,6 @@ func (m *Mirror) CommitCheckpoints(ctx context.Context) {
 	}
 }
 
-// Len returns the number of lanes.
-func (m *Mirror) Len() (n int) {
-	for _, s := range m.streams {
-		s.mu.Lock()
-		n += len(s.lanes)
-		s.mu.Unlock()
-	}
-	return n
-}
-
 // Lanes returns all lanes, in no particular order.
 func (m *Mirror) Lanes() []*Lane {
 	var all []*Lane
@@ -246,8 +233,7 @@ type Stream struct {
 	pending []*Lane
 	spare   []*Lane
 
-	saving  sync.Mutex   // serializes commits
-	records atomic.Int64 // total number of acknowledged records
+	saving sync.Mutex // serializes commits
 }
 
 func (s *Stream) budget() *slab.Budget { return s.preparer.output.rewritten }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -37,9 +38,9 @@ func TestForeignWriterByPolicy(t *testing.T) {
 			r.ok(7)
 			require.Equal(t, row.reported, r.countEvents(events.ForeignWriter))
 			require.Equal(t, route.Offset(4), r.commit().SourceOffset)
-			require.Equal(t, row.halted, r.lane.Status().State == Halted)
+			require.Equal(t, row.halted, shown(r.lane).State == status.StateHalted)
 			if row.halted {
-				r.requireHalted("another producer is writing to u-0")
+				r.requireHalted(status.ForeignWriter, "another producer is writing to u-0")
 				r.lane.retryOnTimer()
 				require.Zero(t, r.lane.Next(), "the lane resumed without an operator")
 				r.lane.Retry()
@@ -49,7 +50,7 @@ func TestForeignWriterByPolicy(t *testing.T) {
 			r.take(4, 4)
 			r.ok(8)
 			require.Equal(t, row.reported, r.countEvents(events.ForeignWriter))
-			require.NotEqual(t, Halted, r.lane.Status().State)
+			require.NotEqual(t, status.StateHalted, shown(r.lane).State)
 		})
 	}
 }
@@ -62,20 +63,20 @@ func TestLostTargetByPolicy(t *testing.T) {
 		at := firstAt(10)
 		at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
 		r := newRig(t, at, Plan{On: Policies{TargetLost: policy}})
-		for r.lane.Status().State != Halted {
+		for shown(r.lane).State != status.StateHalted {
 			r.respond(lastSequence(4))
 		}
 		require.Equal(t, 1, r.countEvents(events.TargetChanged))
 		r.requireBump(cause)
 		if policy == Halt {
-			require.Contains(t, r.lane.Status().Reason, route.CopyAgainHint(r.lane.stream.deps.Route, r.lane.plan.Source.Topic))
+			require.Contains(t, shown(r.lane).Reason, route.CopyAgainHint(r.lane.stream.deps.Route, r.lane.plan.Source.Topic))
 			r.lane.Retry()
 			r.respond(lastSequence(4))
-			require.Equal(t, Halted, r.lane.Status().State, "a retry must not start another grace period")
+			require.Equal(t, status.StateHalted, shown(r.lane).State, "a retry must not start another grace period")
 		}
 
 		other := newRig(t, at, Plan{On: Policies{TargetLost: policy}})
-		for other.lane.Status().State != Halted {
+		for shown(other.lane).State != status.StateHalted {
 			other.respond(offsets.QueryResult{Known: true, Epoch: 3, Last: 4, First: -1, Timestamp: -1})
 		}
 		other.requireBump(0)

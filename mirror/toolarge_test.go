@@ -2,11 +2,13 @@ package mirror
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // The status reason must have everything that an operator needs: partitions, offset, size, limit and settings.
@@ -18,10 +20,10 @@ func TestOversizedBatchIsReportedWithItsSizeAndTheLimit(t *testing.T) {
 	size := len(r.take(2, 2))
 	require.Less(t, size, 100)
 	r.lane.HandleResponse(route.NoOffset, &route.PartitionError{Class: route.Rejected, Code: codeTooLarge, Err: errors.New("MESSAGE_TOO_LARGE: it is larger than it may be")}) //nolint:err113 // simulates the broker's error
-	s := r.lane.Status()
-	require.Equal(t, Halted, s.State)
+	s := shown(r.lane)
+	require.Equal(t, status.StateHalted, s.State)
 	require.Equal(t, "MESSAGE_TOO_LARGE: target partition u-0 rejected the record at offset 2 of source partition t-0 ("+
-		itoa(int32(size))+" bytes): the broker reports that the batch exceeds the topic's max.message.bytes, which was 5000 when last read; "+
+		strconv.Itoa(int(size))+" bytes): the broker reports that the batch exceeds the topic's max.message.bytes, which was 5000 when last read; "+
 		"raise max.message.bytes on the target topic, or set route.on.oversized to skip or dead-letter", s.Reason)
 }
 
@@ -38,9 +40,9 @@ func TestRejectedRecordIsReportedWithTheSettingToChange(t *testing.T) {
 		r.feed(6, batchSpec{base: 5, numbers: []int{5}})
 		r.take(0, 5)
 		r.rejectRecord(code)
-		r.requireHalted(code + ": target partition u-0 rejected the record at offset 5 of source partition t-0")
+		r.requireHalted(status.CodeOfError(code, ""), code+": target partition u-0 rejected the record at offset 5 of source partition t-0")
 		for _, want := range wants {
-			r.requireHalted(want)
+			r.requireHalted(status.CodeOfError(code, ""), want)
 		}
 	}
 }

@@ -21,17 +21,17 @@ func TestIdleTimeDoesNotCountAsUncommitted(t *testing.T) {
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(2, 2)
 	r.ok(2)
-	require.Zero(t, r.lane.Status().Uncommitted)
+	require.Zero(t, r.lane.uncommittedFor())
 	r.after(3 * time.Second)
-	require.Equal(t, 3*time.Second, r.lane.Status().Uncommitted)
+	require.Equal(t, 3*time.Second, r.lane.uncommittedFor())
 
 	r.saveErr = errDisk
 	require.ErrorIs(t, r.mirror.Commit(t.Context()), errDisk)
 	r.after(3 * time.Second)
-	require.Equal(t, 6*time.Second, r.lane.Status().Uncommitted, "the age counts from the acknowledgement, not from the failed commit")
+	require.Equal(t, 6*time.Second, r.lane.uncommittedFor(), "the age counts from the acknowledgement, not from the failed commit")
 	r.saveErr = nil
 	r.commit()
-	require.Zero(t, r.lane.Status().Uncommitted)
+	require.Zero(t, r.lane.uncommittedFor())
 }
 
 // Records that are acknowledged during a commit wait for the next commit.
@@ -42,15 +42,15 @@ func TestAcknowledgementDuringACommitStaysUncommitted(t *testing.T) {
 	c, changed := r.lane.takeCheckpoint()
 	require.True(t, changed)
 	r.after(time.Second)
-	require.Equal(t, time.Second, r.lane.Status().Uncommitted, "a commit in progress does not count as stored")
+	require.Equal(t, time.Second, r.lane.uncommittedFor(), "a commit in progress does not count as stored")
 	r.feed(3, batchSpec{base: 2, numbers: []int{2}})
 	r.take(2, 2)
 	r.ok(2)
 	r.lane.handleCommitResult(c, false, nil)
 	r.after(time.Second)
-	require.Equal(t, time.Second, r.lane.Status().Uncommitted)
+	require.Equal(t, time.Second, r.lane.uncommittedFor())
 	r.commit()
-	require.Zero(t, r.lane.Status().Uncommitted)
+	require.Zero(t, r.lane.uncommittedFor())
 }
 
 // If the checkpoint store rejects a commit, the commit age metric keeps growing.
@@ -59,7 +59,7 @@ func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 	r := newRig(t, firstAt(0), Plan{})
 	r.confirmFirst()
 	r.commit()
-	require.Zero(t, r.lane.Status().Uncommitted)
+	require.Zero(t, r.lane.uncommittedFor())
 
 	before := r.lane.Status().Committed
 	r.saveErr = &offsets.ConflictError{Rejected: []offsets.Rejection{{Checkpoint: firstAt(0), Reason: "no checkpoint exists"}}}
@@ -76,6 +76,6 @@ func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 	r.feed(5, batchSpec{base: 4, numbers: []int{4}})
 	r.take(4, 4)
 	r.ok(4)
-	require.Equal(t, 2*time.Minute, r.lane.Status().Uncommitted)
+	require.Equal(t, 2*time.Minute, r.lane.uncommittedFor())
 	require.Equal(t, before, r.lane.Status().Committed)
 }

@@ -39,9 +39,9 @@
   state: degraded
   records: true
   failover: not ready
-  explains: [state_unavailable, no_leader, target_failing, target_partition_offline, partition_not_started,
-    discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored,
-    group_sync_failed, sync_failed]
+  explains: [state_unavailable, no_leader, target_broker_unreachable, target_failing, target_partition_offline,
+    partition_not_started, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
+    nothing_mirrored, group_sync_failed, sync_failed]
 - code: source_unreachable
   severity: error
   summary: source unreachable
@@ -79,6 +79,14 @@
     If the source cannot be repaired, run `causeway failover --force`.
   state: degraded
   failover: not ready
+- code: target_broker_unreachable
+  severity: error
+  summary: a target broker is unreachable or does not respond
+  remedy: >-
+    Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
+    Mirroring resumes by itself.
+  state: degraded
+  failover: not ready
 - code: worker_suspended
   severity: error
   summary: a worker has lost its ZooKeeper session
@@ -91,6 +99,7 @@
   state: suspended
   records: true
   failover: not ready
+  explains: [partition_not_started]
 - code: no_leader
   severity: warning
   summary: no process leads the route
@@ -279,6 +288,7 @@
   state: halted
   records: true
   failover: not ready
+  errors: [UNSUPPORTED_FOR_MESSAGE_FORMAT, UNSUPPORTED_COMPRESSION_TYPE, INVALID_TOPIC_EXCEPTION]
 - code: checkpoint_missing
   severity: error
   summary: halted, because the checkpoint is missing
@@ -299,6 +309,7 @@
   state: halted
   records: true
   failover: not ready
+  errors: [INVALID_PRODUCER_EPOCH, LAST_BATCH_MISSING]
 - code: replication_loop
   severity: error
   summary: halted, because the topic would be mirrored in a loop
@@ -546,9 +557,9 @@
   failover: not ready
 - code: partition_draining
   severity: warning
-  summary: partitions are moving to another worker
+  summary: partitions are stopping, to move or to restart
   remedy: >-
-    None. A move takes about a second.
+    None. A move or a restart takes about a second.
   state: draining
   records: true
   failover: not ready
@@ -606,6 +617,7 @@
   severity: warning
   summary: a client certificate has expired or expires soon
   remedy: >-
+<<<<<<< HEAD
     Renew the certificate. The process reads the new file without a restart.
   details: >-
     Write the new certificate to a temporary file, and rename that file to [replace the old one](security.md#rotation).
@@ -615,6 +627,10 @@
   remedy: >-
     Follow the message. `causeway failover --dry-run` lists all blockers.
   failover: not ready
+=======
+    Renew the certificate. The process reads the new file without a restart. The warning begins 14 days before the
+    expiry, or in the last quarter of the validity period if that is later.
+>>>>>>> b6adee18 (mirror, connector, worker: report facts and conditions instead of states)
 - code: cutover_in_progress
   severity: info
   summary: a cutover is running
@@ -805,8 +821,12 @@
   remedy: >-
     None. Remove the route when you no longer need its reports.
   state: retired
+<<<<<<< HEAD
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
     route_paused]
+=======
+  explains: [target_broker_unreachable, source_unreachable, source_broker_unreachable, no_worker, target_unreachable]
+>>>>>>> b6adee18 (mirror, connector, worker: report facts and conditions instead of states)
 - code: failed_back
   severity: info
   summary: another route mirrors the topics back

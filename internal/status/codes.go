@@ -15,6 +15,7 @@ const (
 	SourceUnreachable       Code = "source_unreachable"
 	StateUnavailable        Code = "state_unavailable"
 	SourceBrokerUnreachable Code = "source_broker_unreachable"
+	TargetBrokerUnreachable Code = "target_broker_unreachable"
 	WorkerSuspended         Code = "worker_suspended"
 	NoLeader                Code = "no_leader"
 	NoWorker                Code = "no_worker"

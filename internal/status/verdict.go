@@ -207,6 +207,18 @@ func (r *Report) Find(source route.Partition) *Partition {
 	return &r.Partitions[i]
 }
 
+// Derive sets the fields of the partitions that Evaluate would set, for a worker that looks at its own report.
+func (r *Report) Derive() {
+	ofWorker := slices.DeleteFunc(slices.Clone(r.Conditions), func(c Condition) bool { return c.Scope != ScopeRoute })
+	for i := range r.Partitions {
+		p := &r.Partitions[i]
+		if !p.Copying && !p.Troubled() {
+			p.Add(PartitionNotStarted, "")
+		}
+		p.derive(ofWorker)
+	}
+}
+
 // derive sets the fields that follow from the conditions of a partition and of its worker.
 func (p *Partition) derive(ofWorker []Condition) {
 	p.State, p.Reason, p.Risk, p.Throttled = StateMirroring, "", "", ""

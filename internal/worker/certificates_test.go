@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -28,7 +27,7 @@ func writeCertificate(t *testing.T, dir string, lasts time.Duration) cluster.TLS
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(lasts)}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now(), NotAfter: time.Now().Add(lasts)}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	require.NoError(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
@@ -58,21 +57,28 @@ func TestCertificateExpiryMetric(t *testing.T) {
 	require.InDelta(t, time.Hour.Seconds(), found[0].GetMetric()[0].GetGauge().GetValue(), 60)
 }
 
-func TestExpiringCertificateEmitsEventsUntilRenewed(t *testing.T) {
+func TestExpiringCertificateIsReportedUntilRenewed(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const day = 24 * time.Hour
-		dir := t.TempDir()
-		log := events.NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
-		clusters := []cluster.Config{{Name: "plain"}, {Name: "ours", TLS: writeCertificate(t, dir, 15*day)}}
-		go warnOfExpiry(t.Context(), log, clusters) // stops with the test's context
-		eventCount := func(n int, within time.Duration) bool {
-			return log.Await(t.Context(), within, events.CertificateExpiring, func() bool { return len(log.Since(0)) >= n })
-		}
-		require.False(t, eventCount(1, day+time.Hour))
-		require.True(t, eventCount(2, 2*day))
-		require.Equal(t, "cluster ours: valid until 2000-01-16T00:00:00Z", log.Since(0)[0].Reason)
-		writeCertificate(t, dir, 90*day)
-		require.False(t, eventCount(3, 2*day))
-	})
+	const day = 24 * time.Hour
+	dir, now := t.TempDir(), time.Now()
+	log := events.NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
+	m := expiryMonitor{log: log, clusters: []cluster.Config{{Name: "plain"}, {Name: "ours", TLS: writeCertificate(t, dir, 90*day)}}}
+	check := func(after time.Duration, conditions, emitted int) {
+		t.Helper()
+		m.check(now.Add(after))
+		require.Len(t, m.conditions(), conditions)
+		require.Len(t, log.Since(0), emitted)
+	}
+	check(75*day, 0, 0)
+	check(77*day, 1, 1)
+	check(77*day+time.Hour, 1, 1)
+	check(78*day, 1, 2)
+	require.Equal(t, events.CertificateExpiring, log.Since(0)[0].Type)
+	require.Contains(t, log.Since(0)[0].Reason, "cluster ours: valid until ")
+	writeCertificate(t, dir, 180*day)
+	check(79*day, 0, 2)
+
+	writeCertificate(t, dir, day) // a short-lived certificate is a correct setup
+	check(16*time.Hour, 0, 2)
+	check(19*time.Hour, 1, 2)
 }

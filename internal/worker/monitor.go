@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,17 +15,41 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Monitor warns about client certificates that expire soon, and about errors in the topic mapping file, until ctx ends.
+// Monitor checks the client certificates and the topic mapping file, and emits the events of outages, until ctx ends.
 func (w *Worker) Monitor(ctx context.Context) {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	r := &w.file.Load().Route
-	jobs.Go(func() { warnOfExpiry(ctx, w.deps.Events, []cluster.Config{r.Source, r.Target}) })
-	for running := true; running; running = backoff.Sleep(ctx, r.Topics.DiscoverInterval.Duration()) {
+	jobs.Go(func() { backoff.Every(ctx, expiryTick, func() { w.expiry.check(time.Now()) }) })
+	jobs.Go(func() {
+		// The checks of all routes tick at the same instants, so that an idle process rarely wakes up.
+		for degraded := false; backoff.Sleep(ctx, outageTick-time.Duration(time.Now().UnixNano())%outageTick); {
+			degraded = announce(w.deps.Events, degraded, w.conditions(time.Now()))
+		}
+	})
+	interval := w.file.Load().Route.Topics.DiscoverInterval.Duration()
+	for running := true; running; running = backoff.Sleep(ctx, interval) {
 		w.checkMappingFile(ctx)
 	}
+}
+
+// outageTick is how often the worker looks for the beginning and the end of an outage.
+const outageTick = time.Second
+
+// announce emits route_degraded when the first condition that degrades the worker begins, and route_recovered when the
+// last one ends. It returns whether the worker is degraded now.
+func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) (degraded bool) {
+	outages := slices.DeleteFunc(conditions, func(c status.Condition) bool { return c.Code.Entry().State != status.StateDegraded })
+	switch degraded = len(outages) > 0; {
+	case degraded && !wasDegraded:
+		cause := status.Group(outages, time.Time{})[0]
+		log.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "route degraded: " + cause.Summary, Reason: cause.Message})
+	case wasDegraded && !degraded:
+		log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "route recovered: both clusters and the stored state are reachable"})
+	}
+	return degraded
 }
 
 // checkMappingFile reports the source topics in the topic mapping file that do not exist. The worker does this check
@@ -73,26 +98,49 @@ func (c *certificates) Collect(ch chan<- prometheus.Metric) {
 }
 
 const (
-	// expiryNotice is how long before a certificate expires the warnings start. The alert for the API's
-	// certificate uses the same period.
+	// expiryNotice is how long before a certificate expires the warnings start.
 	expiryNotice = 14 * 24 * time.Hour
-	// expiryTick is the interval between checks of certificate expiry, and between repeated warnings.
-	expiryTick = 24 * time.Hour
+	// expiryTick is the interval between checks of the certificates, so that the condition ends soon after a renewal.
+	expiryTick = 10 * time.Second
+	// expiryReminder is the interval between repeated events.
+	expiryReminder = 24 * time.Hour
 )
 
-// warnOfExpiry warns about client certificates that expire soon. It checks them at startup and then daily, until ctx
-// ends. It ignores unreadable files, because those are reported when a connection is opened.
-func warnOfExpiry(ctx context.Context, log *events.Log, clusters []cluster.Config) {
-	backoff.Every(ctx, expiryTick, func() {
-		for i := range clusters {
-			if end, err := clusters[i].CertificateExpiry(); err == nil && !end.IsZero() && time.Until(end) < expiryNotice {
-				log.Emit(events.Event{
-					Type: events.CertificateExpiring, Severity: events.Warning, Message: "a client certificate has expired or expires soon; renew it",
-					Reason: "cluster " + clusters[i].Name + ": valid until " + end.UTC().Format(time.RFC3339),
-				})
-			}
+// expiryMonitor reports the client certificates that have expired or expire soon.
+type expiryMonitor struct {
+	log      *events.Log
+	clusters []cluster.Config
+	emitted  time.Time // when the latest events were emitted; used only by check
+	found    atomic.Pointer[[]status.Condition]
+}
+
+// check reads the certificates. Calls must not overlap.
+func (m *expiryMonitor) check(now time.Time) {
+	var found []status.Condition
+	for i := range m.clusters {
+		if end, expiring := m.clusters[i].ExpiringCertificate(now, expiryNotice); expiring {
+			found = append(found, status.CertificateExpiring.OfRoute("cluster "+m.clusters[i].Name+": valid until "+end.UTC().Format(time.RFC3339)))
 		}
-	})
+	}
+	m.found.Store(&found)
+	if len(found) == 0 || now.Sub(m.emitted) < expiryReminder {
+		return
+	}
+	m.emitted = now
+	for i := range found {
+		m.log.Emit(events.Event{
+			Type: events.CertificateExpiring, Severity: events.Warning, Message: "a client certificate has expired or expires soon; renew it",
+			Reason: found[i].Message,
+		})
+	}
+}
+
+// conditions returns the result of the latest check.
+func (m *expiryMonitor) conditions() []status.Condition {
+	if found := m.found.Load(); found != nil {
+		return *found
+	}
+	return nil
 }
 
 // disk is a Prometheus collector for the free space in the state directory. It measures the space at each scrape.

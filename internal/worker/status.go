@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -13,109 +12,77 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Report returns the status of the data path, combined with the status of the cluster membership and of the
-// checkpoint store.
+// Report returns the facts and the conditions of the worker and its partitions. It does no I/O, and the caller owns the
+// result. While nothing changes, all reports are equal.
 func (w *Worker) Report() *status.Report {
-	data, now := w.data.Status(), time.Now()
-	source, target := w.deps.Source.Status(), w.deps.Target.Status()
-	r := &status.Report{Excluded: w.Excluded(), Partitions: make([]status.Partition, len(data.Partitions))}
-	r.Conditions = slices.Concat(source.Current(now, status.SourceUnknown), target.Current(now, status.TargetUnknown), w.mappings.Conditions())
-	membership := w.deps.Member.Status()
-	switch _, suspended := w.model.Suspended(); {
-	case w.draining.Load():
-		r.Conditions = append(r.Conditions, status.Draining.OfRoute(""))
-	case suspended:
-		r.Conditions = append(r.Conditions, status.WorkerSuspended.OfRoute(membership.Reason))
-	case membership.Session == "":
-		r.Conditions = append(r.Conditions, status.RouteStarting.OfRoute(membership.Reason))
-	}
-	if err := w.deps.Store.LastError(); err != nil {
-		r.Conditions = append(r.Conditions, status.StateUnavailable.OfRoute(err.Error()))
-	}
-	codes := map[string]status.Code{
-		"halted": status.PartitionHalted, "paused": status.PartitionPaused, "degraded": status.TargetFailing, "padding": status.PartitionPadding,
-		"stopped": status.SourceTopicDeleted, "draining": status.PartitionDraining,
-	}
-	for i := range data.Partitions {
-		p := &data.Partitions[i]
-		r.Partitions[i] = status.Partition{
-			Topic: p.Source.Topic, Partition: p.Source.Partition, TargetTopic: p.Target.Topic, TargetPartition: p.Target.Partition,
-			Worker: w.deps.ID, Copying: p.State == "mirroring",
-			SourceStart: p.LogOffsets.Start, SourceEnd: p.LogOffsets.End, SourceLastStable: p.LogOffsets.LastStable,
-			Position: p.Position, Acked: p.Acked, Committed: p.Committed, TargetEnd: p.TargetEnd,
-			LagRecords: p.LagRecords, LagBytes: p.LagBytes, LagSeconds: p.LagSeconds, RecordsPerSecond: p.RecordsPerSecond, BytesPerSecond: p.BytesPerSecond,
-			SpilledBytes: p.SpilledBytes, Path: p.Path, LastError: p.LastError, HeldBackRecords: p.HeldBack,
-			Offsets: string(p.Offsets.Alignment), OffsetsReason: p.Offsets.Reason, Padding: paddingOf(p.Padding),
-			SourceTopicID: p.SourceTopicID, Delivery: data.Delivery, RecoveryPointSeconds: recoveryPointSeconds(p),
-		}
-		if code, ok := codes[p.State]; ok {
-			r.Partitions[i].Add(code, p.Reason)
+	now := time.Now()
+	r := &status.Report{Observation: status.Observation{Conditions: w.conditions(now)}, Partitions: w.data.Partitions(), Excluded: w.data.Excluded()}
+	w.partitionsSince.Stamp(now, nil, r.Partitions)
+	// During an outage the log end offsets are out of date, so a lag of 0 proves nothing.
+	outage := slices.ContainsFunc(r.Conditions, func(c status.Condition) bool { return c.Scope == status.ScopeRoute && c.Code.Entry().Records })
+	for i := range r.Partitions {
+		if p := &r.Partitions[i]; p.Copying && p.LagRecords == 0 && !outage && !p.Troubled() {
+			p.RecoveryPointSeconds = max(p.RecoveryPointSeconds, 0)
 		}
 	}
 	return r
 }
 
+// storeFailingAfter is how long the store may fail before that is a condition. A leader change of the state topic takes
+// less time, and so does the detection of the outage of its cluster.
+const storeFailingAfter = 7 * time.Second
+
+// conditions returns the conditions that do not belong to a partition. Its cost does not depend on the number of partitions.
+func (w *Worker) conditions(now time.Time) []status.Condition {
+	source, target := w.deps.Source.Status(), w.deps.Target.Status()
+	all := slices.Concat(source.Current(now, status.SourceUnknown), target.Current(now, status.TargetUnknown),
+		w.data.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions())
+	membership := w.deps.Member.Status()
+	switch since, suspended := w.model.Suspended(); {
+	case w.draining.Load():
+		all = append(all, status.Draining.OfRoute(""))
+	case suspended:
+		all = append(all, status.WorkerSuspended.OfRoute(membership.Reason).From(since))
+	case membership.Session == "":
+		all = append(all, status.RouteStarting.OfRoute(membership.Reason))
+	}
+	if err := w.deps.Store.LastError(); err != nil {
+		all = append(all, status.StateUnavailable.OfRoute(err.Error()))
+	}
+	w.ownSince.Stamp(now, all, nil)
+	return slices.DeleteFunc(all, func(c status.Condition) bool {
+		return c.Code == status.StateUnavailable && now.Sub(c.Since) < storeFailingAfter
+	})
+}
+
 // Status implements api.Mirror for a process that sees only the partitions of this worker.
 func (w *Worker) Status() *status.Status { return status.OfWorker(w.deps.ID, w.Report(), time.Now()) }
 
-// ConfirmTarget implements api.Mirror.
+// Excluded implements api.Mirror.
+func (w *Worker) Excluded() []status.Excluded { return w.data.Excluded() }
+
+// ConfirmTarget checks that the target still has the records that it has acknowledged, for this worker's partitions of a
+// topic ("" means all topics). It does not wait for the lag, and succeeds if the worker has no such partition.
 func (w *Worker) ConfirmTarget(ctx context.Context, topic string) error {
-	if len(w.Status().Of(topic)) == 0 {
-		return nil // all partitions are paused
+	if topic != "" && !w.data.SourceTopics()[topic] {
+		return nil
 	}
 	_, _, err := w.WaitCaughtUp(ctx, topic, math.MaxInt64)
 	return err
 }
 
-func paddingOf(p *padding.Progress) *status.PaddingProgress {
-	if p == nil {
-		return nil
-	}
-	out := &status.PaddingProgress{From: p.From, Reached: p.Reached, To: p.To, SecondsRemaining: -1}
-	if p.Remaining >= 0 {
-		out.SecondsRemaining = p.Remaining.Seconds()
-	}
-	return out
-}
-
-// recoveryPointSeconds returns the recovery point as far as the worker knows it, or -1. The leading controller corrects
-// and completes this value (see package lag).
-func recoveryPointSeconds(p *connector.PartitionStatus) float64 {
-	switch {
-	case !p.OldestQueued.IsZero():
-		return max(time.Since(p.OldestQueued), time.Millisecond).Seconds()
-	case p.State == "mirroring" && p.LagRecords == 0:
-		return 0
-	}
-	return -1
-}
-
-// Excluded lists the topics that are not copied because they would form a replication loop.
-func (w *Worker) Excluded() []status.Excluded {
-	looping := w.data.LoopingTopics()
-	out := make([]status.Excluded, 0, len(looping))
-	for _, topic := range slices.Sorted(maps.Keys(looping)) {
-		out = append(out, status.Excluded{Topic: topic, Reason: looping[topic]})
-	}
-	return out
-}
-
 // WaitCaughtUp implements api.Mirror. If topic is empty, it waits for all topics concurrently. The maximum lag then
 // applies to each topic separately, and the returned lag is the sum over all topics.
 func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
-	names := map[string]struct{}{topic: {}}
+	names := map[string]bool{topic: true}
 	if topic == "" {
-		clear(names)
-		for _, p := range w.data.Status().Partitions {
-			names[p.Source.Topic] = struct{}{}
-		}
+		names = w.data.SourceTopics()
 	}
 	var total atomic.Int64
 	var behind atomic.Bool

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/statemodel"
@@ -57,7 +58,11 @@ type Worker struct {
 	model    *statemodel.Model
 	mapped   atomic.Pointer[selection.Lists] // the source topics in the topic mapping file
 	mappings selection.Reporter
+	expiry   expiryMonitor
 	draining atomic.Bool
+
+	// The trackers give the start times to the conditions of the worker and of its partitions.
+	ownSince, partitionsSince status.Tracker
 }
 
 // New builds the worker of the route that f.Route describes. It does no network I/O. The caller must call Close.
@@ -71,6 +76,7 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	}
 	w, name := &Worker{deps: deps}, f.RouteName()
 	w.reload = config.Hooks(config.InWorker, w.reloadHooks()...)
+	w.expiry.log, w.expiry.clusters = deps.Events, []cluster.Config{f.Route.Source, f.Route.Target}
 	w.file.Store(f)
 	w.readMappingFile(f)
 	if w.share, err = deps.Resources.join(); err != nil {
@@ -85,11 +91,11 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 		return nil, err
 	}
 	w.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
-	deps.Registry.MustRegister(newCertificates(name.Key(), f.Route.Source, f.Route.Target))
+	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))
 	if f.OnDisk() {
 		deps.Registry.MustRegister(newDisk(name.Key(), f.Offsets.Dir))
 	}
-	for _, c := range []cluster.Config{f.Route.Source, f.Route.Target} {
+	for _, c := range w.expiry.clusters {
 		if len(c.Ignored) > 0 {
 			deps.Log.Warn("ignoring Kafka client properties that do not apply to Causeway", "cluster", c.Name, "keys", strings.Join(c.Ignored, ","))
 		}

@@ -95,7 +95,6 @@ type Machine struct {
 
 	state   State
 	entered time.Time // when the current state was entered; Retry does not update it
-	routine bool      // the target is being queried only because the partition was idle, not because of an error
 
 	queryInFlight bool      // between NextQuery and HandleResult; there is never more than one query
 	queryStarted  time.Time // when the latest query began
@@ -162,10 +161,6 @@ func (m *Machine) Failures() int { return m.errs.failures }
 // Err returns the latest failure since the last acknowledgement, or nil.
 func (m *Machine) Err() *route.PartitionError { return m.errs.err }
 
-// Routine reports whether the target is being queried only because the partition was idle, and no query has failed so
-// far.
-func (m *Machine) Routine() bool { return m.routine && m.errs.failures == 0 }
-
 // Stuck reports whether requests to the target have been failing for so long that the partition should free its memory.
 func (m *Machine) Stuck(now time.Time) bool {
 	return m.errs.failures > 0 && now.Sub(m.failedAt) > m.cfg.HoldFor
@@ -181,7 +176,7 @@ func (m *Machine) Halt(now time.Time) { m.enter(now, Halted) }
 // Retry moves a halted partition to the state Querying.
 func (m *Machine) Retry() { m.state = Querying }
 
-func (m *Machine) enter(now time.Time, s State) { m.state, m.entered, m.routine = s, now, false }
+func (m *Machine) enter(now time.Time, s State) { m.state, m.entered = s, now }
 
 func (m *Machine) halt(now time.Time, err *route.PartitionError) Decision {
 	m.Halt(now)

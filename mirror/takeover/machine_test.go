@@ -253,11 +253,11 @@ func TestCheckBeforeSend(t *testing.T) {
 	const day = 24 * time.Hour
 	for name, row := range map[string]struct {
 		recheckAfter, idle, recordAge time.Duration
-		send, routine                 bool
+		send                          bool
 	}{
 		"busy":                            {send: true},
 		"idle":                            {idle: time.Hour, send: true},
-		"idle, with recheck":              {recheckAfter: time.Second, idle: time.Hour, routine: true},
+		"idle, with recheck":              {recheckAfter: time.Second, idle: time.Hour},
 		"idle for half of the expiration": {idle: 13 * time.Hour},
 		"old records, late write":         {recordAge: day, idle: time.Second},
 	} {
@@ -268,7 +268,6 @@ func TestCheckBeforeSend(t *testing.T) {
 			r.now = r.now.Add(row.idle)
 			require.Equal(t, row.send, r.CheckBeforeSend(r.now, r.now.Add(-row.recordAge).UnixMilli(), r.now, false))
 			require.Equal(t, row.send, r.Producing())
-			require.Equal(t, row.routine, r.Routine())
 		})
 	}
 }

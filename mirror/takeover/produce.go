@@ -108,7 +108,6 @@ func (m *Machine) CheckBeforeSend(now time.Time, timestamp int64, fetched time.T
 		// Measure the idle time only until the batch was fetched, and ignore the batch's time in the queue. A batch
 		// therefore causes at most one check of the target, however long it waits in the queue.
 		m.Restart(now)
-		m.routine = true
 	default:
 		return true
 	}

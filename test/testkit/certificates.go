@@ -49,7 +49,8 @@ func (a *Authority) Issue(t testing.TB, name, certFile, keyFile string) *x509.Ce
 func (a *Authority) IssueFor(t testing.TB, life time.Duration, name, certFile, keyFile string) *x509.Certificate {
 	t.Helper()
 	cert, key := a.sign(t, &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().Add(life),
+		Subject: pkix.Name{CommonName: name}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(life),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	})
 	private, err := x509.MarshalPKCS8PrivateKey(key)

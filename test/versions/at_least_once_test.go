@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -25,8 +26,8 @@ func TestTargetWithAnOldMessageFormatNeedsAtLeastOnceDelivery(t *testing.T) {
 		r.kafka.CreateTopic(r.t, r.target, 1, map[string]string{"message.format.version": "0.10.2"})
 		r.produce(0, 30)
 		r.start()
-		r.awaitState(mirror.Halted)
-		require.Contains(r.t, r.status().Reason, route.AtLeastOnceHint)
+		r.awaitState(status.StateHalted)
+		require.Contains(r.t, r.shown().Reason, route.AtLeastOnceHint)
 		r.stop()
 		r.cfg.AtLeastOnce = true
 		r.start()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -38,10 +39,10 @@ func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
 				})
 				r.start()
 				r.poll(pollTick, func() (bool, any) {
-					s := r.connector.Status()
-					require.Empty(t, s.Unreachable)
+					s := r.shown()
+					require.False(t, status.Has(r.connector.BrokerConditions(), status.SourceBrokerUnreachable))
 					throttled := r.counter("causeway_throttle_seconds_total", side) > 0
-					return throttled && s.Partitions[0].Throttled != "" && s.Partitions[0].Acked > 0, s
+					return throttled && s.Throttled != "" && s.Acked > 0, s
 				})
 				require.Zero(t, r.counter("causeway_fetch_errors_total", "LINK"))
 				require.Zero(t, r.counter("causeway_produce_errors_total", "LINK"))

@@ -21,8 +21,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/worker"
-	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -154,7 +154,12 @@ func (r *rig) deleteRecords(topic string, before int64) {
 	require.NoError(r.t, deleted.Error())
 }
 
-func (r *rig) status() connector.PartitionStatus { return r.connector.Status().Partitions[0] }
+// shown returns the partition as the API would show it.
+func (r *rig) shown() status.Partition {
+	report := status.Report{Partitions: r.connector.Partitions()}
+	report.Derive()
+	return report.Partitions[0]
+}
 
 // poll calls check until it reports true. At the deadline, the test fails with the last value that check observed.
 func (r *rig) poll(interval time.Duration, check func() (done bool, observed any)) {
@@ -170,11 +175,11 @@ func (r *rig) poll(interval time.Duration, check func() (done bool, observed any
 	}
 }
 
-func (r *rig) awaitState(state mirror.State) {
+func (r *rig) awaitState(state status.State) {
 	r.t.Helper()
 	r.poll(pollTick, func() (bool, any) {
-		s := r.status()
-		return s.State == string(state), s
+		s := r.shown()
+		return s.State == state, s
 	})
 }
 
@@ -182,8 +187,8 @@ func (r *rig) awaitState(state mirror.State) {
 func (r *rig) awaitCopied(offset route.Offset) {
 	r.t.Helper()
 	r.poll(pollTick, func() (bool, any) {
-		s := r.status()
-		return s.State == string(mirror.Mirroring) && s.Committed == offset && s.LagRecords == 0, s
+		s := r.shown()
+		return s.State == status.StateMirroring && s.Committed == offset && s.LagRecords == 0, s
 	})
 }
 

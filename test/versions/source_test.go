@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -64,13 +65,13 @@ func TestRecreatedSourceHaltsWithoutTrafficUntilReset(t *testing.T) {
 		r.awaitCopied(1)
 		r.recreate(r.source)
 		r.awaitEvent(events.TopicRecreated)
-		r.awaitState(mirror.Halted)
+		r.awaitState(status.StateHalted)
 
 		r.stop()
 		r.produce(1000, 30)
 		r.start()
 		r.awaitEvent(events.TopicRecreated)
-		r.awaitState(mirror.Halted)
+		r.awaitState(status.StateHalted)
 		require.Equal(r.t, values(0, 1), r.read(r.target))
 
 		earliest, err := control.ParseOffsetSpec("earliest")

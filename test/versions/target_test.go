@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -21,8 +22,8 @@ func withAndWithoutTopicIDs() []string { return append(withoutTopicIDs(), kafkat
 func (r *rig) copyAgain() {
 	r.t.Helper()
 	r.poll(pollTick, func() (bool, any) {
-		s := r.status()
-		return s.State == string(mirror.Halted) && strings.Contains(s.Reason, route.CopyAgainHint(route.DefaultName, r.source)), s
+		s := r.shown()
+		return s.State == status.StateHalted && strings.Contains(s.Reason, route.CopyAgainHint(route.DefaultName, r.source)), s
 	})
 	to, err := control.ParseOffsetSpec(control.Target)
 	require.NoError(r.t, err)
@@ -38,7 +39,7 @@ func TestRecreatedTargetIsNoticedWithoutTraffic(t *testing.T) {
 		r.awaitCopied(20)
 		r.recreate(r.target)
 		r.awaitEvent(events.TargetChanged)
-		r.awaitState(mirror.Halted)
+		r.awaitState(status.StateHalted)
 		require.Empty(r.t, r.read(r.target))
 		r.copyAgain()
 		r.awaitTarget(values(0, 20))
@@ -53,8 +54,8 @@ func TestDeletedTargetDoesNotLookHealthy(t *testing.T) {
 		r.awaitCopied(20)
 		r.kafka.DeleteTopic(r.t, r.target)
 		r.awaitEvent(events.TargetChanged)
-		r.awaitState(mirror.Halted)
-		require.NotEmpty(r.t, r.status().Risk)
+		r.awaitState(status.StateHalted)
+		require.True(r.t, status.Has(r.shown().Conditions, status.TargetLostRecords))
 	})
 }
 
@@ -69,7 +70,7 @@ func TestResetDoesNotResumeAfterABatchInARecreatedTarget(t *testing.T) {
 		r.awaitCopied(100)
 		r.recreate(r.target)
 		r.produce(100, 10)
-		r.awaitState(mirror.Halted)
+		r.awaitState(status.StateHalted)
 		strays := r.read(r.target) // empty if the broker rejects an unknown producer ID (before KIP-360)
 		r.copyAgain()
 		r.awaitTarget(append(strays, values(0, 110)...))

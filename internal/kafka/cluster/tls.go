@@ -85,6 +85,19 @@ func (c Config) CertificateExpiry() (time.Time, error) {
 	return first, err
 }
 
+// ExpiringCertificate returns the expiry time of a client certificate that is valid for less than notice, or false if there
+// is none. A short-lived certificate counts only in the last quarter of its validity period, because issuers renew it after
+// about two thirds. Unreadable files are ignored; they are reported when a connection is opened.
+func (c Config) ExpiringCertificate(now time.Time, notice time.Duration) (end time.Time, found bool) {
+	keys, _ := c.clientCertificates()
+	for _, key := range keys {
+		if end = key.Leaf.NotAfter; end.Sub(now) < min(notice, end.Sub(key.Leaf.NotBefore)/4) {
+			return end, true
+		}
+	}
+	return time.Time{}, false
+}
+
 // HasClientCertificate reports whether connections to the brokers are authenticated with a certificate.
 func (t TLS) HasClientCertificate() bool {
 	return t.CertFile != "" || t.KeyFile != "" || t.KeyStore != Store{}

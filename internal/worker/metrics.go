@@ -1,0 +1,79 @@
+package worker
+
+import (
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// reportMetrics is a Prometheus collector for the gauges that follow from the worker's report. They are computed at each
+// scrape, so they agree with the API, and a series disappears with its cause.
+type reportMetrics struct {
+	report                                     func() *status.Report
+	states, atRisk, heldBack, aligned, fillers *prometheus.Desc
+}
+
+func newReportMetrics(routeName string, report func() *status.Report) *reportMetrics {
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, labels, prometheus.Labels{"route": routeName})
+	}
+	return &reportMetrics{
+		report: report,
+		states: desc("causeway_partitions", "Partitions by state.", "state"),
+		atRisk: desc("causeway_partitions_at_risk", "Partitions whose data is not safe on the target, by the kind of risk.", "topic", "kind"),
+		heldBack: desc("causeway_held_back_records",
+			"Source records held back by open transactions: the log end offset minus the last stable offset.", "topic", "partition"),
+		aligned: desc("causeway_preserved_offsets_partitions",
+			"Partitions by whether their records have identical offsets on the target, with route.preserve_offsets.", "topic", "offsets"),
+		fillers: desc("causeway_padding_remaining_offsets",
+			"Offsets that are still to be padded on the target before the partition is copied.", "topic", "partition"),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (m *reportMetrics) Describe(ch chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{m.states, m.atRisk, m.heldBack, m.aligned, m.fillers} {
+		ch <- desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
+	type series struct {
+		desc         *prometheus.Desc
+		topic, label string
+	}
+	r, values := m.report(), map[series]int64{}
+	r.Derive()
+	states := map[status.State]int{
+		status.StateStarting: 0, status.StatePadding: 0, status.StateMirroring: 0, status.StatePaused: 0, status.StateSuspended: 0,
+		status.StateDraining: 0, status.StateHalted: 0, status.StateDegraded: 0, status.StateStopped: 0,
+	}
+	for i := range r.Partitions {
+		p := &r.Partitions[i]
+		states[p.State]++
+		if status.Has(p.Conditions, status.TransactionStalled) {
+			values[series{m.atRisk, p.Topic, "open_transaction"}]++
+		}
+		if status.Has(p.Conditions, status.ConfigConflict) {
+			values[series{m.atRisk, p.Topic, "config_conflict"}]++
+		}
+		if p.Offsets != "" {
+			values[series{m.aligned, p.Topic, p.Offsets}]++
+		}
+		if p.HeldBackRecords > 0 {
+			values[series{m.heldBack, p.Topic, strconv.Itoa(int(p.Partition))}] = p.HeldBackRecords
+		}
+		if p.Padding != nil {
+			values[series{m.fillers, p.Topic, strconv.Itoa(int(p.Partition))}] = int64(p.Padding.To - p.Padding.Reached)
+		}
+	}
+	for state, n := range states {
+		ch <- prometheus.MustNewConstMetric(m.states, prometheus.GaugeValue, float64(n), string(state))
+	}
+	for s, n := range values {
+		ch <- prometheus.MustNewConstMetric(s.desc, prometheus.GaugeValue, float64(n), s.topic, s.label)
+	}
+}
