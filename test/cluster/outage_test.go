@@ -61,12 +61,12 @@ func newLinkedCluster(t *testing.T) *linkedCluster {
 }
 
 // statusOf returns the zero Status if the request fails.
-func statusOf(t *testing.T, base string) (status api.Status) {
+func statusOf(t *testing.T, base string) (s api.Status) {
 	t.Helper()
 	if code, body := get(t, base+"/api/v1/status"); code == http.StatusOK {
-		require.NoError(t, json.Unmarshal([]byte(body), &status))
+		require.NoError(t, json.Unmarshal([]byte(body), &s))
 	}
-	return status
+	return s
 }
 
 // runCLI runs the causeway program against an API, and returns its exit code and output.
@@ -100,16 +100,18 @@ func (o outage) run(t *testing.T, fail func(*kafkatest.Proxy)) {
 		route = statusOf(t, base).Route
 		return route.State == status.StateDegraded && route.Partitions[status.StateDegraded] == o.workers && route.LagRecords == -1
 	}, degradedWithin, 100*time.Millisecond)
-	require.Contains(t, route.Reason, o.side)
-	require.Contains(t, route.Reason, "w_1")
+	cause := route.Conditions[0]
+	require.Equal(t, status.Code(o.side+"_unreachable"), cause.Code)
+	require.Equal(t, []string{"w_1", "w_2"}[:o.workers], cause.Workers)
 
 	_, body := get(t, base+"/api/v1/topics")
 	require.Contains(t, body, `"lag_records":-1`)
 	_, body = get(t, base+"/metrics")
-	require.Regexp(t, `(?m)^causeway_route_degraded\{reason="`+o.side+`_unreachable",.*\} 1$`, body)
-	_, body = runCLI(t, base, "status")
-	require.Regexp(t, `(?s)state +degraded: .*lag +unknown`, body)
-	code, body := get(t, base+"/readyz")
+	require.Regexp(t, `(?m)^causeway_conditions\{code="`+string(cause.Code)+`",.*\} 1$`, body)
+	code, body := runCLI(t, base, "status")
+	require.Equal(t, 1, code, body)
+	require.Contains(t, body, cause.Code.Entry().Summary)
+	code, body = get(t, base+"/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, code, body)
 	for _, topic := range []string{"", c.topic} {
 		code, body = get(t, base+"/api/v1/wait?timeout=300ms&topic="+topic)
@@ -123,9 +125,10 @@ func (o outage) run(t *testing.T, fail func(*kafkatest.Proxy)) {
 		require.NoError(t, link.Heal())
 	}
 	c.leader.caughtUp(t, "")
-	route = statusOf(t, base).Route
-	require.Equal(t, status.StateMirroring, route.State)
-	require.Zero(t, route.LagRecords)
+	require.Eventually(t, func() bool {
+		route = statusOf(t, base).Route
+		return route.Healthy && route.CaughtUp
+	}, degradedWithin, 100*time.Millisecond)
 }
 
 func TestControllerReportsRefusedConnections(t *testing.T) {

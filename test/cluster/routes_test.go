@@ -88,13 +88,12 @@ func request(t *testing.T, method, url, body string) int {
 }
 
 // awaitStates waits until the process lists exactly the given routes, and each has the given state on both partitions.
-func (d *manyRoutes) awaitStates(t *testing.T, p *controllerProcess, want map[string]string) {
+func (d *manyRoutes) awaitStates(t *testing.T, p *controllerProcess, want map[string]status.State) {
 	t.Helper()
 	awaitNoError(t, func() error {
 		var list api.RouteList
 		_, body := get(t, p.base+"/api/v1/routes")
 		ok := json.Unmarshal([]byte(body), &list) == nil && list.Problem == "" && len(list.Routes) == len(want)
-		ok = ok && !slices.ContainsFunc(list.Routes, func(r api.RouteInfo) bool { return r.Status == nil }) // a route without a leader has no status
 		for route, state := range want {
 			ok = ok && slices.ContainsFunc(list.Routes, func(r api.RouteInfo) bool {
 				return r.Name == d.name(route) && r.State == state && r.Status.Route.Partitions[state] == 2 && r.Status.Leader == list.Routes[0].Status.Leader
@@ -144,7 +143,7 @@ func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
 			d.load(t, 0)
 			p := restart()
 			spec := fmt.Sprintf(`{"name":%q,"source":"a","target":"b","topics":[%q],"rename":"{topic}.copy"}`, d.name("added"), d.topics["added"])
-			d.awaitStates(t, p, map[string]string{"one": status.StateMirroring, "two": status.StateMirroring})
+			d.awaitStates(t, p, map[string]status.State{"one": status.StateMirroring, "two": status.StateMirroring})
 			require.Equal(t, http.StatusCreated, request(t, http.MethodPost, p.base+"/api/v1/routes", spec))
 			for route := range d.topics {
 				d.awaitCopy(t, p, route, 100)
@@ -160,7 +159,7 @@ func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
 
 			p = restart()
 			d.load(t, 100)
-			d.awaitStates(t, p, map[string]string{"one": status.StatePaused, "two": status.StateMirroring, "added": status.StateMirroring})
+			d.awaitStates(t, p, map[string]status.State{"one": status.StatePaused, "two": status.StateMirroring, "added": status.StateMirroring})
 			d.awaitCopy(t, p, "two", 200)
 			d.awaitCopy(t, p, "added", 200)
 			paused := kafkatest.Records(t, d.kafka.Bootstrap(), d.topics["one"]+".copy")
@@ -168,7 +167,7 @@ func TestRoutesAreAddedPausedAndRemovedOnEveryBackend(t *testing.T) {
 
 			require.Equal(t, http.StatusOK, request(t, http.MethodPost, p.base+"/api/v1/routes/"+d.name("one")+"/resume", ""))
 			require.Equal(t, http.StatusNoContent, request(t, http.MethodDelete, p.base+"/api/v1/routes/"+d.name("added"), ""))
-			d.awaitStates(t, all[0], map[string]string{"one": status.StateMirroring, "two": status.StateMirroring})
+			d.awaitStates(t, all[0], map[string]status.State{"one": status.StateMirroring, "two": status.StateMirroring})
 			d.load(t, 200)
 
 			// A route that moves into the file continues from its checkpoints.

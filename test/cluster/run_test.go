@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -13,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -72,12 +70,11 @@ func (d *deployment) awaitSpread(t *testing.T, step string, all ...*controllerPr
 	awaitNoError(t, func() error {
 		ids, owners := map[string]bool{}, map[string]bool{}
 		for i, p := range all {
-			var status api.Status
-			_, body := get(t, p.base+"/api/v1/status")
-			if json.Unmarshal([]byte(body), &status) != nil || len(status.Route.Partitions) != 1 || status.Route.Partitions[status.StateMirroring] == 0 {
-				return fmt.Errorf("%s: the status of %s is %s", step, p.id, body)
+			s := statusOf(t, p.base)
+			if !s.Route.Healthy {
+				return fmt.Errorf("%s: the status of %s is %+v", step, p.id, s)
 			}
-			if ids[status.ID] = true; status.ID == status.Leader {
+			if ids[s.ID] = true; s.ID == s.Leader {
 				leader = i
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -33,9 +34,9 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 
-	status := statusOf(t, standby.base)
-	require.Equal(t, map[string]int{status.StateMirroring: 2}, status.Route.Partitions)
-	require.Equal(t, 2, status.Workers)
+	leaders := statusOf(t, standby.base)
+	require.Equal(t, map[status.State]int{status.StateMirroring: 2}, leaders.Route.Partitions)
+	require.Equal(t, 2, leaders.Workers)
 	for path, want := range map[string]string{
 		"/api/v1/status":                     `"id":"standby"`,
 		"/api/v1/events?type=leader_changed": `"type":"leader_changed"`, // only the leader has this event
@@ -69,10 +70,9 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	}
 
 	c.leader.kill(t) // the killed leader's ZooKeeper session remains until it expires
-	code, body := get(t, standby.base+"/api/v1/status")
-	require.Equal(t, http.StatusOK, code, body)
-	require.Contains(t, body, `"partial":true`)
-	require.Contains(t, body, `"healthy":false`)
+	own := statusOf(t, standby.base).Route
+	require.True(t, own.Partial, "%+v", own)
+	require.False(t, own.Healthy)
 	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == standby.id }, startTimeout, 50*time.Millisecond)
 }
 

@@ -106,12 +106,13 @@ func (d *mirrorDeployment) awaitFault(t *testing.T, began time.Time, first, othe
 // awaitHealthy waits until all consumers show at once that all routes are healthy. The first route has the given code.
 func (d *mirrorDeployment) awaitHealthy(t *testing.T, first status.Code) {
 	t.Helper()
-	all := d.consumers(t, d.expect(first, ""))
+	want := d.expect(first, "")
+	all := d.consumers(t, want)
 	slices.Reverse(all) // Prometheus is the last to agree, and is cheaper to poll than the commands
 	await(t, time.Now().Add(healthyWithin), "healthy", func() error {
 		for _, c := range all {
 			if err := c.check(); err != nil {
-				return fmt.Errorf("%s: %w\nthe status: %w", c.name, err, d.processes[0].checkRoutes(t, d.expect(first, "")))
+				return errors.Join(fmt.Errorf("%s: %w", c.name, err), d.processes[0].checkRoutes(t, want))
 			}
 		}
 		return nil
@@ -288,7 +289,11 @@ func (p *mirrorProcess) checkStatusCommand(t *testing.T, want verdicts) error {
 
 func (p *mirrorProcess) checkWaitCommand(t *testing.T, want verdicts) error {
 	t.Helper()
-	exit, stdout, stderr := p.command(t, "wait", "--timeout", "1s")
+	timeout := "1s" // a fault may make the command wait until its timeout
+	if want.healthy() {
+		timeout = "10s"
+	}
+	exit, stdout, stderr := p.command(t, "wait", "--timeout", timeout)
 	return errors.Join(equal("the exit code with "+stdout+stderr, exit, exitCode(want)), checkSummaries(stdout+stderr, want))
 }
 

@@ -58,7 +58,7 @@ func startBrokers(t *testing.T, brokers int) *kafkatest.Cluster {
 	if brokers == 1 { // a busy machine must not fence the only broker
 		config["broker.session.timeout.ms"] = "60000"
 	}
-	return kafkatest.Start(t, kafkatest.Options{Brokers: brokers, Heap: "256m", Config: config})
+	return kafkatest.Start(t, kafkatest.Options{Brokers: brokers, Config: config})
 }
 
 // newIncident starts a deployment with one route in one process, and a deployment with two routes in two processes. Both
