@@ -44,6 +44,8 @@ func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 		c := t.change(key, Pending, "")
 		c.Current, c.Desired = t.target.Configs[key], desired[key]
 		switch {
+		case !created && !cfg.Configs.ExistingTopics && cfg.Configs.Agrees(t.from, t.target, key):
+			continue
 		case !created && !cfg.Configs.ExistingTopics:
 			c.Status, c.Reason = Skipped, notCreated
 		case t.waiting != "":

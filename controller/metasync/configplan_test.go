@@ -40,6 +40,7 @@ func statuses(changes []Change) (all []string) {
 
 func TestConfigPlan(t *testing.T) {
 	t.Parallel()
+	const kafka4Bounds = "message.timestamp.before.max.ms=" + topicconfig.Unlimited + " message.timestamp.after.max.ms=3600000"
 	recreateSource := func(t *topicConfigs) { t.sourceIDs = map[string]route.TopicID{"orders": {9}} }
 	creating := func(overrides map[string]string) func(*topicConfigs) {
 		return func(t *topicConfigs) {
@@ -75,6 +76,9 @@ func TestConfigPlan(t *testing.T) {
 		"an existing topic keeps its timestamp type": {
 			source: "retention.ms=5", target: "message.timestamp.type=LogAppendTime", change: creating(nil),
 			cfg: Config{Configs: topicconfig.Policy{ExistingTopics: true}}, want: "pending:retention.ms=5",
+		},
+		"identical topics have no difference, although the mirror prefers other timestamp bounds": {
+			source: kafka4Bounds, target: kafka4Bounds, change: creating(nil),
 		},
 		"a topic that is being padded waits": {
 			source: "cleanup.policy=compact", change: func(t *topicConfigs) { t.waiting = "padding" }, want: "waiting:cleanup.policy=compact",

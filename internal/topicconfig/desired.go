@@ -1,8 +1,10 @@
 package topicconfig
 
 import (
+	"cmp"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -159,6 +161,33 @@ func (p Policy) Changes(sources []Source, target Target) map[string]string {
 	})
 	return changes
 }
+
+// Agrees reports whether a target topic has the same value for a config as its source topics, and the policy asks for no
+// other value. A change of such a config is only a preference of the mirror, such as an unlimited timestamp bound.
+func (p Policy) Agrees(sources []Source, target Target, key string) bool {
+	return p.Overrides[key] == "" && sameValue(commonValue(sources, key), target.Configs[key])
+}
+
+// Differences describes how a target topic differs from the configs that are set on one of its source topics, such as
+// "min.insync.replicas=2 on the source and 1 on the target". It omits the differences that the mirror needs or that the
+// policy asks for.
+func (p Policy) Differences(set map[string]string, sources []Source, target Target) (found []string) {
+	changes := p.Changes(sources, target)
+	for _, key := range slices.Sorted(maps.Keys(set)) {
+		have := target.Configs[key]
+		switch {
+		case p.excludes(key), sameValue(cmp.Or(p.Overrides[key], set[key]), have), notCompared.MatchString(key):
+		case slices.Contains(CopiedKeys(), key) && changes[key] == "": // several sources share the target topic
+		case key == MaxMessageBytes && limitOrUnlimited(target.Configs, key) > limitOrUnlimited(set, key):
+		default:
+			found = append(found, key+"="+set[key]+" on the source and "+cmp.Or(have, "no such config")+" on the target")
+		}
+	}
+	return found
+}
+
+// notCompared matches the configs of a partition reassignment, and the configs for which the mirror needs its own values.
+var notCompared = regexp.MustCompile(`^((leader|follower)\.replication\..*|message\.timestamp\.\w+\.max\.ms|message\.format\.version)$`)
 
 // sameValue reports whether two spellings mean the same. A broker returns the value that it has parsed, such as 0.5 for
 // 0.50. Comparing the text would alter such a config again in every round.
