@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	anyHost      = "*"
-	anyPrincipal = "User:*"
 	// internalGroups is the prefix of the consumer groups in which routes store their own state.
 	internalGroups = "__causeway."
 	// markerPrefix and a cluster ID form the group name of a marker ACL. The marker shows other routes that this
@@ -21,7 +19,7 @@ const (
 
 func marker(clusterID string) cluster.Binding {
 	return cluster.Binding{
-		Resource: kmsg.ACLResourceTypeGroup, Name: markerPrefix + clusterID, Principal: "User:__causeway", Host: anyHost,
+		Resource: kmsg.ACLResourceTypeGroup, Name: markerPrefix + clusterID, Principal: "User:__causeway", Host: cluster.AnyHost,
 		Operation: kmsg.ACLOperationDescribe, Deny: true,
 	}
 }
@@ -330,7 +328,9 @@ func (p *aclPlanner) deletions() (changes []Change) {
 	return changes
 }
 
-func samePrincipal(a, b string) bool { return a == b || a == anyPrincipal || b == anyPrincipal }
+func samePrincipal(a, b string) bool {
+	return a == b || a == cluster.AnyPrincipal || b == cluster.AnyPrincipal
+}
 
 // restricts reports whether a DENY takes away a part of what an ALLOW on the same resource grants. It ignores the hosts.
 // Most operations imply Describe.
@@ -354,9 +354,6 @@ func readOnly(op kmsg.ACLOperation) bool {
 
 // grantedByAll reports whether the ACLs of every source topic include an ALLOW that grants at least as much as b.
 func grantedByAll(bySource [][]cluster.Binding, b cluster.Binding) bool {
-	grants := func(a cluster.Binding) bool {
-		return !a.Deny && (a.Principal == b.Principal || a.Principal == anyPrincipal) && (a.Host == b.Host || a.Host == anyHost) &&
-			(a.Operation == b.Operation || a.Operation == kmsg.ACLOperationAll)
-	}
+	grants := func(a cluster.Binding) bool { return a.Includes(b) }
 	return !slices.ContainsFunc(bySource, func(acls []cluster.Binding) bool { return !slices.ContainsFunc(acls, grants) })
 }

@@ -195,7 +195,7 @@ func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 }
 
 func (r *aclRound) mustWait(c *Change) bool {
-	return r.failed[c.binding.Principal] || r.failed[anyPrincipal] || c.binding.Principal == anyPrincipal && len(r.failed) > 0
+	return r.failed[c.binding.Principal] || r.failed[cluster.AnyPrincipal] || c.binding.Principal == cluster.AnyPrincipal && len(r.failed) > 0
 }
 
 func bindingsOf(changes []*Change) []cluster.Binding {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 
@@ -13,9 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
-
-// topicsPerRequest limits the size of a DescribeConfigs response.
-const topicsPerRequest = 500
 
 // configRound is one round of config sync.
 type configRound struct {
@@ -34,16 +30,6 @@ type described struct {
 	failed   map[string]error
 }
 
-func describe(ctx context.Context, admin *cluster.Admin, keys, topics []string) described {
-	d := described{settings: map[string]cluster.TopicSettings{}, failed: map[string]error{}}
-	for chunk := range slices.Chunk(topics, topicsPerRequest) {
-		settings, failed := admin.DescribeTopicSettings(ctx, keys, chunk...)
-		maps.Copy(d.settings, settings)
-		maps.Copy(d.failed, failed)
-	}
-	return d
-}
-
 // planAllConfigs reads the configs of both clusters and plans the changes.
 func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot) (round, error) {
 	var sources, targets []string
@@ -57,14 +43,15 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot) (round, erro
 		}
 	}
 	// All configs of the target are read, because a record can list configs that the current policy no longer sets.
-	to, from := describe(ctx, s.deps.Target.Admin, nil, targets), described{}
+	var to, from described
+	to.settings, to.failed = s.deps.Target.Admin.DescribeTopicSettings(ctx, nil, targets...)
 	if s.cfg.Configs.NeedsSource() {
-		from = describe(ctx, s.deps.Source.Admin, s.cfg.Configs.Keys(), sources)
+		from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, s.cfg.Configs.Keys(), sources...)
 	}
 	// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could be
 	// taken for those of the old topic.
 	var err error
-	if now.source, err = metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
+	if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
 		return nil, err
 	}
 	r := &configRound{Syncer: s, now: now, inputs: map[string]*topicConfigs{}, records: map[string]topicconfig.Record{}}

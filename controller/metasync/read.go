@@ -35,7 +35,7 @@ func (m *mirrored) promoted() bool {
 type snapshot struct {
 	topics         []*mirrored // sorted
 	records        map[string]topicconfig.Record
-	source, target *wire.Metadata // see metadata
+	source, target *wire.Metadata // see Metadata
 }
 
 // read returns the state of the route and the metadata of both clusters. promoted is added to the mirrored topics.
@@ -50,14 +50,14 @@ func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) 
 		}
 	}
 	now.topics = groupByTarget(slices.Concat(s.deps.Topics(), promoted))
-	if now.source, err = metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
+	if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
 		return nil, err
 	}
 	targets := now.targetNames()
 	if s.cfg.ACLs { // a prefixed ACL also applies to the topics of others
 		targets = nil
 	}
-	if now.target, err = metadata(ctx, s.deps.Target, targets); err != nil {
+	if now.target, err = Metadata(ctx, s.deps.Target, targets); err != nil {
 		return nil, err
 	}
 	if s.deps.Store == nil {
@@ -66,9 +66,9 @@ func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) 
 	return now, s.readCheckpoints(ctx, now)
 }
 
-// metadata returns those of the named topics that exist and that the principal may describe. nil names all topics. A
+// Metadata returns those of the named topics that exist and that the principal may describe. nil names all topics. A
 // route requests only its own topics if possible, because many routes may share a large cluster.
-func metadata(ctx context.Context, c *clients.Set, names []string) (*wire.Metadata, error) {
+func Metadata(ctx context.Context, c *clients.Set, names []string) (*wire.Metadata, error) {
 	m, err := c.Control.Metadata(ctx, names...)
 	if err != nil {
 		return nil, err

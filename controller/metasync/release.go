@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -90,7 +91,11 @@ func (r *aclRound) storeWithheld(ctx context.Context) error {
 	return nil
 }
 
-func (s *Syncer) releaseStored(ctx context.Context, targets []string) ([]Change, error) {
+// Withheld returns the ACLs that a failover would create for the given target topics. It does not need the source.
+func (s *Syncer) Withheld(ctx context.Context, targets []string) (all []cluster.Binding, err error) {
+	if !s.cfg.ACLs {
+		return nil, nil
+	}
 	rows, err := s.withheldTable().Get(ctx, targets)
 	if err != nil {
 		return nil, fmt.Errorf("read the withheld ACLs: %w", err)
@@ -100,12 +105,23 @@ func (s *Syncer) releaseStored(ctx context.Context, targets []string) ([]Change,
 		keys = append(keys, some...)
 	}
 	slices.Sort(keys)
-	r := &aclRound{Syncer: s, failed: map[string]bool{}}
 	for _, key := range slices.Compact(keys) {
 		b, err := parseKey(key)
 		if err != nil {
 			return nil, fmt.Errorf("read the withheld ACLs: %w", err)
 		}
+		all = append(all, b)
+	}
+	return all, nil
+}
+
+func (s *Syncer) releaseStored(ctx context.Context, targets []string) ([]Change, error) {
+	withheld, err := s.Withheld(ctx, targets)
+	if err != nil {
+		return nil, err
+	}
+	r := &aclRound{Syncer: s, failed: map[string]bool{}}
+	for _, b := range withheld {
 		r.changes = append(r.changes, Change{Kind: ACLs, Action: Create, Name: b.String(), Status: Pending, binding: b})
 	}
 	err = r.applyChanges(ctx)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -53,8 +55,9 @@ type Route struct {
 
 // RouteSettings are the settings of a route other than its identity.
 type RouteSettings struct {
-	Topics Topics `yaml:"topics"`
-	Sync   Sync   `yaml:"sync"`
+	Topics    Topics    `yaml:"topics"`
+	Sync      Sync      `yaml:"sync"`
+	Readiness Readiness `yaml:"readiness"`
 	// The start position of the topics that are found at the first start: earliest, latest, a time (RFC 3339) or a
 	// duration ago, such as 24h. With `target`, every partition without a checkpoint resumes after the last record of
 	// its target partition.
@@ -90,6 +93,27 @@ type Sync struct {
 	Groups  GroupSync          `yaml:"groups"`
 	Configs topicconfig.Policy `yaml:"configs"` // which [topic configs](topic-configs.md) are copied, synced and compared
 	ACLs    ACLSync            `yaml:"acls"`
+}
+
+// Readiness configures the [failover readiness](disaster-recovery.md#the-inventory).
+type Readiness struct {
+	// Items of the inventory that a failover need not cover, each as `CODE` or `CODE:PATTERN`, such as
+	// `group_not_selected:test-.*`. A pattern (RE2) must match the whole subject.
+	Ignore []string `yaml:"ignore" reload:"controller"`
+}
+
+// Ignored parses the entries.
+func (r Readiness) Ignored() ([]status.Ignore, error) {
+	var all []status.Ignore
+	var errs []error
+	for i, text := range r.Ignore {
+		if entry, err := status.ParseIgnore(text); err != nil {
+			errs = append(errs, InvalidValue(fmt.Sprintf("route.readiness.ignore[%d]", i), text, err.Error()))
+		} else {
+			all = append(all, entry)
+		}
+	}
+	return all, errors.Join(errs...)
 }
 
 // ACLSync configures [ACL sync](acl-sync.md).

@@ -21,6 +21,7 @@ func (f *File) validateOneRoute() error {
 	r := &f.Route
 	_, codecErr := f.TargetCodecs()
 	_, filterErr := f.Filter()
+	_, ignoreErr := r.Readiness.Ignored()
 	errs := []error{
 		TopicErrors(r.Topics.Validate()),
 		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
@@ -28,6 +29,7 @@ func (f *File) validateOneRoute() error {
 		f.validateCombinations(),
 		codecErr,
 		filterErr,
+		ignoreErr,
 		r.Sync.Groups.validate(),
 		validateStart(r.Start),
 		validatePolicies(r.On),

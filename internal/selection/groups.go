@@ -9,8 +9,8 @@ import (
 // GroupsKey is how messages refer to the setting that selects the consumer groups to sync.
 const GroupsKey = "route.sync.groups.include (--groups)"
 
-// ownGroup reports whether Causeway uses a group for loop markers, dead-letter replays or coordination.
-func ownGroup(name string) bool {
+// OwnGroup reports whether Causeway uses a group for loop markers, dead-letter replays or coordination.
+func OwnGroup(name string) bool {
 	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.") || strings.HasPrefix(name, StatePrefix)
 }
 
@@ -44,7 +44,7 @@ func (g Groups) Enabled() bool { return len(g.include) > 0 }
 // Selects reports whether a group is synced. Causeway's own groups are never synced.
 func (g Groups) Selects(group string) bool {
 	matches := func(re *regexp.Regexp) bool { return re.MatchString(group) }
-	return !ownGroup(group) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
+	return !OwnGroup(group) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
 }
 
 // Names returns the selected groups that a pattern names literally. Brokers do not list a group that the principal may

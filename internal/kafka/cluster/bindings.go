@@ -14,6 +14,12 @@ import (
 // ErrNoAuthorizer means that a cluster does not support ACLs (SECURITY_DISABLED).
 var ErrNoAuthorizer = errors.New("the cluster has no authorizer (SECURITY_DISABLED); set authorizer.class.name on its brokers")
 
+// The principal and the host of an ACL that applies to all principals or all hosts.
+const (
+	AnyPrincipal = "User:*"
+	AnyHost      = "*"
+)
+
 // Binding is an ACL as a cluster stores it. The enumerations have the numbers of the Kafka protocol.
 type Binding struct {
 	Resource  kmsg.ACLResourceType
@@ -52,6 +58,12 @@ func (b Binding) Matches(name string) bool {
 		return strings.HasPrefix(name, prefix)
 	}
 	return b.Name == name
+}
+
+// Includes reports whether the ACL allows or denies at least as much as another one. It does not compare the resources.
+func (b Binding) Includes(other Binding) bool {
+	return b.Deny == other.Deny && (b.Principal == other.Principal || b.Principal == AnyPrincipal) &&
+		(b.Host == other.Host || b.Host == AnyHost) && (b.Operation == other.Operation || b.Operation == kmsg.ACLOperationAll)
 }
 
 func (b Binding) creation() *sarama.AclCreation {

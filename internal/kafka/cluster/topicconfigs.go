@@ -41,9 +41,17 @@ func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topic
 	configs map[string]TopicSettings, failed map[string]error,
 ) {
 	configs, failed = map[string]TopicSettings{}, map[string]error{}
-	if len(topics) == 0 {
-		return configs, failed
+	for chunk := range slices.Chunk(topics, maxTopicsPerDescribe) {
+		a.describeTopicSettings(ctx, names, chunk, configs, failed)
 	}
+	return configs, failed
+}
+
+// maxTopicsPerDescribe limits the size of a DescribeConfigs response.
+const maxTopicsPerDescribe = 500
+
+// describeTopicSettings sends one request, and adds each topic to configs or to failed.
+func (a *Admin) describeTopicSettings(ctx context.Context, names, topics []string, configs map[string]TopicSettings, failed map[string]error) {
 	resources := make([]*sarama.ConfigResource, 0, len(topics))
 	for _, topic := range topics {
 		resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic, ConfigNames: names})
@@ -67,7 +75,6 @@ func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topic
 		configs[result.Name] = values
 		delete(failed, result.Name)
 	}
-	return configs, failed
 }
 
 // TopicSettings are the configs of one topic, without the sensitive configs.

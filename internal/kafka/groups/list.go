@@ -38,6 +38,9 @@ func (l Listed) Consumes() bool {
 	return l.ProtocolType == "" || l.ProtocolType == "consumer" || l.ProtocolType == "streams"
 }
 
+// Shares reports whether the group is a share group (KIP-932).
+func (l Listed) Shares() bool { return l.ProtocolType == "share" }
+
 // Active reports whether the group is known to have members.
 func (l Listed) Active() bool { return l.State != "" && l.State != "Empty" && l.State != "Dead" }
 

@@ -61,6 +61,22 @@ func (c *Client) GroupOffsets(ctx context.Context, group string) (offsets Offset
 	return offsets, err
 }
 
+// ShareTopics returns the topics in which a share group has offsets. It needs Kafka 4.1, and Describe on the group.
+func (c *Client) ShareTopics(ctx context.Context, group string) (topics []string, err error) {
+	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
+	err = c.onCoordinator(ctx, "read the share offsets", "Describe", group, func(conn *wire.Conn) error {
+		resp, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, conn, req)
+		if err != nil || len(resp.Groups) == 0 || resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code {
+			return err
+		}
+		for _, t := range resp.Groups[0].Topics {
+			topics = append(topics, t.Topic)
+		}
+		return c.groupError("Describe", group, kerr.ErrorForCode(resp.Groups[0].ErrorCode))
+	})
+	return topics, err
+}
+
 // CommitGroup is like Commit for one group. If some partitions fail, the others are still committed, and the error
 // describes the first failure of each kind. With skipUnknown, a partition that does not exist is not a failure. The
 // principal needs Read on the group and on the topics.

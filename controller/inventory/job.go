@@ -1,0 +1,163 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+const (
+	interval   = time.Minute // between two runs; it also limits one run
+	validity   = 3 * interval
+	firstRetry = 200 * time.Millisecond
+	// idleFactor is the minimum ratio of the pause before a retry to the duration of the run, so that retries do not
+	// load a large cluster.
+	idleFactor = 2
+	// leaderInterval is the time between two checks for offline partitions, which must not wait for a whole run.
+	leaderInterval = 5 * time.Second
+)
+
+// Config holds the settings of the route that decide what is covered.
+type Config struct {
+	Groups  selection.Groups
+	Configs topicconfig.Policy
+}
+
+// Deps are the dependencies of a Job. The caller closes them.
+type Deps struct {
+	Log            hclog.Logger
+	Source, Target *clients.Set
+	// Topics lists the mirrored topics, sorted by source topic, and reports whether the list is complete. It does no I/O.
+	Topics func() (topics []metasync.Topic, known bool)
+	// Withheld returns the ACLs that a failover would create on the given target topics.
+	Withheld func(ctx context.Context, targets []string) ([]cluster.Binding, error)
+}
+
+// Job keeps the inventory of one route. Its methods are safe for concurrent use.
+type Job struct {
+	cfg     Config
+	deps    Deps
+	tracker status.Tracker
+	turn    chan struct{} // a lock that allows one run at a time
+
+	mu                           sync.Mutex // guards the fields below
+	latest                       status.Observation
+	sourceOffline, targetOffline []status.Condition
+}
+
+// New returns a job. It does no I/O.
+func New(cfg Config, deps Deps) *Job {
+	return &Job{cfg: cfg, deps: deps, turn: make(chan struct{}, 1)}
+}
+
+// Observation returns the result of the latest run. It does no I/O.
+func (j *Job) Observation() status.Observation {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return status.Observed(j.latest.ValidUntil, slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions)...)
+}
+
+// Run keeps the observation current until ctx ends. Call it once for each term of leadership.
+//
+// A run is due when the topics have changed. After an error or a new kind of item, runs are repeated with exponential
+// backoff, because config sync, ACL sync or the next commit of a consumer may cover the item within seconds.
+func (j *Job) Run(ctx context.Context) {
+	j.mu.Lock()
+	j.latest, j.sourceOffline, j.targetOffline = status.Observation{}, nil, nil // those of an earlier term
+	j.mu.Unlock()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { backoff.Every(ctx, leaderInterval, func() { j.checkLeaders(ctx) }) })
+	var due time.Time
+	var covered []metasync.Topic
+	var seen []status.Condition
+	for delay := firstRetry; ctx.Err() == nil; backoff.Sleep(ctx, min(max(time.Until(due), firstRetry), time.Second)) {
+		topics, known := j.deps.Topics()
+		start, changed := time.Now(), !slices.Equal(topics, covered)
+		if !known || !changed && start.Before(due) {
+			continue
+		}
+		found, err := j.run(ctx, topics)
+		isNew := func(c status.Condition) bool { return !status.Has(seen, c.Code) }
+		switch {
+		case err == nil && len(found) == 0 && len(topics) > 0:
+			delay = interval
+		case changed || slices.ContainsFunc(found, isNew) || err != nil && delay == interval:
+			delay = firstRetry
+		default:
+			delay = min(2*delay, interval)
+		}
+		if err == nil {
+			seen = found
+		} else if ctx.Err() == nil {
+			delay = min(delay, leaderInterval) // the result may have expired, and is needed as soon as the outage ends
+			j.deps.Log.Debug("failed to read the inventory; retrying", "error", err, "backoff", delay)
+		}
+		covered, due = topics, time.Now().Add(max(delay, min(idleFactor*time.Since(start), interval/4)))
+	}
+}
+
+// Refresh reads both clusters now. After an error, the observation keeps the previous items.
+func (j *Job) Refresh(ctx context.Context) error {
+	topics, known := j.deps.Topics()
+	if !known {
+		return errTopicsUnknown
+	}
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	checking.Go(func() { j.checkLeaders(ctx) })
+	_, err := j.run(ctx, topics)
+	return err
+}
+
+func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condition, error) {
+	ctx, cancel := context.WithTimeout(ctx, interval)
+	defer cancel()
+	select {
+	case j.turn <- struct{}{}:
+		defer func() { <-j.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	f, err := read(ctx, j.cfg, j.deps, topics)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	found, now := judge(j.cfg, f), time.Now()
+	j.tracker.Stamp(now, found, nil)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.latest = status.Observed(now.Add(validity), found...)
+	return found, nil
+}
+
+// checkLeaders finds the offline partitions. The clusters are independent, because the target matters most while the
+// source is down. A cluster that does not respond keeps its previous result.
+func (j *Job) checkLeaders(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, leaderInterval)
+	defer cancel()
+	topics, _ := j.deps.Topics()
+	check := func(c *clients.Set, name func(metasync.Topic) string, code status.Code, result *[]status.Condition) {
+		if m, err := metadata(ctx, c, namesOf(topics, name)); err == nil {
+			j.mu.Lock()
+			defer j.mu.Unlock()
+			*result = offline(topics, name, m, code)
+		}
+	}
+	var source sync.WaitGroup
+	defer source.Wait()
+	source.Go(func() { check(j.deps.Source, sourceName, status.SourcePartitionOffline, &j.sourceOffline) })
+	check(j.deps.Target, targetName, status.TargetPartitionOffline, &j.targetOffline)
+}

@@ -1,0 +1,143 @@
+package inventory
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+func TestMain(m *testing.M) { kafkatest.Main(m) }
+
+// newJob returns the job of a route that mirrors one topic, with group sync off.
+func newJob(t *testing.T, source, target []string, topic string) *Job {
+	t.Helper()
+	connect := func(role string, bootstrap []string) *clients.Set {
+		set, err := clients.New(role, cluster.Config{Name: role, Bootstrap: bootstrap}, hclog.NewNullLogger())
+		require.NoError(t, err)
+		t.Cleanup(set.Close)
+		return set
+	}
+	return New(Config{}, Deps{
+		Log: hclog.NewNullLogger(), Source: connect(cluster.RoleSource, source), Target: connect(cluster.RoleTarget, target),
+		Topics: func() ([]metasync.Topic, bool) {
+			return []metasync.Topic{{Source: topic, Target: topic, Partitions: 1}}, true
+		},
+		Withheld: func(context.Context, []string) ([]cluster.Binding, error) { return nil, nil },
+	})
+}
+
+// await waits until the job has a current observation with exactly the given items. It refreshes the job if asked to.
+func await(t *testing.T, j *Job, refresh bool, want ...string) {
+	t.Helper()
+	slices.Sort(want)
+	var got []string
+	var err error
+	for deadline := time.After(30 * time.Second); ; {
+		if refresh {
+			err = j.Refresh(t.Context())
+		}
+		o := j.Observation()
+		if got = items(o.Current(time.Now(), status.InventoryUnknown)); slices.Equal(want, got) {
+			return
+		}
+		select {
+		case <-deadline:
+			require.Equal(t, want, got, "%v %v", err, o.Conditions)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
+	t.Parallel()
+	start := func() *kfake.Cluster {
+		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+		require.NoError(t, err)
+		t.Cleanup(fake.Close)
+		return fake
+	}
+	source := start()
+	j := newJob(t, source.ListenAddrs(), start().ListenAddrs(), "orders")
+	acl := acls("allow app write transactional_id tx")
+	require.Empty(t, j.deps.Source.Admin.CreateBindings(t.Context(), acl))
+	require.NoError(t, j.deps.Source.Groups.CommitGroup(t.Context(), "audit", groups.Offsets{{Topic: "orders"}: {}}, false))
+	require.NoError(t, j.deps.Source.Groups.SaveGroupMetadata(t.Context(), "__causeway.loops", map[string]string{"orders": "marker"}))
+	await(t, j, false, item(status.InventoryUnknown, ""))
+
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { j.Run(t.Context()) })
+	unselected := item(status.GroupNotSelected, "audit")
+	await(t, j, false, unselected, item(status.ACLNotOnTarget, acl[0].String()))
+	require.Empty(t, j.deps.Target.Admin.CreateBindings(t.Context(), acl))
+	await(t, j, false, unselected)
+
+	source.Close()
+	require.Error(t, j.Refresh(t.Context()))
+	await(t, j, false, unselected)
+}
+
+// The source is not a shared broker, because it needs an authorizer, and its users would be items of every other test.
+func TestInventoryOfRealBrokers(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	ctx, topic, target := t.Context(), kafkatest.Name(t, ""), kafkatest.Shared(t, kafkatest.Kafka4)
+	source := kafkatest.Start(t, kafkatest.Options{Config: map[string]string{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
+		"share.coordinator.state.topic.num.partitions": "1",
+	}})
+	source.CreateTopic(t, topic, 1, nil)
+	target.CreateTopic(t, topic, 1, nil)
+	j := newJob(t, source.Bootstrap(), target.Bootstrap(), topic)
+	await(t, j, true)
+
+	source.SetTopicConfig(t, topic, "min.insync.replicas", "2")
+	require.NoError(t, j.deps.Source.Groups.CommitGroup(ctx, "audit", groups.Offsets{{Topic: topic}: {}}, false))
+	source.Client(t, kgo.ShareGroup("queue"), kgo.ConsumeTopics(topic))
+	require.Empty(t, j.deps.Source.Admin.CreateBindings(ctx, acls("allow app write transactional_id tx")))
+	admin := kadm.NewClient(source.Client(t))
+	_, err := admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "app", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+	require.NoError(t, err)
+	_, err = admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("app")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+	}})
+	require.NoError(t, err)
+	readable := []string{item(status.ConfigDiffers, topic), item(status.GroupNotSelected, "audit"), item(status.ShareGroupNotSynced, "queue")}
+	await(t, j, true, slices.Concat(readable, []string{
+		item(status.AccessNotRestricted, partACLs), item(status.ScramUserMissing, "app"), item(status.QuotaMissing, "user=app"),
+	})...)
+
+	// The broker is its own controller, and needs ClusterAction.
+	require.Empty(t, j.deps.Source.Admin.CreateBindings(ctx, acls("allow ANONYMOUS cluster_action cluster kafka-cluster")))
+	for _, part := range []string{partGroups, partACLs, partUsers, partQuotas} {
+		readable = append(readable, item(status.InventoryIncomplete, part))
+	}
+	await(t, j, true, readable...)
+	denied, _ := status.Find(j.Observation().Conditions, status.InventoryIncomplete)
+	require.Contains(t, denied.Message, cluster.ACLOnCluster("Describe").String())
+}
+
+func TestOldSourceHasNoItemsThatItCannotList(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	topic, old := kafkatest.Name(t, ""), kafkatest.Shared(t, kafkatest.Kafka0)
+	old.CreateTopic(t, topic, 1, nil)
+	await(t, newJob(t, old.Bootstrap(), old.Bootstrap(), topic), true)
+}

@@ -1,0 +1,206 @@
+package inventory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// judge returns one condition for each item that a failover would not cover.
+func judge(cfg Config, f *facts) []status.Condition {
+	acls := indexACLs(f.source.acls)
+	concerns := f.clients(acls)
+	found := slices.Concat(f.judgeGroups(cfg.Groups), f.judgeConfigs(cfg.Configs), f.judgeACLs(acls, concerns), f.judgeUsers(concerns))
+	for part, err := range f.unread {
+		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, part, err.Error()))
+	}
+	slices.SortStableFunc(found, func(a, b status.Condition) int {
+		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subjects[0], b.Subjects[0]))
+	})
+	return slices.CompactFunc(found, func(a, b status.Condition) bool { return a.Code == b.Code && a.Subjects[0] == b.Subjects[0] })
+}
+
+func (f *facts) judgeGroups(selected selection.Groups) (found []status.Condition) {
+	for name, g := range f.groups {
+		code, message := status.GroupNotSelected, fmt.Sprintf("group %s reads topic %s", name, g.topics[0].Source)
+		if g.share {
+			code = status.ShareGroupNotSynced
+		} else if selected.Selects(name) {
+			parts := g.uncommitted()
+			i := slices.IndexFunc(parts, f.mayHaveRecords)
+			if i < 0 {
+				continue
+			}
+			code, message = status.GroupLacksCommit, fmt.Sprintf("group %s has no committed offset in partition %s", name, parts[i])
+		}
+		found = append(found, code.Of(status.ScopeGroup, name, message))
+	}
+	return found
+}
+
+func (f *facts) mayHaveRecords(p route.Partition) bool {
+	logs := f.logs[p.Topic].Logs
+	return int(p.Partition) >= len(logs) || logs[p.Partition].Err != nil || logs[p.Partition].End > logs[p.Partition].Start
+}
+
+func (f *facts) judgeConfigs(policy topicconfig.Policy) (found []status.Condition) {
+	sources := map[string][]topicconfig.Source{}
+	for _, t := range f.topics {
+		sources[t.Target] = append(sources[t.Target], topicconfig.Source{Partitions: t.Partitions, Configs: f.source.configs[t.Source].Effective})
+	}
+	for _, t := range f.topics {
+		target := topicconfig.Target{Partitions: f.target.partitions[t.Target], Configs: f.target.configs[t.Target].Effective}
+		if target.Configs == nil { // the source topic has only defaults, or the part is incomplete
+			continue
+		}
+		if differences := policy.Differences(f.source.configs[t.Source].Overrides, sources[t.Target], target); len(differences) > 0 {
+			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source, "topic "+t.Source+" has "+strings.Join(differences, ", ")))
+		}
+	}
+	return found
+}
+
+// aclIndex finds the ACLs of a resource without a scan of all literal ACLs.
+type aclIndex map[resource][]cluster.Binding
+
+// resource has an empty name for the prefixed and wildcard ACLs.
+type resource struct {
+	kind kmsg.ACLResourceType
+	name string
+}
+
+func indexACLs(acls []cluster.Binding) aclIndex {
+	index := aclIndex{}
+	for _, b := range acls {
+		key := resource{b.Resource, b.Name}
+		if _, isPattern := b.Prefix(); isPattern {
+			key.name = ""
+		}
+		index[key] = append(index[key], b)
+	}
+	return index
+}
+
+func (x aclIndex) on(kind kmsg.ACLResourceType, name string) []cluster.Binding {
+	all := slices.Clone(x[resource{kind, name}])
+	for _, b := range x[resource{kind, ""}] {
+		if b.Matches(name) {
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+// covers reports whether one ACL of the index has the whole effect of b.
+func (x aclIndex) covers(b cluster.Binding) bool {
+	_, needsPattern := b.Prefix()
+	return slices.ContainsFunc(x.on(b.Resource, b.Name), func(have cluster.Binding) bool {
+		_, isPattern := have.Prefix()
+		return have.Includes(b) && (isPattern || !needsPattern)
+	})
+}
+
+// clients returns a function that reports whether a principal may use the mirrored topics. Only ACLs that allow other
+// topics show that it does not: a principal without topic ACLs may be a super user, or the topics may be open to all.
+func (f *facts) clients(source aclIndex) func(principal string) bool {
+	uses := map[string]bool{}
+	for _, b := range f.source.acls {
+		if b.Resource == kmsg.ACLResourceTypeTopic && !b.Deny && b.Principal != cluster.AnyPrincipal {
+			uses[b.Principal] = false
+		}
+	}
+	for _, t := range f.topics {
+		for _, b := range source.on(kmsg.ACLResourceTypeTopic, t.Source) {
+			uses[b.Principal] = uses[b.Principal] || !b.Deny
+		}
+	}
+	return func(principal string) bool {
+		allowed, hasACLs := uses[principal]
+		return principal != f.principal && (allowed || !hasACLs || uses[cluster.AnyPrincipal] || principal == cluster.AnyPrincipal)
+	}
+}
+
+func (f *facts) judgeACLs(source aclIndex, concerns func(string) bool) (found []status.Condition) {
+	if f.unread[partACLs] != nil {
+		return nil
+	}
+	target := indexACLs(slices.Concat(f.target.acls, f.withheld))
+	check := func(b, needed cluster.Binding) {
+		switch {
+		case f.target.noAuthorizer:
+			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, partACLs, "the source has ACLs, and the target has no authorizer"))
+		case target.covers(needed):
+		case b.Deny:
+			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, b.String(), ""))
+		default:
+			found = append(found, status.ACLNotOnTarget.Of(status.ScopeResource, b.String(), ""))
+		}
+	}
+	for _, t := range f.topics {
+		for _, b := range source.on(kmsg.ACLResourceTypeTopic, t.Source) {
+			needed := b
+			if needed.Name, needed.Prefixed = t.Target, false; b.Principal != f.principal {
+				check(b, needed)
+			}
+		}
+	}
+	for _, b := range f.source.acls {
+		isGroup := b.Resource == kmsg.ACLResourceTypeGroup
+		_, reads := f.groups[b.Name]
+		switch {
+		case b.Resource == kmsg.ACLResourceTypeTopic, isGroup && selection.OwnGroup(b.Name):
+		case b.Operation == kmsg.ACLOperationClusterAction: // only brokers need this operation
+		case concerns(b.Principal), isGroup && reads && b.Principal != f.principal:
+			check(b, b)
+		}
+	}
+	return found
+}
+
+func (f *facts) judgeUsers(concerns func(string) bool) (found []status.Condition) {
+	for _, c := range missing(f.source.credentials, f.target.credentials) {
+		if f.unread[partUsers] == nil && concerns("User:"+c.User) {
+			found = append(found, status.ScramUserMissing.Of(status.ScopeResource, c.User, "user "+c.User+" has a "+c.Mechanism+" credential on the source"))
+		}
+	}
+	for _, q := range missing(f.source.quotas, f.target.quotas) {
+		if f.unread[partQuotas] == nil && q.ClientID != f.clientID && concerns("User:"+q.User) {
+			found = append(found, status.QuotaMissing.Of(status.ScopeResource, q.Entity(), q.Entity()+" has a "+q.Key+" on the source"))
+		}
+	}
+	return found
+}
+
+// missing returns the items of the source that the target lacks.
+func missing[T comparable](source, target []T) []T {
+	present := make(map[T]bool, len(target))
+	for _, item := range target {
+		present[item] = true
+	}
+	return slices.DeleteFunc(slices.Clone(source), func(item T) bool { return present[item] })
+}
+
+// offline returns a condition for each source partition whose partition in a cluster has no leader.
+func offline(topics []metasync.Topic, name func(metasync.Topic) string, m *wire.Metadata, code status.Code) (found []status.Condition) {
+	for _, t := range topics {
+		parts := m.Topics[name(t)].Partitions
+		for _, p := range parts {
+			for n := p.Partition; p.Leader < 0 && n < t.Partitions; n += int32(len(parts)) {
+				message := fmt.Sprintf("partition %s-%d has no leader", name(t), p.Partition)
+				found = append(found, code.OfPartition(route.Partition{Topic: t.Source, Partition: n}, message))
+			}
+		}
+	}
+	return found
+}

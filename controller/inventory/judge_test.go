@@ -1,0 +1,151 @@
+package inventory
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// acls parses lines such as "allow app read topic ord*". A name that ends with * is a prefix, unless it is the wildcard.
+func acls(lines ...string) (all []cluster.Binding) {
+	for _, line := range lines {
+		words := strings.Fields(line)
+		b := cluster.Binding{Deny: words[0] == "deny", Principal: "User:" + words[1], Host: "*", Name: words[4]}
+		b.Operation, _ = kmsg.ParseACLOperation(words[2])
+		b.Resource, _ = kmsg.ParseACLResourceType(words[3])
+		if b.Name != "*" {
+			b.Name, b.Prefixed = strings.CutSuffix(b.Name, "*")
+		}
+		all = append(all, b)
+	}
+	return all
+}
+
+// items returns each condition as CODE:SUBJECT.
+func items(conditions []status.Condition) (all []string) {
+	for _, c := range conditions {
+		all = append(all, string(c.Code)+":"+strings.Join(c.Subjects, ","))
+	}
+	return all
+}
+
+func item(code status.Code, subject string) string { return string(code) + ":" + subject }
+
+func TestJudge(t *testing.T) {
+	t.Parallel()
+	topics := []metasync.Topic{{Source: "orders", Target: "copy", Partitions: 2}}
+	reads := func(name string, share bool, end route.Offset) func(*facts) {
+		return func(f *facts) {
+			f.groups = map[string]group{name: {share: share, topics: topics, offsets: groups.Offsets{{Topic: "orders"}: {}}}}
+			f.logs = map[string]groups.Topic{"orders": {Logs: []wire.LogOffsets{{}, {LogOffsets: route.LogOffsets{Start: 5, End: end}}}}}
+		}
+	}
+	sets := func(key, source, target string) func(*facts) {
+		return func(f *facts) {
+			set := map[string]string{key: source}
+			f.source.configs = map[string]cluster.TopicSettings{"orders": {Effective: set, Overrides: set}}
+			f.target.configs = map[string]cluster.TopicSettings{"copy": {Effective: map[string]string{key: target}}}
+			f.target.partitions = map[string]int32{"copy": 1}
+		}
+	}
+	users := func(f *facts) {
+		f.source.credentials = []wire.Credential{{User: "app", Mechanism: "a"}, {User: "other"}, {User: "mirror"}, {User: "known"}}
+		f.target.credentials = []wire.Credential{{User: "app", Mechanism: "b"}, {User: "known"}}
+		f.source.quotas = []wire.Quota{{User: "app"}, {User: "other"}, {ClientID: "<default>"}, {ClientID: "causeway"}, {User: "known"}}
+		f.target.quotas = []wire.Quota{{User: "known"}}
+	}
+	lacks := func(lines ...string) (all []string) {
+		for _, b := range acls(lines...) {
+			all = append(all, item(status.ACLNotOnTarget, b.String()))
+		}
+		return all
+	}
+	const writes, transacts = "allow app write topic orders", "allow app write transactional_id tx*"
+	differs := []string{item(status.ConfigDiffers, "orders")}
+	for name, tc := range map[string]struct {
+		change                   func(*facts)
+		source, target, withheld []string
+		want                     []string
+	}{
+		"nothing":                               {},
+		"unselected group":                      {change: reads("audit", false, 5), want: []string{item(status.GroupNotSelected, "audit")}},
+		"share group that a pattern selects":    {change: reads("billing", true, 5), want: []string{item(status.ShareGroupNotSynced, "billing")}},
+		"no commit in an empty partition":       {change: reads("billing", false, 5)},
+		"no commit in a partition with records": {change: reads("billing", false, 6), want: []string{item(status.GroupLacksCommit, "billing")}},
+
+		"config that is not copied":          {change: sets("min.insync.replicas", "2", "1"), want: differs},
+		"config that is copied":              {change: sets("retention.ms", "5", "9"), want: differs},
+		"timestamp type":                     {change: sets("message.timestamp.type", "LogAppendTime", "CreateTime"), want: differs},
+		"excluded config":                    {change: sets("segment.ms", "5", "9")},
+		"overridden config":                  {change: sets("flush.ms", "5", "9")},
+		"another spelling":                   {change: sets("min.cleanable.dirty.ratio", "0.50", "0.5")},
+		"higher size limit":                  {change: sets("max.message.bytes", "5", "9")},
+		"retention of two partitions in one": {change: sets("retention.bytes", "5", "10")},
+		"reverse route on Kafka 4":           {change: sets("message.timestamp.after.max.ms", topicconfig.Unlimited, "3600000")},
+
+		"ACL under the source's name": {source: []string{writes}, target: []string{writes}, want: lacks(writes)},
+		"ACL under the target's name": {source: []string{writes}, target: []string{"allow app write topic copy"}},
+		"withheld ACL":                {source: []string{writes}, withheld: []string{"allow app write topic copy"}},
+		"broader ACLs":                {source: []string{writes, transacts}, target: []string{"allow * all topic co*", "allow app all transactional_id *"}},
+		"narrower ACL":                {source: []string{transacts}, target: []string{"allow app write transactional_id tx"}, want: lacks(transacts)},
+		"every resource type": {
+			source: []string{"allow app read topic *", "allow app read group b*", transacts, "allow app idempotent_write cluster kafka-cluster"},
+			want:   lacks("allow app read topic *", "allow app read group b*", transacts, "allow app idempotent_write cluster kafka-cluster"),
+		},
+		"ACLs of other topics, of the mirror and of brokers": {source: []string{
+			"allow app write topic clicks", transacts, "allow mirror read topic orders", "allow mirror describe cluster kafka-cluster",
+			"allow broker cluster_action cluster kafka-cluster", "deny __causeway describe group __causeway.acls-from.a",
+		}},
+		"DENY": {
+			source: []string{"deny app read topic orders"}, target: []string{"allow app read topic copy"},
+			want: []string{item(status.AccessNotRestricted, "DENY User:app READ on TOPIC orders from host *")},
+		},
+		"target without an authorizer": {
+			source: []string{writes, transacts}, change: func(f *facts) { f.target.noAuthorizer = true }, want: []string{item(status.AccessNotRestricted, partACLs)},
+		},
+		"unreadable ACLs": {
+			source: []string{writes}, change: func(f *facts) { f.unread = map[string]error{partACLs: errors.ErrUnsupported} },
+			want: []string{item(status.InventoryIncomplete, partACLs)},
+		},
+
+		"users and quotas": {change: users, source: []string{"allow other read topic clicks"}, want: []string{
+			item(status.ScramUserMissing, "app"), item(status.QuotaMissing, "user=app"), item(status.QuotaMissing, "client-id=<default>"),
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := &facts{topics: topics, principal: "User:mirror", clientID: "causeway", withheld: acls(tc.withheld...)}
+			f.source.acls, f.target.acls = acls(tc.source...), acls(tc.target...)
+			if tc.change != nil {
+				tc.change(f)
+			}
+			found := judge(Config{
+				Groups:  selection.NewGroups([]string{"billing"}, nil),
+				Configs: topicconfig.Policy{Exclude: []string{"segment.ms"}, Overrides: map[string]string{"flush.ms": "9"}},
+			}, f)
+			require.ElementsMatch(t, tc.want, items(found))
+			for _, c := range found {
+				require.True(t, c.Severity == status.Info && c.Code.Entry().Ignorable && c.Code.Entry().Failover != "", c.Code)
+			}
+		})
+	}
+}
+
+func TestOfflineTargetPartitionNamesItsSourcePartitions(t *testing.T) {
+	t.Parallel()
+	m := &wire.Metadata{Topics: map[string]wire.TopicMetadata{"copy": {Partitions: []wire.PartitionMetadata{{Leader: 1}, {Partition: 1, Leader: -1}}}}}
+	found := offline([]metasync.Topic{{Source: "orders", Target: "copy", Partitions: 4}}, targetName, m, status.TargetPartitionOffline)
+	require.Equal(t, []string{"target_partition_offline:orders-1", "target_partition_offline:orders-3"}, items(found))
+}

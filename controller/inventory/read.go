@@ -1,0 +1,225 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// The parts of the inventory. They are the subjects of inventory_incomplete.
+const partGroups, partConfigs, partACLs, partUsers, partQuotas = "groups", "configs", "acls", "users", "quotas"
+
+var errTopicsUnknown = errors.New("the topics of the source have not been listed yet")
+
+// facts is what one run has read.
+type facts struct {
+	topics []metasync.Topic
+	groups map[string]group        // the groups that read a mirrored topic
+	logs   map[string]groups.Topic // the source topics in which a synced group lacks a commit
+	// source and target hold the other items. A part of the target is read only if the source has items in that part.
+	source, target side
+	withheld       []cluster.Binding // the ACLs that a failover creates on the target
+	// principal and clientID identify the mirror on the source. The target needs other ACLs and quotas for the mirror.
+	principal, clientID string
+	unread              map[string]error // by part
+}
+
+type group struct {
+	share   bool
+	topics  []metasync.Topic // the mirrored topics that the group reads
+	offsets groups.Offsets
+}
+
+type side struct {
+	configs      map[string]cluster.TopicSettings
+	partitions   map[string]int32
+	noAuthorizer bool
+	acls         []cluster.Binding
+	credentials  []wire.Credential
+	quotas       []wire.Quota
+}
+
+// reader collects the facts.
+type reader struct {
+	facts
+	Deps
+
+	err error // the first error that a retry may fix
+}
+
+func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (*facts, error) {
+	r := &reader{Deps: deps, facts: facts{
+		topics: topics, groups: map[string]group{}, unread: map[string]error{},
+		principal: deps.Source.Config.Identity().Principal, clientID: deps.Source.Config.EffectiveClientID(),
+	}}
+	readGroups := func(ctx context.Context) { r.readGroups(ctx, cfg.Groups) }
+	for _, part := range []func(context.Context){readGroups, r.readConfigs, r.readACLs, r.readUsers} {
+		if len(topics) > 0 && r.err == nil {
+			part(ctx)
+		}
+	}
+	return &r.facts, r.err
+}
+
+// ok records an error, and reports whether there is none. A broker's refusal makes only one part unknown.
+func (r *reader) ok(part string, err error) bool {
+	code, fromBroker := errors.AsType[*kerr.Error](err)
+	switch class := cluster.Classify(err); {
+	case err == nil:
+	case class == cluster.Authorization, class == cluster.Invalid, class == cluster.NotFound,
+		class == cluster.Other && fromBroker && !code.Retriable, errors.Is(err, cluster.ErrUnsupported):
+		r.unread[part] = cmp.Or(r.unread[part], err)
+	default:
+		r.err = cmp.Or(r.err, fmt.Errorf("read the %s: %w", part, err))
+	}
+	return err == nil
+}
+
+// has is like ok, for a request that an old source does not support. Such a source has no items.
+func (r *reader) has(part string, err error) bool {
+	return !errors.Is(err, cluster.ErrUnsupported) && r.ok(part, err)
+}
+
+func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
+	listing, err := r.Source.Groups.List(ctx)
+	if !r.has(partGroups, cmp.Or(err, listing.Err)) {
+		return
+	}
+	maps.DeleteFunc(listing.Groups, func(name string, l groups.Listed) bool {
+		return selection.OwnGroup(name) || !l.Consumes() && !l.Shares()
+	})
+	var consumers []string
+	for name, listed := range listing.Groups {
+		if listed.Consumes() {
+			consumers = append(consumers, name)
+		} else if names, err := r.Source.Groups.ShareTopics(ctx, name); r.ok(partGroups, err) {
+			r.addGroup(name, group{share: true}, names)
+		}
+	}
+	incomplete := map[string]bool{}
+	for name, fetched := range r.Source.Groups.Fetch(ctx, consumers) {
+		var names []string
+		for p, committed := range fetched.Offsets {
+			if !lag.IsTag(committed.Metadata) { // the progress group of a route is not a consumer
+				names = append(names, p.Topic)
+			}
+		}
+		if r.ok(partGroups, fetched.Err) && r.addGroup(name, group{offsets: fetched.Offsets}, names) && selected.Selects(name) {
+			for _, p := range r.groups[name].uncommitted() {
+				incomplete[p.Topic] = true
+			}
+		}
+	}
+	if len(incomplete) > 0 {
+		r.logs, err = r.Source.Groups.Topics(ctx, slices.Collect(maps.Keys(incomplete)))
+		r.ok(partGroups, err)
+	}
+}
+
+// addGroup adds a group if one of the named topics is mirrored, and reports whether it did.
+func (r *reader) addGroup(name string, g group, topics []string) bool {
+	slices.Sort(topics)
+	for _, topic := range slices.Compact(topics) {
+		if i, mirrored := slices.BinarySearchFunc(r.topics, topic, func(t metasync.Topic, name string) int { return cmp.Compare(t.Source, name) }); mirrored {
+			g.topics = append(g.topics, r.topics[i])
+			r.groups[name] = g
+		}
+	}
+	return len(g.topics) > 0
+}
+
+// uncommitted returns the partitions of the group's topics in which it has no offset.
+func (g group) uncommitted() (parts []route.Partition) {
+	for _, t := range g.topics {
+		for n := range t.Partitions {
+			p := route.Partition{Topic: t.Source, Partition: n}
+			if _, committed := g.offsets[p]; !committed {
+				parts = append(parts, p)
+			}
+		}
+	}
+	return parts
+}
+
+func (r *reader) readConfigs(ctx context.Context) {
+	describe := func(c *clients.Set, names []string, into *side, check func(string, error) bool) {
+		m, err := metadata(ctx, c, names)
+		if !r.ok(partConfigs, err) {
+			return
+		}
+		settings, failed := c.Admin.DescribeTopicSettings(ctx, nil, names...)
+		into.configs, into.partitions = settings, make(map[string]int32, len(names))
+		for _, name := range names {
+			check(partConfigs, failed[name])
+			into.partitions[name] = int32(len(m.Topics[name].Partitions))
+		}
+	}
+	describe(r.Source, namesOf(r.topics, sourceName), &r.source, r.has)
+	tuned := slices.DeleteFunc(slices.Clone(r.topics), func(t metasync.Topic) bool { return len(r.source.configs[t.Source].Overrides) == 0 })
+	describe(r.Target, namesOf(tuned, targetName), &r.target, r.ok)
+}
+
+func (r *reader) readACLs(ctx context.Context) {
+	source, err := r.Source.Admin.Bindings(ctx)
+	if errors.Is(err, cluster.ErrNoAuthorizer) {
+		return
+	}
+	if cluster.Classify(err) == cluster.Authorization { // without the same ACL, ListGroups silently omits groups
+		r.ok(partGroups, err)
+	}
+	if r.source.acls = source.All; !r.has(partACLs, err) || len(source.All) == 0 {
+		return
+	}
+	r.withheld, err = r.Withheld(ctx, namesOf(r.topics, targetName))
+	r.ok(partACLs, err)
+	target, err := r.Target.Admin.Bindings(ctx)
+	if r.target.acls, r.target.noAuthorizer = target.All, errors.Is(err, cluster.ErrNoAuthorizer); !r.target.noAuthorizer {
+		r.ok(partACLs, err)
+	}
+}
+
+func (r *reader) readUsers(ctx context.Context) {
+	var err error
+	if r.source.credentials, err = r.Source.Control.Credentials(ctx); r.has(partUsers, err) && len(r.source.credentials) > 0 {
+		r.target.credentials, err = r.Target.Control.Credentials(ctx)
+		r.ok(partUsers, err)
+	}
+	if r.source.quotas, err = r.Source.Control.Quotas(ctx); r.has(partQuotas, err) && len(r.source.quotas) > 0 {
+		r.target.quotas, err = r.Target.Control.Quotas(ctx)
+		r.ok(partQuotas, err)
+	}
+}
+
+// metadata describes the named topics. Without names, it sends no request.
+func metadata(ctx context.Context, c *clients.Set, names []string) (*wire.Metadata, error) {
+	if len(names) == 0 {
+		return &wire.Metadata{}, nil
+	}
+	return metasync.Metadata(ctx, c, names)
+}
+
+func sourceName(t metasync.Topic) string { return t.Source }
+func targetName(t metasync.Topic) string { return t.Target }
+
+func namesOf(topics []metasync.Topic, name func(metasync.Topic) string) []string {
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = name(t)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
