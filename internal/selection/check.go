@@ -44,6 +44,7 @@ type Source struct {
 const (
 	ReasonMissing  = "does not exist on the source"
 	ReasonInternal = "is an internal topic and cannot be mirrored"
+	reasonNoMatch  = "matches no topic on the source"
 )
 
 // Problem describes a configured topic name or pattern that is probably a mistake.
@@ -65,6 +66,9 @@ func (p Problem) String() string {
 	}
 	return text
 }
+
+// harmless reports whether the entry is a pattern that looks correct, and whose topics may not exist yet.
+func (p Problem) harmless() bool { return p.Reason == reasonNoMatch && p.Hint == "" }
 
 // maxHints limits the number of corrections that one check suggests. Each suggestion compares an entry with every
 // topic, and a mapping file that several routes share can have thousands of unused entries.
@@ -148,7 +152,7 @@ func (c *checker) include(e Entry) {
 	case isName && len(found) == 0:
 		c.required(Entry{Key: e.Key, Text: name})
 	case len(found) == 0:
-		c.add(Problem{Entry: e, Reason: "matches no topic on the source"}, patternHint)
+		c.add(Problem{Entry: e, Reason: reasonNoMatch}, patternHint)
 	case !slices.ContainsFunc(found, func(topic string) bool { return c.SkipReason(topic) == "" }):
 		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s", found[0], c.SkipReason(found[0]))
 		c.add(Problem{Entry: e, Reason: reason}, nil)
@@ -164,8 +168,9 @@ func (c *checker) exclude(e Entry) {
 	switch found := matching(e.Text, c.Topics); {
 	case len(found) > 0:
 		c.glob(e, found)
-	case len(matching(e.Text, internalTopics())) == 0:
-		c.add(Problem{Entry: e, Reason: "matches no topic on the source"}, patternHint)
+	// An exclude pattern is often a precaution, so it is a problem only if it looks like a mistake.
+	case len(matching(e.Text, internalTopics())) == 0 && patternHint(e.Text, c.Topics) != "":
+		c.add(Problem{Entry: e, Reason: reasonNoMatch}, patternHint)
 	}
 }
 
@@ -270,6 +275,8 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 		}
 		if p.Blocking {
 			e.Topic = p.Text
+		} else if p.harmless() {
+			e.Severity = events.Info
 		}
 		log.Emit(e)
 	}
@@ -281,6 +288,8 @@ func (r *Reporter) Conditions() (all []status.Condition) {
 		code := status.PatternMatchesNothing
 		if p.Blocking {
 			code = status.TopicMissing
+		} else if p.harmless() {
+			code = status.TopicPatternUnmatched
 		}
 		all = append(all, code.Of(status.ScopeTopic, p.Text, p.String()))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 func testSource() Source {
@@ -62,10 +63,20 @@ func TestEntriesWithAnEffectAreNotReported(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, Lists{
 		Include:  Entries("k", ".*", "orders", "log.", `payments\..*`, "X_Y_(A|C)", "(?i)nomatch|LOG1", "orders|log1", "log1*"),
-		Exclude:  Entries("k", "secret", "__consumer_offsets", "__.*"),
+		Exclude:  Entries("k", "secret", "__consumer_offsets", "__.*", `.*\.replica`, `.*\.e`, `\..*`),
 		Added:    Entries("k", "orders"),
 		Settings: Entries("k", "orders"),
 	}.Check(testSource()))
+}
+
+func TestPatternWithoutATopicIsAWarningOnlyIfItLooksLikeAMistake(t *testing.T) {
+	t.Parallel()
+	log := events.NewLog(route.Route{}, "w", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
+	for pattern, want := range map[string]status.Severity{`audit\..*`: status.Info, "paymnets.*": status.Warning} {
+		var r Reporter
+		r.Update(log, Lists{Include: Entries("k", pattern)}.Check(testSource()))
+		require.Equal(t, want, r.Conditions()[0].Severity, pattern)
+	}
 }
 
 func TestProblemIsReportedOnceUntilItIsResolved(t *testing.T) {

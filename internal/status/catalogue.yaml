@@ -848,6 +848,12 @@
     Start the worker with `-worker_port`. Until then, a halted partition is noticed only when its checkpoint has not
     advanced for two minutes.
   failover: not ready
+- code: topic_pattern_unmatched
+  severity: info
+  summary: a topic pattern matches nothing
+  remedy: >-
+    None, if the topics do not exist yet. Otherwise correct `route.topics.include` (`--topics`), or grant Describe on the
+    topics to the principal of the mirror.
 - code: group_pattern_unmatched
   severity: info
   summary: a consumer group pattern matches nothing

@@ -140,5 +140,6 @@ const (
 	RateLimited      Code = "rate_limited"
 	RecordsSkipped   Code = "records_skipped"
 
+	TopicPatternUnmatched Code = "topic_pattern_unmatched"
 	GroupPatternUnmatched Code = "group_pattern_unmatched"
 )
