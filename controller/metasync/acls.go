@@ -3,6 +3,7 @@ package metasync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -75,10 +76,20 @@ type aclRound struct {
 	withheld map[string][]string // see planRelease
 }
 
+// errNoACLs means that the source has never had ACLs. The plan shows this error, but a round has nothing to do and
+// succeeds. MirrorMaker 2 does the same, and its files enable ACL sync by default.
+var errNoACLs = errors.New("there are no ACLs to copy")
+
 // planAllACLs reads the ACLs of both clusters and plans the changes.
 func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) {
-	source, err := s.deps.Source.Admin.Bindings(ctx)
+	owned, err := s.readOwned(ctx)
 	if err != nil {
+		return nil, err
+	}
+	source, err := s.deps.Source.Admin.Bindings(ctx)
+	if errors.Is(err, cluster.ErrNoAuthorizer) && len(owned) == 0 {
+		return nil, fmt.Errorf("%w: %w", errNoACLs, err)
+	} else if err != nil {
 		return nil, err
 	}
 	target, err := s.deps.Target.Admin.Bindings(ctx)
@@ -88,10 +99,7 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 	in := &aclInput{
 		source: source.All, target: target.All, sourceID: now.source.ClusterID, targetID: now.target.ClusterID,
 		topics: now.topics, origins: now.origins(), principal: s.deps.Target.Config.Identity().Principal, dropLoops: s.cfg.DropLoops,
-		literalOnly: target.LiteralOnly,
-	}
-	if in.owned, err = s.readOwned(ctx); err != nil {
-		return nil, err
+		literalOnly: target.LiteralOnly, owned: owned,
 	}
 	if !target.LiteralOnly {
 		if in.prefixes, err = s.targetPrefixes(ctx, source.All); err != nil {

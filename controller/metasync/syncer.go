@@ -173,7 +173,9 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind, promoted ...Topic) (ch
 	defer cancel()
 	next := s.result(kind)
 	r, err := s.planKind(limited, kind, promoted...)
-	if err == nil {
+	if errors.Is(err, errNoACLs) {
+		err = nil
+	} else if err == nil {
 		err = r.apply(limited)
 		changes = r.plan()
 		next.counts, next.warnings = s.reportChanges(kind, changes, next.warnings)

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -216,6 +217,25 @@ func TestACLIsOwnedAfterATimeoutButNotAfterARejection(t *testing.T) {
 	}
 }
 
+func (f *fixture) removeAuthorizer() {
+	f.source.ControlKey(int16(kmsg.DescribeACLs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		f.source.KeepControl()
+		resp := r.ResponseKind().(*kmsg.DescribeACLsResponse)
+		resp.ErrorCode = kerr.SecurityDisabled.Code
+		return resp, nil, true
+	})
+}
+
+func TestSourceThatNeverHadAnAuthorizerIsNoFailure(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.removeAuthorizer()
+	require.NoError(t, f.sync())
+	require.Empty(t, f.Conditions())
+	require.Zero(t, f.count(events.ACLSyncFailed))
+	require.NotEmpty(t, f.Plan(t.Context()).ACLs.Error)
+}
+
 func TestSourceWithoutAuthorizerDeletesNothingAndIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	cfg := syncExisting()
@@ -225,12 +245,8 @@ func TestSourceWithoutAuthorizerDeletesNothingAndIsReportedOnce(t *testing.T) {
 	defer resign()
 	f.grant(f.deps.Source, "allow u read topic ord+")
 	require.NoError(t, f.Lead(term)(term))
-	f.source.ControlKey(int16(kmsg.DescribeACLs), func(r kmsg.Request) (kmsg.Response, error, bool) {
-		f.source.KeepControl()
-		resp := r.ResponseKind().(*kmsg.DescribeACLsResponse)
-		resp.ErrorCode = kerr.SecurityDisabled.Code
-		return resp, nil, true
-	})
+	require.Empty(t, f.Conditions())
+	f.removeAuthorizer()
 	require.NoError(t, f.deps.Source.Admin.SetTopicConfig(t.Context(), "orders", "retention.ms", "-1"))
 	require.ErrorIs(t, f.sync(), cluster.ErrNoAuthorizer)
 	require.ErrorIs(t, f.sync(), cluster.ErrNoAuthorizer)
@@ -238,6 +254,7 @@ func TestSourceWithoutAuthorizerDeletesNothingAndIsReportedOnce(t *testing.T) {
 	require.Equal(t, "-1", f.targetConfigs()["retention.ms"], "config sync must continue")
 	require.Equal(t, 1, f.count(events.ACLSyncFailed))
 	require.NotEmpty(t, f.Plan(t.Context()).ACLs.Error)
+	require.True(t, status.Has(f.Conditions(), status.SyncFailed))
 	require.InDelta(t, 2, testutil.ToFloat64(f.metrics.failures.WithLabelValues("acls")), 0)
 	require.Equal(t, 2, testutil.CollectAndCount(f.metrics, "causeway_sync_age_seconds"))
 	resign()

@@ -16,7 +16,7 @@ import (
 )
 
 // A worker creates the topic and records that in ZooKeeper. The controller must sync the topic, although the broker has
-// no authorizer and ACL sync therefore fails.
+// no authorizer and ACL sync therefore has nothing to copy.
 func TestControllerSyncsTheConfigsOfATopicThatAWorkerCreated(t *testing.T) {
 	t.Parallel()
 	topic := kafkatest.Name(t, "synced")
@@ -51,7 +51,7 @@ func TestControllerSyncsTheConfigsOfATopicThatAWorkerCreated(t *testing.T) {
 	awaitRetention("7200000")
 	require.Eventually(t, func() bool {
 		_, listed := get(t, controller.base+"/api/v1/events")
-		return strings.Contains(listed, `"config_synced"`) && strings.Count(listed, `"acl_sync_failed"`) == 1
+		return strings.Contains(listed, `"config_synced"`) && !strings.Contains(listed, `"acl_sync_failed"`)
 	}, startTimeout, 50*time.Millisecond)
 	_, plan := get(t, controller.base+"/api/v1/sync/plan")
 	require.Contains(t, plan, "SECURITY_DISABLED")
