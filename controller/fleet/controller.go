@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/handler"
@@ -84,9 +85,10 @@ type Controller struct {
 	view        *view
 	deadLetters *deadLetterStore
 
-	cutovers *failover.Manager // nil without both clusters and the checkpoint store
-	groups   *groupsync.Syncer // nil if group sync is off
-	configs  *metasync.Syncer  // nil with config.Compat.ClustersOnly
+	cutovers  *failover.Manager // nil without both clusters and the checkpoint store
+	groups    *groupsync.Syncer // nil if group sync is off
+	configs   *metasync.Syncer  // nil with config.Compat.ClustersOnly
+	inventory *inventory.Job    // nil if cutovers is nil
 }
 
 // New returns the controller of the route that f.Route describes. The caller must have validated f. New does no network
@@ -123,30 +125,36 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	}
 	c.deadLetters = c.newDeadLetterStore()
 	c.view = newView(c.Controller, c.workers, deps, c.targetName)
-	c.view.cutovers, c.view.groups = c.cutovers, c.groups
+	c.view.cutovers, c.view.groups, c.view.inventory = c.cutovers, c.groups, c.observeInventory
+	c.ignoreItems(f)
 	return c, nil
 }
 
-// buildFeatures builds cutovers, group sync and config sync, and returns their jobs.
+// buildFeatures builds cutovers, group sync, config sync and the inventory, and returns their jobs.
 func (c *Controller) buildFeatures() []controller.Job {
 	// The cutover job comes first, because group sync needs its term. It runs for the whole term, so the interval has
 	// no effect.
 	jobs := []controller.Job{{Name: "cutover", Interval: time.Second, Start: func(ctx context.Context) func(context.Context) error {
 		return c.cutovers.Lead(ctx)
 	}}}
-	if groups := c.file.Route.Sync.Groups; len(groups.Include) > 0 {
+	if len(c.file.Route.Sync.Groups.Include) > 0 {
 		c.groups = c.newGroupSync()
-		// The syncer keeps its own interval, because a slow round must not make the next one start even later.
-		run := func(ctx context.Context) error { c.groups.Run(ctx); return ctx.Err() }
-		start := func(context.Context) func(context.Context) error { return run }
-		jobs = append(jobs, controller.Job{Name: "groups", Interval: groups.Interval.Duration(), Start: start})
+		jobs = append(jobs, forTerm("groups", c.groups.Run))
 	}
 	if !c.file.Compat.ClustersOnly {
 		c.configs = c.newConfigSync()
 		jobs = append(jobs, controller.Job{Name: "sync", Interval: c.configs.CheckInterval(), Start: c.unlessRetired(c.configs.Lead)})
 	}
+	c.inventory = c.newInventory()
 	c.cutovers = c.newCutovers()
-	return jobs
+	return append(jobs, forTerm("inventory", c.inventory.Run))
+}
+
+// forTerm returns a job that runs for the whole term and keeps its own schedule, so its interval has no effect.
+func forTerm(name string, run func(context.Context)) controller.Job {
+	return controller.Job{Name: name, Interval: time.Second, Start: func(context.Context) func(context.Context) error {
+		return func(ctx context.Context) error { run(ctx); return ctx.Err() }
+	}}
 }
 
 // unlessRetired wraps the start of a periodic job. The job skips its runs while the route is retired.
@@ -185,14 +193,20 @@ func (c *Controller) Monitor(ctx context.Context) {
 	}
 }
 
-// Reconfigure applies the topic patterns of a reloaded and validated file.
+// Reconfigure applies the reloadable keys of a reloaded and validated file.
 func (c *Controller) Reconfigure(f *config.File) { c.reload(f) }
 
 // reloadHooks lists the keys that a running controller applies.
 func (c *Controller) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: config.TopicKeys(), Apply: func(f *config.File) { c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery) }},
+		{Keys: []string{"route.readiness.ignore"}, Apply: c.ignoreItems},
 	}
+}
+
+func (c *Controller) ignoreItems(f *config.File) {
+	ignored, _ := f.Route.Readiness.Ignored() // f has been validated
+	c.view.ignored.Store(&ignored)
 }
 
 // The limits of AwaitLeader. The timeout covers the route check while a cluster is unreachable.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -96,6 +97,32 @@ func metaSyncConfig(f *config.File) metasync.Config {
 		Timeout: syncTimeout, RaisesSizeLimit: mirror.PoliciesOf(f.Route.On).Oversized == mirror.Raise,
 		DropLoops: f.Route.Loops == config.LoopsDrop,
 	}
+}
+
+// newInventory builds the inventory. Call it after config sync has been built.
+func (c *Controller) newInventory() *inventory.Job {
+	deps := inventory.Deps{Log: c.deps.Log.Named("inventory"), Source: c.deps.Source, Target: c.deps.Target}
+	deps.Topics = func() ([]metasync.Topic, bool) {
+		term, err := c.Term()
+		discovered := err == nil && term.Discovered() // call this first, so that the topics include the discovered ones
+		return c.syncedTopics(), discovered
+	}
+	if c.configs != nil {
+		deps.Withheld = c.configs.Withheld
+	}
+	return inventory.New(inventory.Config{Groups: c.file.Route.Sync.Groups.Selection(), Configs: c.file.Route.Sync.Configs}, deps)
+}
+
+// observeInventory returns status.Facts.Inventory.
+func (c *Controller) observeInventory(now time.Time) status.Observation {
+	if c.inventory == nil {
+		return status.Observed(now, status.InventoryIncomplete.OfRoute("the controller's options lack a cluster or the checkpoint store"))
+	}
+	o := c.inventory.Observation()
+	if c.configs != nil {
+		o.Conditions = append(o.Conditions, c.configs.Conditions()...)
+	}
+	return o
 }
 
 // syncedTopics lists the mirrored topics. It omits the topics that the workers do not copy, for example because of a

@@ -41,11 +41,13 @@ type view struct {
 	workers    *workerPool
 	cutovers   *failover.Manager // may be nil
 	groups     *groupsync.Syncer // may be nil
+	inventory  func(now time.Time) status.Observation
 	created    time.Time
 
 	recovery  lag.Monitor
 	since     status.Tracker
-	leader    atomic.Pointer[leaderLookup] // never nil
+	leader    atomic.Pointer[leaderLookup]    // never nil
+	ignored   atomic.Pointer[[]status.Ignore] // never nil
 	draining  atomic.Bool
 	unsettled atomic.Bool // a status has had partitions that their workers had not started at the latest poll
 }
@@ -60,6 +62,8 @@ type leaderLookup struct {
 func newView(c *controller.Controller, workers *workerPool, deps Deps, mapped func(string) string) *view {
 	v := &view{controller: c, deps: deps, mapped: mapped, workers: workers, created: time.Now()}
 	v.leader.Store(&leaderLookup{})
+	v.ignored.Store(new([]status.Ignore))
+	v.inventory = func(now time.Time) status.Observation { return status.Observed(now) }
 	return v
 }
 
@@ -161,7 +165,8 @@ func (v *view) addOwnFacts(f *status.Facts, known *reports, now time.Time) {
 // addLeaderFacts adds the assignment, the reports of all live workers, and the results of the leader's jobs.
 func (v *view) addLeaderFacts(f *status.Facts, t *controller.Term, known *reports, now time.Time) {
 	f.CompleteAt, f.Topics = now, t.TopicsObservation(now)
-	f.Groups, f.Inventory = status.Observed(now), status.Observed(now) // a feature that is off has nothing to report
+	f.Inventory, f.Ignore = v.inventory(now), *v.ignored.Load()
+	f.Groups = status.Observed(now) // without group sync, the inventory reports the groups
 	if v.groups != nil {
 		f.Groups = v.groups.Observation()
 	}

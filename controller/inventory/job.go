@@ -41,7 +41,7 @@ type Deps struct {
 	Source, Target *clients.Set
 	// Topics lists the mirrored topics, sorted by source topic, and reports whether the list is complete. It does no I/O.
 	Topics func() (topics []metasync.Topic, known bool)
-	// Withheld returns the ACLs that a failover would create on the given target topics.
+	// Withheld returns the ACLs that a failover would create on the given target topics. It may be nil.
 	Withheld func(ctx context.Context, targets []string) ([]cluster.Binding, error)
 }
 
@@ -54,6 +54,7 @@ type Job struct {
 
 	mu                           sync.Mutex // guards the fields below
 	latest                       status.Observation
+	topics                       []metasync.Topic // those of latest
 	sourceOffline, targetOffline []status.Condition
 }
 
@@ -62,11 +63,17 @@ func New(cfg Config, deps Deps) *Job {
 	return &Job{cfg: cfg, deps: deps, turn: make(chan struct{}, 1)}
 }
 
-// Observation returns the result of the latest run. It does no I/O.
+// Observation returns the result of the latest run, which is incomplete if a topic is newer. It does no I/O.
 func (j *Job) Observation() status.Observation {
+	topics, _ := j.deps.Topics()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return status.Observed(j.latest.ValidUntil, slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions)...)
+	conditions := slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions)
+	i := slices.IndexFunc(topics, func(t metasync.Topic) bool { _, known := find(j.topics, t.Source); return !known })
+	if i >= 0 && !j.latest.ValidUntil.IsZero() {
+		conditions = append(conditions, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i].Source+" has not been read yet"))
+	}
+	return status.Observed(j.latest.ValidUntil, conditions...)
 }
 
 // Run keeps the observation current until ctx ends. Call it once for each term of leadership.
@@ -139,7 +146,7 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	j.tracker.Stamp(now, found, nil)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.latest = status.Observed(now.Add(validity), found...)
+	j.latest, j.topics = status.Observed(now.Add(validity), found...), topics
 	return found, nil
 }
 

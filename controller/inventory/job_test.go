@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"testing"
@@ -38,7 +37,6 @@ func newJob(t *testing.T, source, target []string, topic string) *Job {
 		Topics: func() ([]metasync.Topic, bool) {
 			return []metasync.Topic{{Source: topic, Target: topic, Partitions: 1}}, true
 		},
-		Withheld: func(context.Context, []string) ([]cluster.Binding, error) { return nil, nil },
 	})
 }
 
@@ -91,6 +89,15 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 	source.Close()
 	require.Error(t, j.Refresh(t.Context()))
 	await(t, j, false, unselected)
+}
+
+func TestNewTopicIsNotCoveredBeforeItIsRead(t *testing.T) {
+	t.Parallel()
+	var topics []metasync.Topic
+	j := New(Config{}, Deps{Topics: func() ([]metasync.Topic, bool) { return topics, true }})
+	await(t, j, true)
+	topics = []metasync.Topic{{Source: "orders"}}
+	await(t, j, false, item(status.InventoryIncomplete, partTopics))
 }
 
 // The source is not a shared broker, because it needs an authorizer, and its users would be items of every other test.

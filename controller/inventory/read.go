@@ -21,7 +21,14 @@ import (
 )
 
 // The parts of the inventory. They are the subjects of inventory_incomplete.
-const partGroups, partConfigs, partACLs, partUsers, partQuotas = "groups", "configs", "acls", "users", "quotas"
+const (
+	partTopics  = "topics"
+	partGroups  = "groups"
+	partConfigs = "configs"
+	partACLs    = "acls"
+	partUsers   = "users"
+	partQuotas  = "quotas"
+)
 
 var errTopicsUnknown = errors.New("the topics of the source have not been listed yet")
 
@@ -134,7 +141,7 @@ func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
 func (r *reader) addGroup(name string, g group, topics []string) bool {
 	slices.Sort(topics)
 	for _, topic := range slices.Compact(topics) {
-		if i, mirrored := slices.BinarySearchFunc(r.topics, topic, func(t metasync.Topic, name string) int { return cmp.Compare(t.Source, name) }); mirrored {
+		if i, mirrored := find(r.topics, topic); mirrored {
 			g.topics = append(g.topics, r.topics[i])
 			r.groups[name] = g
 		}
@@ -184,8 +191,10 @@ func (r *reader) readACLs(ctx context.Context) {
 	if r.source.acls = source.All; !r.has(partACLs, err) || len(source.All) == 0 {
 		return
 	}
-	r.withheld, err = r.Withheld(ctx, namesOf(r.topics, targetName))
-	r.ok(partACLs, err)
+	if r.Withheld != nil {
+		r.withheld, err = r.Withheld(ctx, namesOf(r.topics, targetName))
+		r.ok(partACLs, err)
+	}
 	target, err := r.Target.Admin.Bindings(ctx)
 	if r.target.acls, r.target.noAuthorizer = target.All, errors.Is(err, cluster.ErrNoAuthorizer); !r.target.noAuthorizer {
 		r.ok(partACLs, err)
@@ -210,6 +219,10 @@ func metadata(ctx context.Context, c *clients.Set, names []string) (*wire.Metada
 		return &wire.Metadata{}, nil
 	}
 	return metasync.Metadata(ctx, c, names)
+}
+
+func find(topics []metasync.Topic, source string) (int, bool) {
+	return slices.BinarySearchFunc(topics, source, func(t metasync.Topic, name string) int { return cmp.Compare(t.Source, name) })
 }
 
 func sourceName(t metasync.Topic) string { return t.Source }

@@ -118,6 +118,7 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	}, waitTimeout, pollInterval)
 	s.do(t, s.tagged(t, "reset", 1)[0])
 	s.do(t, s.tagged(t, "verify", 1)[0])
+	awaitReady(t, listen)
 	require.Empty(t, s.blocks, "commands that no test runs")
 
 	for topic, n := range map[string]int{"bills": 6100, "payments.txn": 200, "payments.eu": 50} {
@@ -133,4 +134,25 @@ func mirroredTopics(t *testing.T, target *kafkatest.Cluster) []string {
 	topics, err := kadm.NewClient(target.Client(t)).ListTopics(t.Context())
 	require.NoError(t, err)
 	return slices.DeleteFunc(topics.Names(), func(name string) bool { return !strings.HasPrefix(name, "sjc1.payments.") })
+}
+
+// With the defaults of MirrorMaker 2, the imported file enables ACL sync although no broker has an authorizer. It also
+// has patterns that match nothing. The target topic exists already, with the same default configs as the source topic.
+func TestImportedDefaultsAreHealthyAndReady(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	source, target, listen := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4), freeAddress(t)
+	topic := kafkatest.Name(t, "orders")
+	source.CreateTopic(t, topic, 1, nil)
+	target.CreateTopic(t, "a."+topic, 1, nil)
+	s := newSite(t, "migrate-from-mirrormaker2.md")
+	s.files["mm2.properties"] = fmt.Sprintf("clusters=a,b\na.bootstrap.servers=%s\nb.bootstrap.servers=%s\na->b.enabled=true\n"+
+		"topics=%s.*\ngroups=%[3]s.*\nsync.group.offsets.enabled=true\n", source.Bootstrap()[0], target.Bootstrap()[0], topic)
+	imported, err := exec.CommandContext(t.Context(), s.binary(t, "causeway"), "config", "import", "--mirrormaker2",
+		filepath.Join(s.write(t, "."), "mm2.properties")).Output()
+	require.NoError(t, err)
+	s.files["causeway.yaml"] = string(imported)
+	run := s.start(t, "mirror", command{words: []string{"causeway", "run", "--config", "causeway.yaml", "--listen", listen, "--name", topic}})
+	awaitReady(t, listen)
+	require.NotContains(t, run.Log(), "[WARN]")
 }

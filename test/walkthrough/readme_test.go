@@ -1,7 +1,9 @@
 package walkthrough_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -41,6 +44,7 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	mirror.words = append(slices.Clone(mirror.words), "--listen", listen)
 	s.start(t, "mirror", mirror)
 	s.do(t, quick[2][1:]) // waits for the mirror to catch up, then verifies the target
+	awaitReady(t, listen)
 	s.requireOutput(t, quick[2][0], "8 mirroring")
 	for _, name := range []string{"client-a.properties", "client-b.properties"} {
 		require.NoError(t, os.WriteFile(filepath.Join(s.dir, name), []byte("security.protocol=PLAINTEXT\n"), 0o600))
@@ -86,6 +90,7 @@ func TestQuickStartWithAndWithoutAStateDirectory(t *testing.T) {
 				kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 100 * round, Records: 100})
 				run := s.start(t, "mirror", mirror)
 				s.do(t, quick[2][1:]) // waits for the mirror to catch up, then verifies the target
+				awaitReady(t, listen)
 				require.NoError(t, run.Stop())
 			}
 			diff := kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), topic, topic)
@@ -112,5 +117,18 @@ func awaitLog(t *testing.T, run *kafkatest.Program, text string) {
 	for !strings.Contains(run.Log(), text) {
 		require.True(t, time.Now().Before(deadline), "%s printed %s", run.Name, run.Log())
 		<-time.After(pollInterval)
+	}
+}
+
+// awaitReady waits until the only route of a mirror is healthy and ready for a failover, and so has no warning.
+func awaitReady(t *testing.T, listen string) {
+	t.Helper()
+	for deadline := time.Now().Add(waitTimeout); ; <-time.After(pollInterval) {
+		var current struct{ Route status.Route }
+		_, body := fetch(t, http.MethodGet, listen+"/api/v1/status", "")
+		if json.Unmarshal([]byte(body), &current) == nil && current.Route.Healthy && current.Route.Failover == status.Ready {
+			return
+		}
+		require.True(t, time.Now().Before(deadline), body)
 	}
 }
