@@ -94,7 +94,7 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 func TestNewTopicIsNotCoveredBeforeItIsRead(t *testing.T) {
 	t.Parallel()
 	var topics []metasync.Topic
-	j := New(Config{}, Deps{Topics: func() ([]metasync.Topic, bool) { return topics, true }})
+	j := New(Config{}, Deps{Source: &clients.Set{}, Topics: func() ([]metasync.Topic, bool) { return topics, true }})
 	await(t, j, true)
 	topics = []metasync.Topic{{Source: "orders"}}
 	await(t, j, false, item(status.InventoryIncomplete, partTopics))

@@ -16,7 +16,9 @@ type Credential struct{ User, Mechanism string }
 
 // Credentials lists all SCRAM credentials (KIP-554). It returns ErrUnsupported for brokers before Kafka 2.7.
 func (c *Client) Credentials(ctx context.Context) (all []Credential, err error) {
-	resp, err := request[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c, -1, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	// An empty list and null both mean all users. Kafka 4.3 never responds to a request with null that it denies.
+	req := &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{}}
+	resp, err := request[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, c, -1, req)
 	if err != nil {
 		return nil, err
 	}
