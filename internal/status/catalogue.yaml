@@ -617,8 +617,8 @@
   severity: warning
   summary: a client certificate has expired or expires soon
   remedy: >-
-<<<<<<< HEAD
-    Renew the certificate. The process reads the new file without a restart.
+    Renew the certificate. The process reads the new file without a restart. The warning begins 14 days before the
+    expiry, or in the last quarter of the validity period if that is later.
   details: >-
     Write the new certificate to a temporary file, and rename that file to [replace the old one](security.md#rotation).
 - code: failover_blocked
@@ -627,10 +627,6 @@
   remedy: >-
     Follow the message. `causeway failover --dry-run` lists all blockers.
   failover: not ready
-=======
-    Renew the certificate. The process reads the new file without a restart. The warning begins 14 days before the
-    expiry, or in the last quarter of the validity period if that is later.
->>>>>>> b6adee18 (mirror, connector, worker: report facts and conditions instead of states)
 - code: cutover_in_progress
   severity: info
   summary: a cutover is running
@@ -821,12 +817,8 @@
   remedy: >-
     None. Remove the route when you no longer need its reports.
   state: retired
-<<<<<<< HEAD
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
-    route_paused]
-=======
-  explains: [target_broker_unreachable, source_unreachable, source_broker_unreachable, no_worker, target_unreachable]
->>>>>>> b6adee18 (mirror, connector, worker: report facts and conditions instead of states)
+    target_broker_unreachable, route_paused]
 - code: failed_back
   severity: info
   summary: another route mirrors the topics back
