@@ -3,7 +3,7 @@
 //
 // A partition starts from its checkpoint, and its target topic exists before anything is sent. Run returns after every
 // partition has been drained and committed. A cluster error, a topic error or an unavailable checkpoint store never
-// ends Run: the operation is retried, and the error is shown in Status. A permanent failure of the store ends Run.
+// ends Run: the operation is retried, and the error is shown in the status. A permanent failure of the store ends Run.
 //
 // Online and Offline assign and unassign partitions. They wait for the store and for batches in flight, but never for
 // an unreachable Kafka cluster. Configure, Retry and Reset carry out an operator's commands.

@@ -52,7 +52,7 @@ func (c *Connector) Partitions() []status.Partition {
 // of partitions. The client sets report the outage of a whole cluster.
 func (c *Connector) BrokerConditions() (all []status.Condition) {
 	if e, down := errors.AsType[*fetcher.UnreachableError](c.fetchers.Reachable()); down && c.lasting(e.Since) {
-		all = append(all, status.SourceBrokerUnreachable.OfRoute(e.Err.Error()).From(e.Since))
+		all = append(all, status.SourceBrokerUnreachable.OfRoute(e.Error()).From(e.Since))
 	}
 	if since, err := c.producer.Reachable(); err != nil && c.lasting(since) {
 		all = append(all, status.TargetBrokerUnreachable.OfRoute(err.Error()).From(since))

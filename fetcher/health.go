@@ -1,12 +1,8 @@
 package fetcher
 
 import (
-	"errors"
-	"fmt"
 	"sync"
 	"time"
-
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
 // UnreachableError reports that the source cluster, or one of its brokers, is unreachable.
@@ -16,16 +12,8 @@ type UnreachableError struct {
 	Err    error // from the last attempt
 }
 
-// Error names the broker, the cause and the time of the first failure.
-func (e *UnreachableError) Error() string {
-	if _, namesBroker := errors.AsType[*wire.LinkError](e.Err); namesBroker {
-		return fmt.Sprintf("%v; unreachable since %s", e.Err, e.Since.Format(time.RFC3339))
-	}
-	if e.Broker < 0 {
-		return fmt.Sprintf("source cluster unreachable since %s: %v", e.Since.Format(time.RFC3339), e.Err)
-	}
-	return fmt.Sprintf("source broker %d unreachable since %s: %v", e.Broker, e.Since.Format(time.RFC3339), e.Err)
-}
+// Error returns the message of the cause, which names the broker.
+func (e *UnreachableError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the cause.
 func (e *UnreachableError) Unwrap() error { return e.Err }

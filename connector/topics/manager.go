@@ -280,7 +280,7 @@ type Groups map[string][]string
 // ErrUnknown means that a metadata response has neither partitions nor an error for a topic.
 var ErrUnknown = errors.New("does not exist, or the principal may not describe it")
 
-// Leader returns the leader of a partition. The error is a *status.TargetTopicUnusable.HaltError if the topic has no such partition.
+// Leader returns the leader of a partition. The error is a *status.HaltError if the topic has no such partition.
 func Leader(topic wire.TopicMetadata, p route.Partition) (int32, error) {
 	for i := range topic.Partitions {
 		if q := &topic.Partitions[i]; q.Partition == p.Partition {

@@ -224,7 +224,7 @@
   severity: error
   summary: halted, because the source deleted records before they were copied
   remedy: >-
-    The records are lost. Continue with `causeway partitions reset --to earliest`.
+    The records are lost. Continue with the `causeway partitions reset` command in the message.
   state: halted
   records: true
   failover: not ready
@@ -246,7 +246,8 @@
   severity: error
   summary: halted, because the source topic was deleted or recreated
   remedy: >-
-    Copy the new topic with `causeway partitions reset --to earliest`, or remove the topic from the route.
+    Copy the new topic with `causeway partitions reset --topic TOPIC --partition N --to earliest`, or remove the topic
+    from the route.
   state: halted
   records: true
   failover: not ready
@@ -255,7 +256,7 @@
   severity: error
   summary: halted, because the target has lost records
   remedy: >-
-    Copy the records again with `causeway partitions reset --to target`.
+    Copy the records again with `causeway partitions reset --topic TOPIC --to target`.
   details: >-
     First find out what happened. The target topic was recreated, there was an unclean leader election, or the bootstrap
     address now points to another cluster. In the last case, correct the address instead. Read [Copying lost records

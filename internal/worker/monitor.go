@@ -98,7 +98,8 @@ func (c *certificates) Collect(ch chan<- prometheus.Metric) {
 }
 
 const (
-	// expiryNotice is how long before a certificate expires the warnings start.
+	// expiryNotice is how long before a certificate expires the warnings start. The alert for the API's
+	// certificate uses the same period.
 	expiryNotice = 14 * 24 * time.Hour
 	// expiryTick is the interval between checks of the certificates, so that the condition ends soon after a renewal.
 	expiryTick = 10 * time.Second
