@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -28,6 +30,10 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 	timeout, err2 := s.parseWait(q, "timeout", defaultWaitTimeout)
 	if err = errors.Join(rejectRepeated(q), err, err2); err != nil {
 		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
+		return
+	}
+	if err = s.discover(r.Context(), topic); err != nil {
+		writeError(w, http.StatusServiceUnavailable, "unavailable", whyNotCaughtUp(s.deps.Mirror.Status(), "", err.Error()))
 		return
 	}
 	if topic != "" && s.partitionsOrNotFound(w, topic) == nil {
@@ -52,6 +58,22 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 		}
 		respond(w, http.StatusRequestTimeout, WaitResponse{Code: "timeout", Message: whyNotCaughtUp(current, topic, finding), Topic: topic, LagRecords: lag})
 	}
+}
+
+// discover makes the leader look for new topics if a wait names a topic that the route does not have. A client that waits
+// for all routes skips a route that responds with 404, so that status must not mean "not discovered yet".
+func (s *Server) discover(ctx context.Context, topic string) error {
+	current := s.deps.Mirror.Status()
+	ended := current.Route.Failover == "" || current.Route.State == status.StatePromoted // the source may be gone
+	if topic == "" || len(current.Of(topic)) > 0 || current.Route.Partial || ended {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if _, _, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, math.MaxInt64); !errors.Is(err, control.ErrNotFound) {
+		return err
+	}
+	return nil
 }
 
 // awaitCaughtUp waits until the mirror has reached the source's log end offsets, its status has no obstacle, and the target
@@ -84,6 +106,9 @@ func whyNotCaughtUp(s *status.Status, topic, finding string) string {
 	var cause string
 	if obstacle, blocked := s.Obstacle(topic); blocked {
 		cause = obstacle.String()
+		if typo, found := status.Find(s.Route.Conditions, status.PatternMatchesNothing); found && obstacle.Code == status.NothingMirrored {
+			cause += ": " + typo.Message
+		}
 	}
 	for i, parts := 0, s.Of(topic); cause == "" && i < len(parts); i++ {
 		if p := &parts[i]; p.LagRecords != 0 && p.Reason != "" { // for example, a pause or a rate limit

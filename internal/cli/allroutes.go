@@ -1,12 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -20,6 +20,8 @@ import (
 // maxConcurrentRoutes stays below the server's default limit of 100 connections from one address.
 const maxConcurrentRoutes = 64
 
+const partialView = "the view is partial, because the process at --api is only a worker or cannot reach a leader"
+
 var errNoRoutes = errors.New("there are no routes, so nothing is mirrored; add one with `causeway routes add`")
 
 // selectedRoutes returns the route that --route names, or else all routes.
@@ -30,15 +32,16 @@ func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, 
 	}
 	list = api.RouteList{Clusters: []api.ClusterInfo{}, Routes: make([]api.RouteInfo, 1)}
 	err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &list.Routes[0])
+	list.Healthy = list.Routes[0].Status.Route.Healthy
 	return list, err
 }
 
-// incomplete returns an error if the deployment may have routes that the list lacks.
+// incomplete returns an error if the deployment may have routes that the list lacks. The error is retriable.
 func incomplete(list *api.RouteList) error {
 	if list.Problem == "" {
 		return nil
 	}
-	return fmt.Errorf("the list of routes may be incomplete: %s", list.Problem)
+	return client.Unavailable("the list of routes may be incomplete: " + list.Problem)
 }
 
 // routed is an item that a route has returned. Its JSON is that of the item, with the fields route and partial added.
@@ -118,16 +121,20 @@ func readRoutes[T any](ctx context.Context, c *client.Client, get func(*client.C
 // error only if no route has the object.
 func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Client) ([]T, error)) (routeResults[T], error) {
 	out := routeResults[T]{items: []routed[T]{}, several: len(list.Routes) > 1}
-	if err := incomplete(list); len(list.Routes) == 0 {
-		return out, errors.Join(errNoRoutes, err)
-	} else if err != nil {
+	if len(list.Routes) == 0 {
+		out.err = cmp.Or(incomplete(list), errNoRoutes)
+		return out, out.err
+	}
+	if err := incomplete(list); err != nil {
 		out.warnings = append(out.warnings, err.Error())
 	}
+	clients := make([]*client.Client, len(list.Routes))
 	items, errs := make([][]T, len(list.Routes)), make([]error, len(list.Routes))
 	var requests errgroup.Group
 	requests.SetLimit(maxConcurrentRoutes)
 	for i := range list.Routes {
-		requests.Go(func() error { items[i], errs[i] = get(c.ForRoute(list.Routes[i].Name)); return nil })
+		clients[i] = c.ForRoute(list.Routes[i].Name)
+		requests.Go(func() error { items[i], errs[i] = get(clients[i]); return nil })
 	}
 	_ = requests.Wait() // the errors are in errs
 	responded := slices.Contains(errs, nil)
@@ -135,8 +142,12 @@ func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Cli
 		name := list.Routes[i].Name
 		switch {
 		case err == nil:
-			out.items = append(out.items, withRoute(name, list.Problem != "", items[i])...)
-		case responded && notFound(err):
+			partial := clients[i].Partial() || list.Routes[i].Status.Route.Partial
+			out.items = append(out.items, withRoute(name, partial || list.Problem != "", items[i])...)
+			if partial {
+				out.warnings = append(out.warnings, "route "+name+": "+partialView)
+			}
+		case responded && client.IsNotFound(err):
 		case out.several:
 			out.err = errors.Join(out.err, fmt.Errorf("route %s: %w", name, err))
 		default:
@@ -147,11 +158,6 @@ func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Cli
 		return out, out.err
 	}
 	return out, nil
-}
-
-func notFound(err error) bool {
-	failed, ok := errors.AsType[*client.Error](err)
-	return ok && failed.Status == http.StatusNotFound
 }
 
 // routeQuery is a query that covers all routes, unless --route selects one. A route that fails does not hide the items

@@ -156,8 +156,8 @@ func withRouteName(ctx context.Context, api *client.Client) *client.Client {
 	if api.Route != "" {
 		return api
 	}
-	if routes, err := completeRoutes(ctx, api); err == nil && len(routes) == 1 {
-		return api.ForRoute(routes[0].Name)
+	if list, err := selectedRoutes(ctx, api); err == nil && list.Problem == "" && len(list.Routes) == 1 {
+		return api.ForRoute(list.Routes[0].Name)
 	}
 	return api
 }

@@ -56,7 +56,7 @@ func newSupportBundle(stdout io.Writer) *cobra.Command {
 			if err = program.ReplaceFile(path, archive); err != nil {
 				return "", config.InvalidValue("--output", path, "cannot be written: "+causeOf(err).Error())
 			}
-			return strings.Join(append([]string{path + ": support bundle written"}, collected.failures...), "\n  missing "), nil
+			return strings.Join(append([]string{path + ": support bundle written"}, collected.failures...), "\n  "), nil
 		},
 	}.command(stdout)
 }
@@ -70,7 +70,7 @@ const wholeList = "?limit=100000"
 // the collection. The API masks the secrets of the configuration. The bundle also masks all text that looks like a
 // credential.
 type supportBundle struct {
-	// failures describes each request that failed, with the name of the file that is therefore missing.
+	// failures describes each file that is missing or partial.
 	failures []string
 
 	files []bundleFile
@@ -106,13 +106,17 @@ func collectBundle(ctx context.Context, c *client.Client, cpuTime time.Duration)
 
 // addRoutes adds the list of routes, and returns the names of the routes to collect.
 func (b *supportBundle) addRoutes(ctx context.Context, c *client.Client) (names []string) {
-	var list struct{ Routes []struct{ Name string } }
+	var list api.RouteList
 	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list) // a failure is already recorded
-	if c.Route != "" || len(list.Routes) == 0 {
-		return []string{c.Route}
+	for i := range list.Routes {
+		if r := &list.Routes[i]; c.Route == "" || c.Route == r.Name {
+			if names = append(names, r.Name); r.Status.Route.Partial {
+				b.failures = append(b.failures, "route "+r.Name+": "+partialView)
+			}
+		}
 	}
-	for _, r := range list.Routes {
-		names = append(names, r.Name)
+	if len(names) == 0 {
+		return []string{c.Route}
 	}
 	return names
 }
@@ -152,10 +156,9 @@ func (b *supportBundle) addProfiles(ctx context.Context, c *client.Client, cpuTi
 // serves depend on its role and its configuration.
 func (b *supportBundle) get(ctx context.Context, c *client.Client, name, path string, into any) error {
 	err := c.Get(ctx, path, nil, into)
-	failed, ok := errors.AsType[*client.Error](err)
-	notServed := ok && failed.Status == http.StatusNotFound && strings.HasSuffix(path, wholeList)
+	notServed := client.IsNotFound(err) && strings.HasSuffix(path, wholeList)
 	if err != nil && !notServed {
-		b.failures = append(b.failures, name+": "+redact.Text(err.Error()))
+		b.failures = append(b.failures, "missing "+name+": "+redact.Text(err.Error()))
 	}
 	return err
 }

@@ -93,10 +93,10 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *conf
 	}
 	var others []string
 	r.queryMirror(ctx, path, func(ctx context.Context, c *client.Client) {
-		running, _ := completeRoutes(ctx, c)
-		for i := range running {
-			if running[i].Origin == control.OriginAPI {
-				others = append(others, running[i].Name)
+		running, _ := selectedRoutes(ctx, c)
+		for i := range running.Routes {
+			if running.Routes[i].Origin == control.OriginAPI {
+				others = append(others, running.Routes[i].Name)
 			}
 		}
 	})

@@ -39,7 +39,7 @@ func newGroupsList(stdout, stderr io.Writer) *cobra.Command {
 				return nil, c.ExplainRole(ctx, err)
 			}
 			if !first.Sync.Enabled {
-				return nil, &client.Error{Status: http.StatusNotFound, ErrorResponse: api.ErrorResponse{Code: "not_found", Message: api.GroupSyncOff}}
+				return nil, client.NotFound(api.GroupSyncOff)
 			}
 			for _, problem := range first.Sync.Problems {
 				printing.Lock()

@@ -298,7 +298,7 @@ func TestTheCertificateIsChecked(t *testing.T) {
 		"/nowhere/ca.pem":    "cannot be read: no such file or directory",
 	} {
 		code, _, stderr = command(t.Context(), "status", "--api", secure.URL, "--api-ca", file)
-		require.Equal(t, exitFailure, code)
+		require.Equal(t, exitUnanswered, code)
 		require.Contains(t, stderr, `--api-ca "`+file+`": `+message)
 	}
 }
@@ -373,7 +373,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	single := newFakeOperator()
 	mirror := &fakeMirror{}
 	for p, committed := range []route.Offset{120, 0, -1} {
-		mirror.state.Partitions = append(mirror.state.Partitions, status.Partition{Topic: "orders", Partition: int32(p), Committed: committed, LogOffsets: api.LogOffsets{SourceEnd: 5000}})
+		mirror.partitions = append(mirror.partitions, status.Partition{Topic: "orders", Partition: int32(p), Committed: committed, SourceEnd: 5000, Copying: true})
 	}
 	single.mirror = mirror
 	base := serve(t, apiOf(t, "controller", &single))
@@ -391,7 +391,7 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	require.Contains(t, stderr, `--output "/nowhere/off.json": cannot be written: no such file or directory`)
 	code, stdout, stderr = command(t.Context(), "offsets", "export", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
-	require.Contains(t, stdout, `"route": "@a@b@1"`)
+	require.Contains(t, stdout, `"route": "default"`)
 	require.Equal(t, file+": 2 partitions reset", runOK(t, base, "offsets import "+file))
 	require.Len(t, single.resets, 2)
 	first := single.resets[route.Partition{Topic: "orders"}]

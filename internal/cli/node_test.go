@@ -140,9 +140,8 @@ func TestRunServesTheAPIOnEveryProcessAndNeverMirrorsItsState(t *testing.T) {
 	require.NotNil(t, source.TopicInfo(stateTopic))
 	require.Nil(t, target.TopicInfo(stateTopic))
 
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, follower.api(t)+"/api/v1/partitions", http.NoBody)
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, follower.api(t)+api.ReportPath, http.NoBody)
 	require.NoError(t, err)
-	r.Header.Set(api.WorkerHeader, "true")
 	r.Close = true
 	resp, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -118,6 +117,9 @@ func export(ctx context.Context, c *client.Client, topic string) (saved exportFi
 	parts, err := partitionsOf(ctx, c, topic, url.Values{})
 	if err != nil {
 		return saved, 0, err
+	}
+	if c.Partial() { // an import would leave out the other partitions without an error
+		return saved, 0, errors.New("no offsets were exported: " + partialView)
 	}
 	saved = exportFile{Version: exportVersion, Route: status.Route.Name, Time: time.Now().UTC().Truncate(time.Second), Offsets: []committedOffset{}}
 	for i := range parts {
@@ -310,14 +312,8 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 		q.Set("partition", strconv.Itoa(int(t.part)))
 		q.Set("offset", strconv.FormatInt(t.offset, 10))
 	}
-	var partial atomic.Bool
-	found, err := readRoutes(ctx, c, func(c *client.Client) (all []api.Translation, err error) {
-		err = client.Pages(ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q, func(page *api.List[api.Translation]) string {
-			all = append(all, page.Items...)
-			partial.CompareAndSwap(false, page.Partial)
-			return page.Next
-		})
-		return all, err
+	found, err := readRoutes(ctx, c, func(c *client.Client) ([]api.Translation, error) {
+		return client.All[api.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
 	})
 	if err == nil {
 		err = found.print(cmd, t.out, translationRows)
@@ -325,8 +321,8 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 	switch {
 	case err != nil:
 		return err
-	case partial.Load():
-		return errors.New("the result is partial, because a worker translates only its own partitions; set --api to a controller")
+	case t.group != "" && len(found.warnings) > 0:
+		return errors.New("the result is partial, so the group may have offsets in other partitions; set --api to a controller")
 	case len(found.items) == 0: // Kafka returns the same response for an unknown group and a group without offsets
 		return config.InvalidValue("--group", t.group, "has no committed offsets in any mirrored partition")
 	case slices.ContainsFunc(found.items, func(one routed[api.Translation]) bool { return one.item.TargetOffset < 0 }):

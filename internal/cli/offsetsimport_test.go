@@ -12,18 +12,18 @@ import (
 
 func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 	t.Parallel()
-	mirrorAt := func(id string, offset route.Offset) (string, func() int) {
+	mirrorAt := func(id route.TopicID, offset route.Offset) (string, func() int) {
 		single, mirror := newFakeOperator(), &fakeMirror{}
-		mirror.state.Partitions = []status.Partition{{Topic: "orders", SourceTopicID: id, Acked: offset, Committed: offset}}
+		mirror.partitions = []status.Partition{{Topic: "orders", SourceTopicID: id, Copying: true, Acked: offset, Committed: offset}}
 		single.mirror = mirror
 		return serve(t, apiOf(t, "controller", &single)), func() int { return len(single.resets) }
 	}
 	file := filepath.Join(t.TempDir(), "offsets.json")
-	base, _ := mirrorAt("old", 120)
+	base, _ := mirrorAt(route.TopicID{1}, 120)
 	runOK(t, base, "offsets export -o "+file)
 	require.NotContains(t, runOK(t, base, "offsets import "+file), "warning")
 
-	base, resets := mirrorAt("new", 500)
+	base, resets := mirrorAt(route.TopicID{2}, 500)
 	code, _, stderr := command(t.Context(), "offsets", "import", file, "--api", base)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "source_topic_id")
@@ -34,7 +34,7 @@ func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 	require.Regexp(t, `orders-0 .* 380 offsets`, stdout)
 	require.Equal(t, 1, resets())
 
-	base, _ = mirrorAt("", -1)
+	base, _ = mirrorAt(route.TopicID{}, -1)
 	code, stdout, stderr = command(t.Context(), "offsets", "import", file, "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Contains(t, stdout, "not compared")

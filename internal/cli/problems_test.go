@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/ureplicator"
 )
 
-func TestStatusShowsTheReasonOnTheStateLine(t *testing.T) {
+func TestStatusShowsTheCauseFirst(t *testing.T) {
 	t.Parallel()
 	withRecords := func(t *testing.T, records ...kgo.Record) string {
 		t.Helper()
@@ -76,19 +76,19 @@ func TestStatusShowsTheReasonOnTheStateLine(t *testing.T) {
 			value := make([]byte, 5000)
 			_, _ = rand.Read(value) // random data does not compress
 			return []string{"--source", withRecords(t, kgo.Record{Value: value}), "--target", target.ListenAddrs()[0]}
-		}, `orders-0 is halted.*max\.message\.bytes`},
+		}, `record_too_large.*orders-0.*max\.message\.bytes`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := startMirror(t, "127.0.0.1", append(row.flags(t), "--topics", "orders")...)
-			stateLine, want := regexp.MustCompile(`(?m)^state .*`), regexp.MustCompile(row.want)
+			firstCondition, want := regexp.MustCompile(`(?m)^(error|warning) .*`), regexp.MustCompile(row.want)
 			var stdout string
 			found := eventually(func() bool {
 				_, stdout, _ = command(t.Context(), "status", "--api", m.address)
-				return want.MatchString(stateLine.FindString(stdout))
+				return want.MatchString(firstCondition.FindString(stdout))
 			}, 30*time.Second)
 			require.True(t, found, stdout)
-			t.Log(stateLine.FindString(stdout))
+			t.Log(firstCondition.FindString(stdout))
 		})
 	}
 }

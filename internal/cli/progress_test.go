@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -15,39 +14,35 @@ func TestProgressLine(t *testing.T) {
 	t.Parallel()
 	var p progress
 	now := time.Unix(1000, 0)
-	other := int64(-1)
-	at := func(lag int64, state string) string {
+	at := func(lag int64) string {
 		now = now.Add(time.Second)
-		return p.line(api.Snapshot{State: status.StateMirroring, Partitions: []status.Partition{
-			{State: state, LagRecords: lag, RecordsPerSecond: 20_000, BytesPerSecond: 5.4e6}, {State: status.StateMirroring, LagRecords: other},
-		}}, now)
+		mirror := fakeMirror{partitions: []status.Partition{
+			{Topic: "a", Copying: true, LagRecords: lag, RecordsPerSecond: 20_000, BytesPerSecond: 5.4e6}, {Topic: "b", Copying: true},
+		}}
+		return p.line([]status.Route{mirror.Status().Route}, now)
 	}
-	require.Equal(t, "mirroring  2 partitions  lag 100,000  20.0k records/s  5.40 MB/s  not catching up", at(100_000, status.StateMirroring))
+	require.Equal(t, "healthy, mirroring  2 partitions  lag 100,000  20.0k records/s  5.40 MB/s  not catching up", at(100_000))
 	for lag := int64(99_000); lag > 60_000; lag -= 1000 {
-		at(lag, status.StateMirroring)
+		at(lag)
 	}
-	require.Regexp(t, `caught up in (59|1m)`, at(60_000, status.StateMirroring))
-	require.Contains(t, at(0, status.StateMirroring), "lag unknown for 1 partition")
-	require.NotContains(t, at(0, status.StateHalted), "caught up")
-	other = 0
-	require.Contains(t, at(0, status.StateMirroring), "caught up")
-	require.Contains(t, at(10, status.StateHalted), "1 halted")
-	p = progress{}
-	at(77, status.StateMirroring)
-	require.Contains(t, at(77, status.StateMirroring), "  caught up", "records in flight do not count as lag")
-	at(20_001, status.StateMirroring)
-	require.Contains(t, at(20_001, status.StateMirroring), "  not catching up")
+	require.Regexp(t, `caught up in (59|1m)`, at(60_000))
+	require.Regexp(t, `  caught up$`, at(0))
+	require.Regexp(t, `lag unknown .* MB/s$`, at(-1))
+	require.Regexp(t, `lag 77 .* MB/s$`, at(77), "records in flight need no estimate")
 }
 
-func TestProgressMakesNoEstimateForUnknownLag(t *testing.T) {
+// Regression test: the line said "mirroring" while all partitions were halted.
+func TestProgressLineShowsTheVerdict(t *testing.T) {
 	t.Parallel()
-	var p progress
-	now := time.Unix(1000, 0)
-	starting := p.line(api.Snapshot{State: status.StateStarting, Reason: "source: unreachable"}, now)
-	require.Equal(t, "starting  0 partitions  lag unknown  0 records/s  0 B/s  (source: unreachable)", starting)
-	require.Contains(t, p.line(api.Snapshot{State: status.StateMirroring}, now), "no partitions to mirror in this process")
-	halted := []status.Partition{{State: status.StateHalted, LagRecords: -1}}
-	require.Equal(t, "mirroring  1 partition  lag unknown  0 records/s  0 B/s  1 halted", p.line(api.Snapshot{State: status.StateMirroring, Partitions: halted}, now))
+	good := (&fakeMirror{partitions: []status.Partition{{Topic: "orders", Copying: true}}}).Status().Route
+	halted := fakeMirror{partitions: []status.Partition{{Topic: "orders", LagRecords: -1}}}
+	halted.partitions[0].Add(status.RecordTooLarge, "5 MB")
+	bad := halted.Status().Route
+	bad.Name = "b"
+	line := func(routes ...status.Route) string { return new(progress).line(routes, time.Now()) }
+	require.Equal(t, bad.Summary+"  1 partition  lag unknown  0 records/s  0 B/s  (5 MB)", line(bad))
+	require.Regexp(t, `^route b: halted.*  2 partitions  lag unknown `, line(good, bad))
+	require.NotContains(t, line(), "caught up")
 }
 
 func TestPlainScreenWritesLines(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -21,14 +22,25 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// fakeMirror is an api.Mirror with a fixed state.
+// fakeMirror is an api.Mirror with fixed facts.
 type fakeMirror struct {
-	state    api.Snapshot
-	lag      int64
-	excluded []status.Excluded
+	partitions []status.Partition // as the worker w1 reports them
+	conditions []status.Condition
+	lag        int64
+	excluded   []status.Excluded
 }
 
-func (s *fakeMirror) Snapshot() api.Snapshot { return s.state }
+func (s *fakeMirror) Status() *status.Status {
+	now := time.Now()
+	none := status.Observed(now)
+	report := &status.Report{Observation: none, Partitions: s.partitions}
+	return status.Evaluate(&status.Facts{
+		Process: status.Observed(now, s.conditions...), Source: none, Target: none, Topics: none, Groups: none, Inventory: none,
+		Expected: report.Expected("w1"), CompleteAt: now, Reports: map[string]*status.Report{"w1": report},
+	}, now)
+}
+
+func (*fakeMirror) ConfirmTarget(context.Context, string) error { return nil }
 
 func (s *fakeMirror) Excluded() []status.Excluded {
 	return append([]status.Excluded{{Topic: "__internal", Reason: "internal topic"}}, s.excluded...)
@@ -52,11 +64,10 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 	reg := prometheus.NewRegistry()
 	log = events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg)
 	mirror = &fakeMirror{}
-	mirror.state.State = status.StateMirroring
 	for p := range partitions {
-		mirror.state.Partitions = append(mirror.state.Partitions, status.Partition{
-			Topic: "orders", Partition: int32(p), TargetTopic: "a.orders", TargetPartition: int32(p), State: status.StateMirroring,
-			LogOffsets: api.LogOffsets{SourceEnd: 1234}, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
+		mirror.partitions = append(mirror.partitions, status.Partition{
+			Topic: "orders", Partition: int32(p), TargetTopic: "a.orders", TargetPartition: int32(p), Copying: true,
+			SourceEnd: 1234, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
 		})
 	}
 	server, err := api.New(api.DefaultConfig(), api.Deps{
@@ -80,11 +91,11 @@ func TestReads(t *testing.T) {
 		args       []string
 		has, lacks []string
 	}{
-		{"status", []string{"status"}, []string{"a -> b (@a@b@1)", "3 mirroring", "12 records", "topic_discovered orders topic found", "range_skipped orders-1 range skipped (offsets 5 to 9): retention"}, nil},
+		{"status", []string{"status"}, []string{"route default (a -> b): healthy", "3 mirroring", "12 records", "topic_discovered orders topic found", "range_skipped orders-1 range skipped (offsets 5 to 9): retention"}, nil},
 		{"spill of the route", []string{"status"}, []string{"6.0 MB on disk"}, nil},
 		{"spill of partitions", []string{"partitions", "list"}, []string{"SPILLED", "2.0 MB"}, nil},
 		{"status json", []string{"status", "-o", "json"}, []string{`"role": "controller"`, `"recent_events": [`, `"mirroring": 3`}, nil},
-		{"status yaml", []string{"status", "-o", "yaml"}, []string{"role: controller\n", "lag_records: 12\n"}, []string{"{"}},
+		{"status yaml", []string{"status", "-o", "yaml"}, []string{"healthy: true\n", "role: controller\n", "lag_records: 12\n"}, []string{"{"}},
 		{"topics", []string{"topics", "list"}, []string{"TOPIC", "orders", "a.orders", "3 mirroring"}, nil},
 		{"topics filtered", []string{"topics", "list", "--filter", "zzz", "-o", "json"}, []string{"[]"}, []string{"orders"}},
 		{"excluded topics", []string{"topics", "list", "--excluded"}, []string{"__internal", "internal topic"}, nil},
@@ -97,6 +108,7 @@ func TestReads(t *testing.T) {
 		{"events of the last hour", []string{"events", "--since", "1h"}, []string{"range_skipped"}, nil},
 		{"events since a future time", []string{"events", "--since", time.Now().Add(time.Hour).Format(time.RFC3339)}, []string{"ID"}, []string{"orders"}},
 		{"wait with a zero timeout", []string{"wait", "--timeout", "0s"}, []string{"caught up"}, nil},
+		{"wait for a pattern", []string{"wait", "--topics", "ord.*,orders", "-o", "json"}, []string{`"topic": "orders"`, `"route": "default"`}, nil},
 		{"wait", []string{"wait", "--topic", "orders"}, []string{"caught up with the source as of "}, []string{"behind"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -120,16 +132,16 @@ func TestReadsTakeTheAddressFromAFile(t *testing.T) {
 	file := writeFile(t, "server: {listen: ':"+port+"'}")
 	code, stdout, stderr := command(t.Context(), "status", "--config", file, "--log-level", "debug", "--log-format", "json")
 	require.Equal(t, 0, code, stderr)
-	require.Contains(t, stdout, "@a@b@1")
-	require.Contains(t, stderr, `"url":"http://127.0.0.1:`+port+`/api/v1/status"`)
+	require.Contains(t, stdout, "route default")
+	require.Contains(t, stderr, `"url":"http://127.0.0.1:`+port+`/api/v1/routes"`)
 	code, _, stderr = command(t.Context(), "status", "--config", file, "--api", "127.0.0.1:1")
-	require.Equal(t, exitFailure, code, "a flag overrides the file")
+	require.Equal(t, exitUnanswered, code, "a flag overrides the file")
 	require.Contains(t, stderr, "causeway: cannot reach the mirror at --api http://127.0.0.1:1: connection refused; check that the controller or mirror is running, or use another --api URL\n")
 	code, _, stderr = command(t.Context(), "status", "--api", "http://missing.invalid:8080")
-	require.Equal(t, exitFailure, code)
+	require.Equal(t, exitUnanswered, code)
 	require.Regexp(t, `cannot reach the mirror at --api http://missing\.invalid:8080: lookup missing\.invalid.*; check that the controller`, stderr)
 	code, _, stderr = command(t.Context(), "status", "--log-level", "loud")
-	require.Equal(t, exitFailure, code)
+	require.Equal(t, exitUnanswered, code)
 	require.Contains(t, stderr, `log.level (--log-level) "loud"`)
 }
 
@@ -174,13 +186,19 @@ func TestStatusReportsMissingTopicAndUnknownLag(t *testing.T) {
 	_, stdout, _ := command(t.Context(), "status", "--api", base)
 	require.NotContains(t, stdout, "warning")
 	mirror.excluded = []status.Excluded{{Topic: "order", Reason: selection.ReasonMissing}}
-	mirror.state.Selection = []selection.Problem{{Entry: selection.Entry{Key: "--topics", Text: "order"}, Reason: selection.ReasonMissing}}
-	mirror.state.Partitions[0].State, mirror.state.Partitions[0].LagRecords = status.StateHalted, -1
+	mirror.conditions = []status.Condition{status.TopicMissing.Of(status.ScopeTopic, "order", selection.ReasonMissing)}
+	mirror.partitions[0].Copying, mirror.partitions[0].LagRecords = false, -1
+	mirror.partitions[0].Add(status.RecordTooLarge, "5 MB")
 	code, stdout, stderr := command(t.Context(), "status", "--api", base)
-	require.Equal(t, 0, code, stderr)
-	require.Regexp(t, `(?m)^warning +--topics: "order" does not exist on the source$`, stdout)
+	require.Equal(t, exitFailure, code, stderr)
+	halt := status.RecordTooLarge.Entry()
+	lines := strings.Split(stdout, "\n")
+	require.Equal(t, "route default (a -> b): "+halt.Summary+" (orders-0)", lines[0])
+	require.Contains(t, lines[1], halt.Remedy)
+	require.Regexp(t, `^failover +not ready \(record_too_large, topic_missing\)$`, lines[2])
+	require.Regexp(t, `^error +record_too_large: .*: 5 MB$`, lines[3])
+	require.Regexp(t, `^\w+ +topic_missing: .*\(order\): does not exist on the source$`, lines[4])
 	require.NotContains(t, stdout, "__internal")
-	require.Regexp(t, `(?m)^state +halted: its only partition$`, stdout)
 	require.Regexp(t, `(?m)^lag +unknown$`, stdout)
 	code, _, stderr = command(t.Context(), "wait", "--topic", "order", "--timeout", "1ms", "--api", base)
 	require.Equal(t, exitFailure, code)
@@ -256,7 +274,7 @@ func TestWatchShowsAgain(t *testing.T) {
 	var out, errs safeBuffer
 	done := make(chan int, 1)
 	go func() { done <- Run(ctx, []string{"status", "--watch", "--api", base}, &out, &errs) }()
-	require.Eventually(t, func() bool { return strings.Count(out.String(), "@a@b@1") >= 2 }, 10*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Count(out.String(), "route default") >= 2 }, 10*time.Second, 10*time.Millisecond)
 	cancel()
 	require.Equal(t, exitOK, <-done)
 	require.Regexp(t, `(?m)^--- \d{4}-\d\d-\d\dT`, out.String(), "each refresh starts with a timestamp")
@@ -265,7 +283,7 @@ func TestWatchShowsAgain(t *testing.T) {
 func TestLongNamesDoNotWidenTables(t *testing.T) {
 	t.Parallel()
 	base, _, mirror := serveAPI(t, 1)
-	mirror.state.Partitions[0].Topic = "team." + strings.Repeat("x", 240)
+	mirror.partitions[0].Topic = "team." + strings.Repeat("x", 240)
 	code, stdout, stderr := command(t.Context(), "partitions", "list", "--api", base)
 	require.Equal(t, exitOK, code, stderr)
 	require.Regexp(t, `(?m)^team\.x+…x+-0  +a\.orders-0 `, stdout)
@@ -273,15 +291,34 @@ func TestLongNamesDoNotWidenTables(t *testing.T) {
 		require.Less(t, len(line), 220)
 	}
 	_, stdout, _ = command(t.Context(), "partitions", "list", "--api", base, "-o", "json")
-	require.Contains(t, stdout, mirror.state.Partitions[0].Topic)
+	require.Contains(t, stdout, mirror.partitions[0].Topic)
 }
 
-// Regression test: if some partitions are degraded because a worker has died, the status line must say so instead of
-// showing only "mirroring".
-func TestRouteStateCountsStoppedPartitions(t *testing.T) {
+// A worker sees only its own partitions, so its good verdict says nothing about the route.
+func TestAPartialViewIsMarked(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "mirroring", routeState(status.StateMirroring, "", map[string]int{status.StateMirroring: 5, status.StateStarting: 1}))
-	require.Equal(t, "mirroring, but 7 degraded, 1 paused",
-		routeState(status.StateMirroring, "", map[string]int{status.StateMirroring: 5, status.StateDegraded: 7, status.StatePaused: 1}))
-	require.Equal(t, "degraded: refused", routeState(status.StateDegraded, "refused", map[string]int{status.StateDegraded: 7}))
+	base, _, mirror := serveAPI(t, 1)
+	mirror.conditions = []status.Condition{status.WorkerView.OfRoute("")}
+	at := "--api=" + base
+	require.Regexp(t, `(?m)^note +the view is partial`, exits(t, exitFailure, "status", at))
+	exits(t, exitFailure, "status --route default", at)
+	exits(t, exitFailure, "offsets export", at)
+	for _, line := range []string{"topics list", "topics describe orders", "partitions list", "offsets show"} {
+		code, stdout, stderr := command(t.Context(), append(words(line), at, "-o", "json")...)
+		require.Equal(t, exitOK, code, stderr)
+		require.Contains(t, stdout, `"partial": true`, line)
+		require.Contains(t, stderr, partialView, line)
+	}
+	path := filepath.Join(t.TempDir(), "bundle.tar.gz")
+	require.Contains(t, exits(t, exitOK, "support-bundle -o "+path, at), partialView)
+	files := readBundle(t, path)
+	require.Contains(t, files["failures.txt"], partialView)
+	require.Contains(t, files["route-default/partitions.json"], "orders")
+}
+
+func TestWaitNeedsAMatchForEachPattern(t *testing.T) {
+	t.Parallel()
+	base, _, _ := serveAPI(t, 1)
+	require.Contains(t, exits(t, exitFailure, "wait --topics orders,pay.* --timeout 0s --api", base), `"pay.*"`)
+	require.Contains(t, exits(t, exitFailure, "wait --topics ( --api", base), `--topics "("`)
 }

@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -41,55 +41,36 @@ func newRoutes(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// routeRequired reports whether the server rejected a request because it does not have exactly one route.
-func routeRequired(err error) bool {
-	failed, ok := errors.AsType[*client.Error](err)
-	return ok && failed.Code == "route_required"
-}
-
-// completeRoutes returns all routes. It fails if the server knows that its list may be incomplete.
-func completeRoutes(ctx context.Context, c *client.Client) ([]api.RouteInfo, error) {
-	var list api.RouteList
-	if err := c.Get(ctx, routesPath, nil, &list); err != nil {
-		return nil, err
-	}
-	if list.Problem != "" {
-		return nil, &client.Error{
-			Status:        http.StatusServiceUnavailable,
-			ErrorResponse: api.ErrorResponse{Code: "unavailable", Message: "the list of routes may be incomplete: " + list.Problem},
-		}
-	}
-	return list.Routes, nil
-}
-
-func newRoutesList(stdout io.Writer) *cobra.Command {
-	return query[[]api.RouteInfo]{
-		use: "list", short: "List the routes with their state, lag and recovery point",
+func newRoutesList(stdout io.Writer) (cmd *cobra.Command) {
+	cmd = query[[]api.RouteInfo]{
+		use: "list", short: "List the routes with their state, failover readiness, lag and recovery point",
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.RouteInfo, error) {
-			return completeRoutes(ctx, c)
+			list, err := selectedRoutes(ctx, c)
+			if problem := incomplete(&list); problem != nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", problem)
+			}
+			return list.Routes, err
 		},
 		table: routeRows,
 	}.command(stdout)
+	return cmd
 }
 
 func routeRows(t *table, routes []api.RouteInfo) {
 	t.optional = []string{"BYTE-RATE", "PARTITIONS", "LAG"}
-	t.row("ROUTE", "SOURCE", "TARGET", t.colorize("STATE"), "PARTITIONS", "LAG", "RECOVERY-POINT", "BYTE-RATE", "PROBLEM")
+	t.row("ROUTE", "SOURCE", "TARGET", t.colorize("STATE"), "FAILOVER", "PARTITIONS", "LAG", "RECOVERY-POINT", "BYTE-RATE", "PROBLEM")
 	for i := range routes {
-		r := &routes[i]
-		partitions, lag, age, throughput := "-", "unknown", "unknown", "-"
-		if true {
-			totals, n := &r.Status.Route, 0
-			for _, count := range totals.Partitions {
-				n += count
-			}
-			partitions, age, throughput = human.Count(n), recoveryPointText(totals.RecoveryPointSeconds), human.Throughput(totals.BytesPerSecond)
-			if totals.LagRecords >= 0 {
-				lag = human.Count(totals.LagRecords)
-			}
-		}
-		t.row(r.Name, r.Source, r.Target, t.colorize(string(r.State)), partitions, lag, age, throughput, r.Reason)
+		info, r := &routes[i], &routes[i].Status.Route
+		t.row(info.Name, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"), human.Count(partitionCount(r)),
+			countText(r.LagRecords), recoveryPointText(r.RecoveryPointSeconds), human.Throughput(r.BytesPerSecond), r.Reason)
 	}
+}
+
+func partitionCount(r *status.Route) (n int) {
+	for _, count := range r.Partitions {
+		n += count
+	}
+	return n
 }
 
 func newRoutesDescribe(stdout io.Writer) *cobra.Command {
@@ -104,17 +85,15 @@ func newRoutesDescribe(stdout io.Writer) *cobra.Command {
 }
 
 func describeRoute(t *table, r api.RouteInfo) {
+	verdictRows(t, &r)
+	t.row("")
 	var mapping []string
 	for _, from := range slices.Sorted(maps.Keys(r.Mapping)) {
 		mapping = append(mapping, from+" -> "+r.Mapping[from])
 	}
 	on := map[bool]string{true: "on"}
 	for _, row := range [][2]string{
-		{"route", r.Name},
-		{"source", r.Source},
-		{"target", r.Target},
 		{"origin", r.Origin},
-		{"metric label", r.Label},
 		{"topics", strings.Join(r.Topics, ", ")},
 		{"exclude", strings.Join(r.ExcludeTopics, ", ")},
 		{"rename", r.Rename},
@@ -130,11 +109,6 @@ func describeRoute(t *table, r api.RouteInfo) {
 			t.row(row[0], row[1])
 		}
 	}
-	if false {
-		t.row("state", t.colorize(r.Reason))
-		return
-	}
-	healthRows(t, &r.Status.Route, nil)
 }
 
 func newRoutesAdd(stdout io.Writer) *cobra.Command {

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // threeClusters is a configuration with the routes a-b (topic orders) and a-c (topic payments).
@@ -65,7 +64,9 @@ func TestCommandsCoverAllRoutes(t *testing.T) {
 	require.Regexp(t, `^ROUTE +TOPIC .*\na-b +orders .*\na-c +payments `, exits(t, exitOK, "topics list", at))
 	require.Regexp(t, `^WORKER .*\n\S+ +active +4 .*\n$`, exits(t, exitOK, "workers list", at))
 	require.Regexp(t, `^Route a-c\ntopic +payments`, exits(t, exitOK, "topics describe payments", at))
-	require.Contains(t, exits(t, exitFailure, "wait --topic orders", at), "route_required")
+	require.Regexp(t, `^a-b: caught up.*\n$`, exits(t, exitOK, "wait --topic orders", at))
+	require.Regexp(t, `a-b: caught up.*\na-c: caught up`, exits(t, exitOK, "wait --topics ord.*,pay.*", at))
+	exits(t, exitFailure, "wait --topics orders,audit --timeout 0s", at)
 	require.NotContains(t, exits(t, exitOK, "topics list --route a-c", at), "orders")
 	require.Contains(t, exits(t, exitOK, "routes describe a-c", at), "payments")
 
@@ -139,23 +140,16 @@ func TestFileCommandsSelectARoute(t *testing.T) {
 
 func TestAnEmptyOrIncompleteListOfRoutesIsNotASuccess(t *testing.T) {
 	t.Parallel()
-	healthy := api.RouteInfo{State: status.StateMirroring, Status: &api.Status{Route: status.Route{State: status.StateMirroring}}}
-	healthy.Name = "a-b"
-	for want, lists := range map[int][]api.RouteList{
-		exitOK:      {{Routes: []api.RouteInfo{healthy}}},
-		exitFailure: {{}, {Routes: []api.RouteInfo{healthy}, Problem: "ZooKeeper is unreachable"}},
+	const healthy = `"routes":[{"name":"a","status":{"route":{"healthy":true}}}]`
+	for list, want := range map[string]int{
+		`{"healthy":true,` + healthy + `}`:                       exitOK,
+		`{"routes":[]}`:                                          exitFailure,
+		`{"problem":"ZooKeeper is unreachable",` + healthy + `}`: exitFailure,
 	} {
-		for _, list := range lists {
-			at := "--api=" + serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.URL.Path != routesPath && !r.URL.Query().Has("route") {
-					http.Error(w, `{"code": "route_required"}`, http.StatusBadRequest)
-					return
-				}
-				_ = json.NewEncoder(w).Encode(list) // wait accepts any JSON object as a success
-			}))
-			exits(t, want, "status", at)
-			exits(t, want, "wait --timeout 0s", at)
-		}
+		at := serveRoutes(t, map[string]string{"routes": list, "wait a": `{}`})
+		exits(t, want, "status", at)
+		exits(t, want, "wait --timeout 0s", at)
+		exits(t, exitUnanswered, "status --route typo", at)
 	}
 }
 

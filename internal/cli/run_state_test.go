@@ -91,7 +91,7 @@ func TestRunWithStateMirrorsStopsAndResumes(t *testing.T) {
 		require.Regexp(t, `secret +matches the exclude pattern`, stdout)
 		require.Regexp(t, `absent +does not exist on the source`, stdout)
 		status, body := get(t, api+"/readyz")
-		require.Equal(t, http.StatusOK, status, body)
+		require.Equal(t, http.StatusServiceUnavailable, status, "the topic absent is not mirrored: %s", body)
 		require.Equal(t, 0, p.end(t), p.errs.String())
 		require.Contains(t, p.errs.String(), "absent", "a configured topic that does not exist causes a warning")
 
@@ -117,7 +117,7 @@ func TestRunWithStateHaltsTopicsWithInvalidTargetName(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Regexp(t, long+"-0.*rename: ", stderr)
 	status, body := get(t, api+"/readyz")
-	require.Equal(t, http.StatusOK, status, "a few halted partitions do not make the mirror unready")
+	require.Equal(t, http.StatusServiceUnavailable, status, body)
 	require.Contains(t, body, `"halted":["`+long+`-0","`+long+`-1"]`)
 	_, stdout, _ = command(t.Context(), "status", "--api", api)
 	require.Contains(t, stdout, "2 halted, 2 mirroring")

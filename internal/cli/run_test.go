@@ -86,7 +86,7 @@ func TestExitCodes(t *testing.T) {
 		{"valid", with("config validate"), 0, nil},
 		{"busy port", with("run", "--listen", busy.Addr().String(), "--state", filepath.Join(dir, "s1")), 1, []string{`server.listen (--listen) "` + busy.Addr().String() + `"`, "address already in use"}},
 		{"state that is a file", with("run", "--listen", "127.0.0.1:0", "--state", file("taken", "x")), 1, []string{"offsets.dir (--state)", "taken"}},
-		{"unreachable API", []string{"status", "--api", "127.0.0.1:1"}, 1, []string{"http://127.0.0.1:1", "refused"}},
+		{"unreachable API", []string{"status", "--api", "127.0.0.1:1"}, 2, []string{"http://127.0.0.1:1", "refused"}},
 		{"invalid API URL", []string{"topics", "list", "--api", "ftp://x"}, 1, []string{`--api "ftp://x"`}},
 		{"wait that times out", []string{"wait", "--topic", "t", "--api", "127.0.0.1:1", "--timeout", "10ms"}, 1, []string{"timed out"}},
 		{"wait with negative values", []string{"wait", "--lag", "-1", "--timeout", "-3s"}, 1, []string{`--lag "-1": must be 0 or more`, `--timeout "-3s": must be 0s or more`}},

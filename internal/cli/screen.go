@@ -6,6 +6,8 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -153,7 +155,7 @@ const (
 	progressPlain    = 5 * time.Second
 )
 
-// progress formats snapshots of the route as a one-line summary.
+// progress formats the verdicts on the routes as a one-line summary.
 type progress struct {
 	lastLag int64
 	lastAt  time.Time
@@ -161,26 +163,47 @@ type progress struct {
 	catchUpRate float64
 }
 
-// line describes a snapshot taken at now.
-func (p *progress) line(s *status.Route, now time.Time) string {
-	n, halted, lagLabel := 0, s.Partitions[status.StateHalted], "unknown"
-	for _, count := range s.Partitions {
-		n += count
+// line describes the routes as of now. It starts with the verdict on the first unhealthy route, because the terminal may
+// cut off the end of the line.
+func (p *progress) line(routes []status.Route, now time.Time) string {
+	if len(routes) == 0 {
+		return errNoRoutes.Error()
 	}
-	if p.observe(max(s.LagRecords, 0), now); s.LagRecords >= 0 {
-		lagLabel = human.Count(s.LagRecords)
+	shown := &routes[max(0, slices.IndexFunc(routes, func(r status.Route) bool { return !r.Healthy }))]
+	var total status.Totals
+	partitions, caughtUp := 0, true
+	for i := range routes {
+		r := &routes[i]
+		if total.LagRecords >= 0 && r.LagRecords >= 0 {
+			total.LagRecords += r.LagRecords
+		} else {
+			total.LagRecords = -1
+		}
+		total.RecordsPerSecond += r.RecordsPerSecond
+		total.BytesPerSecond += r.BytesPerSecond
+		partitions, caughtUp = partitions+partitionCount(r), caughtUp && r.CaughtUp
 	}
-	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", s.State, human.Plural(n, "partition"), lagLabel, compactNumber(s.RecordsPerSecond), human.Throughput(s.BytesPerSecond))
-	if s.Healthy && (s.LagRecords >= 0 || n == 0) {
-		text += "  " + p.catchUp(n, s.LagRecords, s.RecordsPerSecond)
+	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", headline(shown), human.Plural(partitions, "partition"),
+		countText(total.LagRecords), compactNumber(total.RecordsPerSecond), human.Throughput(total.BytesPerSecond))
+	if len(routes) > 1 && shown.Summary != "" {
+		text = "route " + shown.Name + ": " + text
 	}
-	if halted > 0 {
-		text += fmt.Sprintf("  %d halted", halted)
+	p.observe(max(total.LagRecords, 0), now)
+	switch lag := float64(total.LagRecords); {
+	case !shown.Healthy:
+		if details, found := strings.CutPrefix(shown.Reason, shown.Summary+": "); found {
+			text += "  (" + details + ")"
+		}
+		return text
+	case caughtUp:
+		return text + "  caught up"
+	case lag <= total.RecordsPerSecond: // the lag is unknown, or its records are in flight
+		return text
+	case p.catchUpRate < 1:
+		return text + "  not catching up"
+	default:
+		return text + "  caught up in " + seconds(lag/p.catchUpRate)
 	}
-	if s.Reason != "" {
-		text += "  (" + s.Reason + ")"
-	}
-	return text
 }
 
 func (p *progress) observe(lag int64, now time.Time) {
@@ -191,32 +214,15 @@ func (p *progress) observe(lag int64, now time.Time) {
 	p.lastLag, p.lastAt = lag, now
 }
 
-// catchUp estimates when the lag reaches zero at the current rate. A lag of at most one second of throughput counts as
-// caught up, because those records are in flight.
-func (p *progress) catchUp(partitions int, lag int64, perSecond float64) string {
-	switch {
-	case partitions == 0:
-		return "no partitions to mirror in this process"
-	case float64(lag) <= perSecond, lag == 0:
-		return "caught up"
-	case p.catchUpRate < 1:
-		return "not catching up"
-	default:
-		return "caught up in " + seconds(float64(lag)/p.catchUpRate)
-	}
-}
-
 // showProgress updates the progress line until ctx ends.
-func showProgress(ctx context.Context, s *screen, snapshot func() []status.Route) {
+func showProgress(ctx context.Context, s *screen, routes func() []status.Route) {
 	every := progressPlain
 	if s.terminal {
 		every = progressTerminal
 	}
 	var p progress
 	for backoff.Sleep(ctx, every) {
-		if routes := snapshot(); len(routes) > 0 {
-			s.show(p.line(&routes[0], time.Now()))
-		}
+		s.show(p.line(routes(), time.Now()))
 	}
 	s.finish()
 }

@@ -81,11 +81,13 @@ func TestGlobThatSelectsNothingIsNotCaughtUp(t *testing.T) {
 
 func TestEntriesThatMatchNothingAreWarningsWhileOthersMatch(t *testing.T) {
 	t.Parallel()
-	r := startRoute(t, embedded(t, "log1"), `route: {topics: {include: [log1, "nomatch.*"], exclude: [secret],
+	r := startRoute(t, embedded(t, "log1"), `route: {topics: {include: [log1, "nomatch.*"], exclude: [Log1],
   mapping: {log2: other}, overrides: {LOG1: {limits: {records_per_second: 5}}}}}`)
-	for _, name := range []string{"wait", "status", "verify", "check"} {
-		for _, entry := range []string{`"nomatch.*"`, `"secret"`, `"log2"`, `"LOG1"`} {
-			r.require(t, exitOK, entry, name)
+	r.require(t, exitOK, `"nomatch.*"`, "wait")
+	for _, entry := range []string{"nomatch.*", "Log1", "log2", "LOG1"} {
+		r.require(t, exitFailure, entry, "status")
+		for _, name := range []string{"events", "verify", "check"} {
+			r.require(t, exitOK, `"`+entry+`"`, name)
 		}
 	}
 }
@@ -114,7 +116,7 @@ func TestRecordsHeldBackByATransactionAreReported(t *testing.T) {
 	r := startRoute(t, source, `route: {topics: {include: [orders]}, transaction_stall_timeout: 50ms}`)
 
 	r.awaitStatus(t, "transaction_stalled")
-	r.require(t, exitOK, "held back", "status")
+	r.require(t, exitFailure, "held back", "status")
 	code, body := get(t, r.api+"/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, code, body)
 	_, metrics := get(t, r.api+"/metrics")

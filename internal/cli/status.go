@@ -3,9 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,97 +22,123 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-const recentEvents = "5"
+const recentEvents = 5
 
-// problemStates lists the partition states that mean mirroring has a problem, most severe first. A pause by an operator
-// is not a problem.
-var problemStates = []status.State{status.StateHalted, status.StateDegraded, status.StateUnassigned, status.StateSuspended}
+// exitUnanswered is the exit code of `status` if it has no verdict. A script can then distinguish an unhealthy route from
+// a wrong address.
+const exitUnanswered = 2
 
-// statusView is the output of `status`: the API's status response and the most recent events.
+// errUnhealthy means that `status` has printed a verdict that is not good.
+var errUnhealthy = errors.New("not healthy")
+
+// statusView is the output of `status`: the selected routes with their verdicts, and their most recent events.
 type statusView struct {
-	api.Status
+	api.RouteList
 
-	RecentEvents []events.Counted `json:"recent_events"`
-
-	problems []status.Partition // one example partition for each problem state; shown only in table output
+	RecentEvents []routed[events.Counted] `json:"recent_events"`
 }
 
 func newStatus(stdout io.Writer) *cobra.Command {
-	cmd := query[statusReport]{
-		use: "status", short: "Show the state, lag and recent events of a route, or a summary of all routes (exits with 1 if one of several is not healthy)",
-		get: getStatusReport, table: func(t *table, report statusReport) { report.rows(t) }, verdict: statusReport.verdict,
+	cmd := query[*statusView]{
+		use: "status", short: "Show the health and the failover readiness of all routes (exits with 1 if one is not healthy, 2 without a response)",
+		get: getStatus, table: statusRows, verdict: (*statusView).verdict,
 	}.command(stdout)
-	cmd.Flag("route").Usage = "`NAME` of the route to show (default: all routes)"
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := run(cmd, args)
+		if err != nil && !errors.Is(err, errUnhealthy) {
+			return &exitError{exitUnanswered, err}
+		}
+		return err
+	}
 	cmd.SuggestFor = []string{"stats"}
-	return cmd
+	return coversAllRoutes(cmd)
 }
 
-func getStatus(ctx context.Context, c *client.Client, _ []string) (view statusView, err error) {
-	if err = c.Get(ctx, "/api/v1/status", nil, &view.Status); err != nil {
-		return view, err
+func getStatus(ctx context.Context, c *client.Client, _ []string) (*statusView, error) {
+	list, err := selectedRoutes(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	if view.problems, err = sampleProblems(ctx, c, view.Route.Partitions); err != nil {
-		return view, err
-	}
-	var newest api.List[events.Counted]
-	err = c.Get(ctx, "/api/v1/events", url.Values{"sort": {"-id"}, "limit": {recentEvents}}, &newest)
-	view.RecentEvents = newest.Items
-	return view, err
+	// The events are optional. A route that cannot list them has the reason in its status.
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	newest, _ := readEach(c, &list, func(c *client.Client) ([]events.Counted, error) {
+		var page api.List[events.Counted]
+		err := c.Get(ctx, eventsPath, url.Values{"sort": {"-id"}, "limit": {strconv.Itoa(recentEvents)}}, &page)
+		return page.Items, err
+	})
+	sortEvents(newest.items)
+	return &statusView{list, newest.items[max(0, len(newest.items)-recentEvents):]}, nil
 }
 
-// sampleProblems returns one example partition for each problem state, such as halted or degraded. It reads only one
-// page of partitions per state, so that the status command stays fast for a large route.
-func sampleProblems(ctx context.Context, c *client.Client, counts map[status.State]int) ([]status.Partition, error) {
-	var samples []status.Partition
-	for _, state := range problemStates {
-		if counts[state] == 0 {
-			continue
+// verdict returns nil if the API reports that all routes are healthy. The verdict on a part of a route is not enough.
+func (v *statusView) verdict() error {
+	var names []string
+	for i := range v.Routes {
+		if r := &v.Routes[i].Status.Route; !r.Healthy {
+			names = append(names, v.Routes[i].Name)
+		} else if r.Partial {
+			names = append(names, v.Routes[i].Name+" (the view is partial)")
 		}
-		var page api.List[status.Partition]
-		if err := c.Get(ctx, "/api/v1/partitions", filterQuery(string(state)), &page); err != nil {
-			return nil, err
-		}
-		for i := range page.Items {
-			p := &page.Items[i]
-			p.Reason = cmp.Or(p.Reason, p.LastError)
-			if p.State == state && p.Reason != "" { // check the state, because the API's text filter also matches topic names
-				samples = append(samples, *p)
-				break
+	}
+	switch {
+	case len(names) > 0:
+		return errors.Join(fmt.Errorf("%w: %s", errUnhealthy, strings.Join(names, ", ")), incomplete(&v.RouteList))
+	case v.Healthy:
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errUnhealthy, cmp.Or(incomplete(&v.RouteList), errNoRoutes))
+}
+
+// statusRows shows the unhealthy routes first, so that the first line of the output names a problem if there is one.
+func statusRows(t *table, view *statusView) {
+	for _, healthy := range []bool{false, true} {
+		for i := range view.Routes {
+			if view.Routes[i].Status.Route.Healthy == healthy {
+				verdictRows(t, &view.Routes[i])
+				t.row("")
 			}
 		}
 	}
-	return samples, nil
-}
-
-func statusRows(t *table, view statusView) {
-	r := view.Route
-	t.row("route", routeText(r.Name))
-	healthRows(t, &r, view.problems)
-	t.row("workers", human.Count(view.Workers))
-	t.row("uptime", seconds(view.UptimeSeconds))
-	t.row("version", view.Role+" "+view.Version)
+	if len(view.Routes) > 0 {
+		process := &view.Routes[0].Status
+		t.row("process", fmt.Sprintf("%s %s, version %s, up for %s", process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
+	}
 	for i := range view.RecentEvents {
-		e := &view.RecentEvents[i]
+		e := &view.RecentEvents[i].item
 		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
 	}
 }
 
-// healthRows adds the rows for the state and the totals of a route. problems holds example partitions, and may be empty.
-func healthRows(t *table, r *status.Route, problems []status.Partition) {
-	t.row("state", t.colorize(withProblems(strings.TrimSuffix(string(r.State)+": "+r.Reason, ": "), problems)))
+// verdictRows shows what has happened to a route, what to do about it, and the route's totals.
+func verdictRows(t *table, info *api.RouteInfo) {
+	r := &info.Status.Route
+	t.row(fmt.Sprintf("route %s (%s -> %s): %s", info.Name, info.Source, info.Target, t.colorize(headline(r))))
+	if r.Remedy != "" {
+		t.row("remedy", r.Remedy)
+	}
+	if r.Failover != "" {
+		t.row("failover", readinessText(r))
+	}
+	for i := range r.Conditions {
+		c := &r.Conditions[i]
+		text := string(c.Code) + ": " + c.String()
+		if len(c.Subjects) > 1 { // the summary and the message are about the first subject
+			text += "; also " + firstNames(c.Subjects[1:])
+		}
+		t.row(string(c.Severity), text)
+	}
+	if r.Partial {
+		t.row("note", "the view is partial: it covers only the partitions of process "+info.Status.ID)
+	}
 	t.row("partitions", t.colorize(states(r.Partitions)))
 	if r.Delivery == route.AtLeastOnce {
 		t.row("delivery", "at-least-once: records can be stored twice after a failure")
 	}
-	for _, warning := range r.Warnings {
-		t.row("warning", warning)
-	}
-	offsetRows(t, r)
+	offsetRows(t, &r.Totals)
 	t.row("lag", lagText(r.LagRecords, 0))
 	t.row("recovery point", recoveryPointText(r.RecoveryPointSeconds))
-	if r.Throttled != "" {
-		t.row("quota", r.Throttled)
-	}
 	if r.HeldBackRecords > 0 {
 		t.row("held back", human.Plural(r.HeldBackRecords, "record")+" blocked by open transactions on the source")
 	}
@@ -117,10 +146,46 @@ func healthRows(t *table, r *status.Route, problems []status.Partition) {
 		t.row("spilled", formatBytes(r.SpilledBytes)+" on disk, waiting for the target")
 	}
 	t.row("throughput", rate(r.RecordsPerSecond)+", "+human.Throughput(r.BytesPerSecond))
+	t.row("workers", countText(int64(info.Status.Workers)))
+}
+
+// headline returns the verdict on a route in a few words.
+func headline(r *status.Route) string {
+	switch {
+	case strings.HasPrefix(r.Summary, string(r.State)): // such as "paused by an operator"
+		return r.Summary
+	case r.Summary != "":
+		return string(r.State) + ": " + r.Summary
+	case r.Partial:
+		return string(r.State) + " in this process"
+	}
+	return "healthy, " + string(r.State)
+}
+
+// readinessText returns the failover readiness with the codes of the conditions that limit it.
+func readinessText(r *status.Route) string {
+	var limits []string
+	for i := range r.Conditions {
+		if c := &r.Conditions[i]; c.Failover != "" {
+			limits = append(limits, string(c.Code))
+		}
+	}
+	text := string(r.Failover)
+	if len(limits) > 0 {
+		text += " (" + strings.Join(slices.Compact(limits), ", ") + ")"
+	}
+	switch {
+	case r.Unreachable == "":
+	case r.FailoverPossible:
+		text += "; `causeway failover` would succeed now"
+	default:
+		text += "; `causeway failover` would fail now"
+	}
+	return text
 }
 
 // offsetRows adds the rows of a route that preserves offsets.
-func offsetRows(t *table, r *status.Route) {
+func offsetRows(t *table, r *status.Totals) {
 	if p := r.Padding; p != nil {
 		text := fmt.Sprintf("%s of %s offsets", human.Count(p.Offsets-p.RemainingOffsets), human.Count(p.Offsets))
 		if p.SecondsRemaining >= 0 {
@@ -141,17 +206,6 @@ func offsetRows(t *table, r *status.Route) {
 		counts[len(counts)-1] += "; `causeway partitions list` shows the reasons"
 	}
 	t.row("offsets", strings.Join(counts, ", "))
-}
-
-// withProblems appends the reason for each partition's problem to the line that shows the route's state. It skips
-// reasons that the line already contains.
-func withProblems(line string, problems []status.Partition) string {
-	for i := range problems {
-		if p := &problems[i]; !strings.Contains(line, p.Reason) {
-			line += fmt.Sprintf("; %s-%d is %s: %s", p.Topic, p.Partition, p.State, p.Reason)
-		}
-	}
-	return line
 }
 
 // lagText formats a lag in records, and its age if it has one. -1 means unknown.
@@ -176,65 +230,4 @@ func recoveryPointText(s float64) string {
 		return "<0.1s"
 	}
 	return seconds(s)
-}
-
-// routeText formats a route as "source -> target", followed by its name in metrics and logs.
-func routeText(name string) string {
-	parts := strings.Split(name, "@") // @source@target@id
-	if len(parts) != 4 {
-		return name
-	}
-	return fmt.Sprintf("%s -> %s (%s)", parts[1], parts[2], name)
-}
-
-// statusReport is the output of `status`, for one route or for all routes.
-type statusReport interface {
-	rows(t *table)
-	// verdict returns the error with which the command exits after it has printed the report.
-	verdict() error
-}
-
-// getStatusReport returns the status of the selected route or the only route, and otherwise that of all routes.
-func getStatusReport(ctx context.Context, c *client.Client, args []string) (statusReport, error) {
-	one, err := getStatus(ctx, c, args)
-	if !routeRequired(err) {
-		return one, err
-	}
-	var all routesView
-	err = c.Get(ctx, routesPath, nil, &all.RouteList)
-	return all, err
-}
-
-func (v statusView) rows(t *table) { statusRows(t, v) }
-
-// The status of one route exits with 0, so that scripts can use it to check that the process responds.
-func (statusView) verdict() error { return nil }
-
-// routesView is the status of all routes.
-type routesView struct{ api.RouteList }
-
-func (v routesView) rows(t *table) {
-	routeRows(t, v.Routes)
-	if v.verdict() == nil {
-		t.row(fmt.Sprintf("all %d routes are healthy", len(v.Routes)))
-	}
-}
-
-func (v routesView) verdict() error {
-	var unhealthy []string
-	for i := range v.Routes {
-		if !v.Routes[i].Status.Route.Healthy {
-			unhealthy = append(unhealthy, v.Routes[i].Name)
-		}
-	}
-	switch {
-	case v.Problem != "":
-		return fmt.Errorf("the list of routes may be incomplete: %s", v.Problem)
-	case len(v.Routes) == 0:
-		return errNoRoutes
-	case len(unhealthy) > 0:
-		return fmt.Errorf("%d of %d routes are not healthy: %s; `causeway status --route NAME` shows the details",
-			len(unhealthy), len(v.Routes), strings.Join(unhealthy, ", "))
-	}
-	return nil
 }

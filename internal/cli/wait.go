@@ -1,22 +1,26 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // waitPoll is the maximum duration of one request of `wait`. retryPause is the delay between attempts while the mirror
@@ -31,28 +35,38 @@ const (
 const singleCheckTimeout = 2 * time.Second
 
 type waitCommand struct {
-	out     output
-	topic   string
-	lag     int64
-	timeout time.Duration
-	stdout  io.Writer
+	cmd      *cobra.Command
+	out      output
+	patterns []string
+	lag      int64
+	timeout  time.Duration
+	deadline time.Time
 }
 
-func newWait(stdout io.Writer) *cobra.Command {
-	w := &waitCommand{stdout: stdout}
+// caughtUp is the result for one route. With several topics, Topic is a comma-separated list and LagRecords is the maximum.
+type caughtUp struct {
+	api.WaitResponse
+
+	topics    []string
+	requested time.Time // the mirror reads the source's log end offsets when the request arrives
+}
+
+func newWait() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "wait", Short: "Wait until the target has all records that the source has now (exits with 1 on timeout)", Args: argsFromUsage,
 	}
+	w := &waitCommand{cmd: cmd}
 	withClient(cmd, w.run)
 	w.out.flag(cmd)
-	cmd.Flag("route").Usage = "`NAME` of the route to wait for (default: all routes)"
-	cmd.Flags().StringVar(&w.topic, "topic", "", "topic to wait for (default: all topics)")
-	cmd.Flags().Int64Var(&w.lag, "lag", 0, "maximum lag, in records, that counts as caught up")
-	cmd.Flags().DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; 0s checks once")
-	return cmd
+	set := cmd.Flags()
+	set.StringArrayVar(&w.patterns, "topics", nil, "topics to wait for, as `REGEX,...` (default: all topics); --topic is an alias")
+	set.Int64Var(&w.lag, "lag", 0, "maximum lag, in records, that counts as caught up")
+	set.DurationVar(&w.timeout, "timeout", time.Minute, "how long to wait; 0s checks once")
+	set.AddFlag(&pflag.Flag{Name: "topic", Value: set.Lookup("topics").Value, Hidden: true})
+	return coversAllRoutes(cmd)
 }
 
-func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) error {
+func (w *waitCommand) validate() error {
 	var errs []error
 	if w.lag < 0 {
 		errs = append(errs, config.InvalidValue("--lag", strconv.FormatInt(w.lag, 10), "must be 0 or more"))
@@ -60,107 +74,135 @@ func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) err
 	if w.timeout < 0 {
 		errs = append(errs, config.InvalidValue("--timeout", w.timeout.String(), "must be 0s or more"))
 	}
-	if len(errs) > 0 {
-		return errors.Join(errs...)
+	for _, pattern := range w.patterns {
+		if _, err := regexp.Compile(pattern); err != nil {
+			errs = append(errs, config.InvalidValue("--topics", pattern, err.Error()))
+		}
 	}
-	deadline := time.Now().Add(w.timeout)
-	result, err := w.waitFor(ctx, c, deadline)
-	// With --topic, the user must select the route. A route that has not discovered the topic yet looks the same as a
-	// route that does not mirror the topic.
-	if routeRequired(err) && w.topic == "" {
-		return w.waitForAll(ctx, c, deadline)
-	}
-	if err != nil {
-		return err
-	}
-	return w.out.print(w.stdout, result, func(t *table) { result.rows(t, "") })
+	return errors.Join(errs...)
 }
 
-// waitFor waits for the client's route.
-func (w *waitCommand) waitFor(ctx context.Context, c *client.Client, deadline time.Time) (caughtUpResult, error) {
+func (w *waitCommand) run(ctx context.Context, c *client.Client, _ []string) error {
+	w.patterns, w.deadline = splitAll(w.patterns), time.Now().Add(w.timeout)
+	if err := w.validate(); err != nil {
+		return err
+	}
+	found, err := w.waitForRoutes(ctx, c)
+	for w.retries(ctx, err) {
+		found, err = w.waitForRoutes(ctx, c)
+	}
+	if client.Retriable(err) && ctx.Err() == nil {
+		return fmt.Errorf("timed out after %s: %w", w.timeout, err)
+	} else if err != nil {
+		return err
+	}
+	found.objects = true
+	return found.print(w.cmd, w.out, caughtUpRows)
+}
+
+// retries reports whether a request that has failed is sent again. If so, it pauses first.
+func (w *waitCommand) retries(ctx context.Context, err error) bool {
+	return client.Retriable(err) && time.Until(w.deadline) > retryPause && backoff.Sleep(ctx, retryPause)
+}
+
+// waitForRoutes waits for all routes at the same time, so that each route is compared with its source as of the start of
+// the command. Each pattern must match a topic in at least one route.
+func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (found routeResults[caughtUp], err error) {
+	list, err := selectedRoutes(ctx, c)
+	if err != nil {
+		return found, err
+	}
+	found, _ = readEach(c, &list, func(c *client.Client) ([]caughtUp, error) { return w.waitForRoute(ctx, c) })
+	if err = cmp.Or(found.err, incomplete(&list)); err != nil {
+		return found, err
+	}
+	var topics []string
+	for i := range found.items {
+		topics = append(topics, found.items[i].item.topics...)
+	}
+	for _, pattern := range w.patterns {
+		if len(selection.Matching(pattern, topics)) == 0 {
+			return found, client.NotFound(fmt.Sprintf("--topics %q: matches no mirrored topic", pattern))
+		}
+	}
+	return found, nil
+}
+
+// waitForRoute waits for the selected topics of the client's route. The error has the status 404 if the route has none.
+func (w *waitCommand) waitForRoute(ctx context.Context, c *client.Client) ([]caughtUp, error) {
+	result := caughtUp{requested: time.Now()}
+	if len(w.patterns) == 0 {
+		var err error
+		result.WaitResponse, err = w.request(ctx, c, "")
+		return []caughtUp{result}, err
+	}
+	// Each pattern is first sent as a topic name. The mirror then looks for new topics, so its list is complete afterwards.
+	missing, err := w.waitForTopics(ctx, c, w.patterns, &result)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := client.All[api.Topic](ctx, c, "/api/v1/topics", nil)
+	names := make([]string, len(topics))
+	for i := range topics {
+		names[i] = topics[i].Topic
+	}
+	for i := 0; err == nil && i < len(w.patterns); i++ {
+		_, err = w.waitForTopics(ctx, c, selection.Matching(w.patterns[i], names), &result)
+	}
+	if result.Topic = strings.Join(result.topics, ","); result.Topic == "" {
+		err = cmp.Or(err, missing)
+	}
+	return []caughtUp{result}, err
+}
+
+// waitForTopics adds topics to a result. missing is the response to the first topic that the route does not mirror.
+func (w *waitCommand) waitForTopics(ctx context.Context, c *client.Client, topics []string, result *caughtUp) (missing, err error) {
+	for _, topic := range topics {
+		if slices.Contains(result.topics, topic) {
+			continue
+		}
+		switch response, err := w.request(ctx, c, topic); {
+		case client.IsNotFound(err):
+			missing = cmp.Or(missing, err)
+		case err != nil:
+			return nil, err
+		default:
+			result.topics = append(result.topics, topic)
+			result.LagRecords, result.Warnings = max(result.LagRecords, response.LagRecords), response.Warnings
+		}
+	}
+	return missing, nil
+}
+
+// request waits for one topic, or for the whole route if topic is "". It does not retry a 404, because another route may
+// have the topic.
+func (w *waitCommand) request(ctx context.Context, c *client.Client, topic string) (response api.WaitResponse, err error) {
 	for {
-		left := time.Until(deadline)
+		left := min(time.Until(w.deadline), waitPoll)
 		if left <= 0 {
 			left = singleCheckTimeout
 		}
-		q := url.Values{"topic": {w.topic}, "lag": {strconv.FormatInt(w.lag, 10)}, "timeout": {min(left, waitPoll).String()}}
-		result := caughtUpResult{requested: time.Now()}
-		err := c.Waiting(min(left, waitPoll)).Get(ctx, "/api/v1/wait", q, &result.WaitResponse)
-		if err == nil || !client.Retriable(err) || ctx.Err() != nil {
-			return result, err
+		q := url.Values{"topic": {topic}, "lag": {strconv.FormatInt(w.lag, 10)}, "timeout": {left.String()}}
+		if err = c.Waiting(left).Get(ctx, "/api/v1/wait", q, &response); client.IsNotFound(err) || !w.retries(ctx, err) {
+			return response, err
 		}
-		if time.Now().Add(retryPause).After(deadline) {
-			return result, fmt.Errorf("timed out after %s: %w", w.timeout, err)
+	}
+}
+
+// caughtUpRows includes the time of the request, because records produced later may not be on the target yet.
+func caughtUpRows(t *table, results []routed[caughtUp]) {
+	for i := range results {
+		r, prefix := &results[i].item, ""
+		if !t.oneRoute {
+			prefix = results[i].route + ": "
 		}
-		backoff.Sleep(ctx, retryPause)
-	}
-}
-
-// caughtUp returns the success message. It includes the time of the request, because records produced later may not be
-// on the target yet.
-func caughtUp(lag int64, requested time.Time) string {
-	then := "the source as of " + requested.Format(time.TimeOnly)
-	if lag > 0 {
-		return human.Plural(lag, "record") + " behind " + then
-	}
-	return "caught up with " + then
-}
-
-// routeWait is the result of `wait` for one of several routes.
-type routeWait struct {
-	Route string `json:"route"`
-
-	caughtUpResult
-}
-
-// waitForAll waits for all routes at the same time, so that each route is compared with its source as of the start of
-// the command. The server does not report a paused or failed route as caught up.
-func (w *waitCommand) waitForAll(ctx context.Context, c *client.Client, deadline time.Time) error {
-	routes, err := completeRoutes(ctx, c)
-	for client.Retriable(err) && time.Until(deadline) > retryPause && backoff.Sleep(ctx, retryPause) {
-		routes, err = completeRoutes(ctx, c)
-	}
-	if err != nil {
-		return err
-	}
-	if len(routes) == 0 {
-		return errNoRoutes
-	}
-	results, errs := make([]routeWait, len(routes)), make([]error, len(routes))
-	var waits errgroup.Group
-	waits.SetLimit(maxConcurrentRoutes)
-	for i := range routes {
-		waits.Go(func() error {
-			name := routes[i].Name
-			result, err := w.waitFor(ctx, c.ForRoute(name), deadline)
-			results[i] = routeWait{name, result}
-			if err != nil {
-				errs[i] = fmt.Errorf("route %s: %w", name, err)
-			}
-			return nil
-		})
-	}
-	_ = waits.Wait() // the errors are in errs
-	if err = errors.Join(errs...); err != nil {
-		return err
-	}
-	return w.out.print(w.stdout, results, func(t *table) {
-		for i := range results {
-			results[i].rows(t, results[i].Route+": ")
+		text := "caught up with"
+		if r.LagRecords > 0 {
+			text = human.Plural(r.LagRecords, "record") + " behind"
 		}
-	})
-}
-
-// caughtUpResult is the response to a successful wait.
-type caughtUpResult struct {
-	api.WaitResponse
-
-	requested time.Time // the mirror reads the source's log end offsets when the request arrives
-}
-
-func (r *caughtUpResult) rows(t *table, prefix string) {
-	t.row(prefix + caughtUp(r.LagRecords, r.requested))
-	for _, warning := range r.Warnings {
-		t.row(prefix + "warning: " + warning)
+		t.row(prefix + text + " the source as of " + r.requested.Format(time.TimeOnly))
+		for _, warning := range r.Warnings {
+			t.row(prefix + "warning: " + warning)
+		}
 	}
 }

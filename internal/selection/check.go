@@ -145,7 +145,7 @@ func (c *checker) include(e Entry) {
 		c.required(Entry{Key: e.Key, Text: name})
 		return
 	}
-	found := matching(e.Text, c.Topics)
+	found := Matching(e.Text, c.Topics)
 	switch {
 	// Treat the entry as a literal topic name only if it matches no topic. If it matches a topic, its dots act as
 	// wildcards, so it is a pattern.
@@ -165,11 +165,11 @@ func (c *checker) exclude(e Entry) {
 	if name, ok := literal(e.Text); ok && c.exists(name) {
 		return
 	}
-	switch found := matching(e.Text, c.Topics); {
+	switch found := Matching(e.Text, c.Topics); {
 	case len(found) > 0:
 		c.glob(e, found)
 	// An exclude pattern is often a precaution, so it is a problem only if it looks like a mistake.
-	case len(matching(e.Text, internalTopics())) == 0 && patternHint(e.Text, c.Topics) != "":
+	case len(Matching(e.Text, internalTopics())) == 0 && patternHint(e.Text, c.Topics) != "":
 		c.add(Problem{Entry: e, Reason: reasonNoMatch}, patternHint)
 	}
 }
@@ -181,7 +181,7 @@ func (c *checker) glob(e Entry, found []string) {
 	if !ok {
 		return
 	}
-	for _, topic := range matching(meant, c.Topics) {
+	for _, topic := range Matching(meant, c.Topics) {
 		if !slices.Contains(found, topic) {
 			c.add(Problem{Entry: e, Reason: "does not match topic " + topic}, patternHint)
 			return
@@ -226,7 +226,7 @@ func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics)
 func Ignored(patterns, unselected []string) (problems []Problem) {
 	const key, hint = "route.topics.include (--topics) of another process", "give all processes the same patterns"
 	for _, pattern := range patterns {
-		topics := matching(pattern, unselected)
+		topics := Matching(pattern, unselected)
 		if len(topics) == 0 {
 			problems = append(problems, Problem{
 				Entry: Entry{Key: key, Text: pattern}, Reason: "is ignored, because the leader does not have this pattern", Hint: hint,

@@ -61,7 +61,7 @@ func (g Groups) Names() (names []string) {
 // Check returns the include patterns that select none of the given source groups.
 func (g Groups) Check(groups []string) (problems []Problem) {
 	for _, pattern := range g.patterns {
-		found := matching(pattern, groups)
+		found := Matching(pattern, groups)
 		if slices.ContainsFunc(found, g.Selects) {
 			continue
 		}

@@ -26,11 +26,11 @@ func patternHint(pattern string, topics []string) string {
 	if meant, ok := fromGlob(pattern); ok {
 		return "patterns are regular expressions, not globs; " + didYouMean(meant)
 	}
-	if found := matching("(?i)"+pattern, topics); len(found) > 0 {
+	if found := Matching("(?i)"+pattern, topics); len(found) > 0 {
 		return `topic names are case-sensitive; the source has "` + found[0] + `"`
 	}
 	// The author of a pattern that starts with .* knows that it must match the whole name.
-	if found := matching("(?:"+pattern+").*", topics); len(found) > 0 && !strings.HasPrefix(pattern, ".*") {
+	if found := Matching("(?:"+pattern+").*", topics); len(found) > 0 && !strings.HasPrefix(pattern, ".*") {
 		return "a pattern must match the whole name; " + didYouMean(strings.TrimSuffix(pattern, "$")+".*")
 	}
 	if prefix, ok := literal(strings.TrimSuffix(pattern, ".*")); ok {

@@ -72,8 +72,8 @@ func alternatives(pattern string) []string {
 	return slices.DeleteFunc(append(parts, pattern[start:]), func(part string) bool { return part == "" })
 }
 
-// matching returns the topics whose whole name matches a pattern. An invalid pattern matches nothing.
-func matching(pattern string, topics []string) (found []string) {
+// Matching returns the topics whose whole name matches a pattern. An invalid pattern matches nothing.
+func Matching(pattern string, topics []string) (found []string) {
 	re, err := regexp.Compile(`^(?:` + pattern + `)$`)
 	if err != nil {
 		return nil

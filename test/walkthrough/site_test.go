@@ -2,6 +2,7 @@ package walkthrough_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -141,6 +142,14 @@ func (s *site) runToCompletion(t *testing.T, c command) {
 	for repeatable && ctx.Err() == nil && (err != nil || !strings.Contains(string(out), ": exact")) {
 		<-time.After(pollInterval)
 		out, err = execute()
+	}
+	// `status` exits with 1 until the route is healthy. A document that expects a problem shows the start of the output.
+	for args[0] == "status" && ctx.Err() == nil && (c.body == "" && err != nil || !strings.HasPrefix(string(out), c.body)) {
+		<-time.After(pollInterval)
+		out, err = execute()
+	}
+	if exit, failed := errors.AsType[*exec.ExitError](err); failed && args[0] == "status" && c.body != "" && exit.ExitCode() == 1 {
+		err = nil
 	}
 	require.NoError(t, err, "%v: %s", c.words, out)
 	require.True(t, strings.HasPrefix(string(out), c.body), "%v printed %s", c.words, out)

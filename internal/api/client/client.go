@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -50,11 +51,13 @@ type Client struct {
 	http *http.Client
 	log  hclog.Logger
 	wait time.Duration // how long the server may work on a request, in addition to responseTimeout
+
+	partial *atomic.Bool
 }
 
 // New returns a client. It does not connect.
 func New(cfg Config, log hclog.Logger) *Client {
-	return &Client{cfg: cfg, log: log, http: &http.Client{
+	return &Client{cfg: cfg, log: log, partial: &atomic.Bool{}, http: &http.Client{
 		Transport: &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
 			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
@@ -80,9 +83,12 @@ func (c *Client) Waiting(d time.Duration) *Client {
 // ForRoute returns a copy of the client whose requests refer to the named route. The copy shares the connections.
 func (c *Client) ForRoute(name string) *Client {
 	other := *c
-	other.Route = name
+	other.Route, other.partial = name, &atomic.Bool{}
 	return &other
 }
+
+// Partial reports whether the server has marked a list as partial since New or ForRoute. It covers the calls of All.
+func (c *Client) Partial() bool { return c.partial.Load() }
 
 // Get decodes the JSON response into v. If v is a *[]byte, it receives the body of any media type. An error
 // response is returned as an *Error.
@@ -106,6 +112,7 @@ func All[T any](ctx context.Context, c *Client, path string, query url.Values) (
 	all := []T{}
 	err := Pages(ctx, c, path, query, func(page *api.List[T]) string {
 		all = append(all, page.Items...)
+		c.partial.CompareAndSwap(false, page.Partial)
 		return page.Next
 	})
 	if err != nil {

@@ -47,7 +47,28 @@ type Error struct {
 }
 
 // Error returns the message, the error code and the status code.
-func (e *Error) Error() string { return fmt.Sprintf("%s (%s, http %d)", e.Message, e.Code, e.Status) }
+func (e *Error) Error() string {
+	if e.Code == "" {
+		return e.Message
+	}
+	return fmt.Sprintf("%s (%s, http %d)", e.Message, e.Code, e.Status)
+}
+
+// NotFound returns an error that counts as a response with the status 404, for a finding of the caller.
+func NotFound(message string) error {
+	return &Error{api.ErrorResponse{Message: message}, http.StatusNotFound}
+}
+
+// Unavailable is like NotFound, for the status 503.
+func Unavailable(message string) error {
+	return &Error{api.ErrorResponse{Message: message}, http.StatusServiceUnavailable}
+}
+
+// IsNotFound reports whether err is a response with the status 404.
+func IsNotFound(err error) bool {
+	failed, ok := errors.AsType[*Error](err)
+	return ok && failed.Status == http.StatusNotFound
+}
 
 // do sends a request and decodes the response into v, unless v is nil.
 func (c *Client) do(ctx context.Context, req request, v any) error {
