@@ -147,12 +147,12 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 	page := StrandedPage{Records: []StrandedRecord{}, Next: route.NoOffset}
 	log, err := c.open(ctx, p, c.ReadCommitted)
 	if logscan.IsMissing(err) || err == nil && id.Differs(log.TopicID) {
-		return page, refusal(status.TopicRecreated, p.Topic+" (on the source, after the cutover)")
+		return page, refusal(rule{code: status.TopicRecreated}, p.Topic+" (on the source, after the cutover)")
 	} else if err != nil {
 		return page, err
 	}
 	if to > log.End {
-		return page, refusal(status.OpenTransaction, fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
+		return page, refusal(rule{code: status.OpenTransaction}, fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
 	}
 	page.Deleted, from = int64(max(0, min(log.Start, to)-from)), max(from, log.Start)
 	size := 0

@@ -114,7 +114,7 @@ func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation
 	stored, promoted := t.state.Load().promoted, map[string]*promotion{}
 	for _, name := range p.Topics {
 		if stored[name] == nil {
-			return nil, nil, refusal(status.NotPromoted, name)
+			return nil, nil, refusal(rule{code: status.NotPromoted}, name)
 		}
 		promoted[name] = stored[name].clone()
 		for n := range promoted[name].Partitions {

@@ -2,7 +2,6 @@ package failover
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -20,22 +19,17 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 	if err != nil {
 		return Readiness{}, err
 	}
-	mirrored, err := t.topics(ctx)
-	if err != nil {
-		return Readiness{}, err
-	}
-	promoted := t.state.Load().promoted
-	names, err := match(patterns, slices.AppendSeq(slices.Collect(maps.Keys(mirrored)), maps.Keys(promoted)))
+	selected, err := t.selectBy(ctx, patterns, false)
 	if err != nil {
 		return Readiness{}, err
 	}
 	topics := map[string]Topic{}
-	for _, name := range names {
-		if promoted[name] == nil {
-			topics[name] = mirrored[name]
+	for _, name := range selected.names {
+		if selected.state.promoted[name] == nil {
+			topics[name] = selected.mirrored[name]
 		}
 	}
-	r := Readiness{PromotedTopics: len(names) - len(topics), Totals: Totals{Topics: len(topics)}}
+	r := Readiness{PromotedTopics: len(selected.names) - len(topics), Totals: Totals{Topics: len(topics)}}
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)

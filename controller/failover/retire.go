@@ -3,8 +3,6 @@ package failover
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -19,22 +17,15 @@ func (m *Manager) Retire(ctx context.Context, req RetireRequest) (Retirement, er
 	if err != nil {
 		return Retirement{}, err
 	}
-	mirrored, err := t.topics(ctx)
+	selected, err := t.selectBy(ctx, req.Topics, true)
 	if err != nil {
-		return Retirement{}, err
-	}
-	names := slices.Collect(maps.Keys(t.state.Load().promoted))
-	if len(req.Topics) > 0 {
-		names = slices.AppendSeq(names, maps.Keys(mirrored))
-	}
-	if names, err = match(req.Topics, names); err != nil {
 		return Retirement{}, err
 	}
 	t.checkOldSource(ctx)
 	var result Retirement
 	var rows map[string]row
 	err = t.update(ctx, func(s *state) (_ map[string]row, err error) {
-		if result, rows, err = t.retirement(s, names); req.DryRun {
+		if result, rows, err = t.retirement(s, selected.names); req.DryRun {
 			rows = map[string]row{}
 		}
 		return rows, err
@@ -42,7 +33,7 @@ func (m *Manager) Retire(ctx context.Context, req RetireRequest) (Retirement, er
 	if err != nil {
 		return Retirement{}, err
 	}
-	for _, name := range names {
+	for _, name := range selected.names {
 		if rows[keyPromoted+name].Promoted != nil {
 			t.deps.Events.Emit(events.Event{
 				Type: events.TopicRetired, Severity: events.Info, Topic: name,

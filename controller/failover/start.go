@@ -22,11 +22,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return messages(e.Blockers) }
 
-func refusal(code status.Code, detail string) error {
-	return refusalBy(rule{code: code}, detail)
-}
-
-func refusalBy(r rule, detail string) error {
+func refusal(r rule, detail string) error {
 	f := findings{}
 	f.add(r, detail)
 	return &RefusedError{f.list(warns, fails, false)}
@@ -77,6 +73,27 @@ func match(patterns, names []string) ([]string, error) {
 		selected = append(selected, found...)
 	}
 	return match(nil, selected)
+}
+
+// selection is the result of matching the patterns of a request.
+type selection struct {
+	names    []string // the mirrored and promoted topics that match, sorted
+	mirrored map[string]Topic
+	state    *state
+}
+
+// selectBy matches patterns. Without patterns it selects all topics, or with onlyPromoted all promoted topics.
+func (t *term) selectBy(ctx context.Context, patterns []string, onlyPromoted bool) (s selection, err error) {
+	if s.mirrored, err = t.topics(ctx); err != nil {
+		return s, err
+	}
+	s.state = t.state.Load()
+	names := slices.Collect(maps.Keys(s.state.promoted))
+	if !onlyPromoted || len(patterns) > 0 {
+		names = slices.AppendSeq(names, maps.Keys(s.mirrored))
+	}
+	s.names, err = match(patterns, names)
+	return s, err
 }
 
 // Start starts a cutover and returns its plan, without waiting for it. If the cutover is running or done already, Start
@@ -148,21 +165,14 @@ func (d *draft) selectTopics(ctx context.Context) error {
 	if d.req.Kind == Promote {
 		d.discover(ctx)
 	}
-	mirrored, err := d.topics(ctx)
+	selected, err := d.selectBy(ctx, d.req.Topics, d.req.Kind == Failback)
 	if err != nil {
 		return err
 	}
-	d.now, d.finished = d.state.Load(), map[string]*promotion{}
-	names := slices.Collect(maps.Keys(d.now.promoted))
-	if d.req.Kind != Failback || len(d.req.Topics) > 0 {
-		names = slices.AppendSeq(names, maps.Keys(mirrored))
-	}
-	if names, err = match(d.req.Topics, names); err != nil {
-		return err
-	}
+	d.now, d.finished = selected.state, map[string]*promotion{}
 	d.plan = d.newPlan()
-	for _, name := range names {
-		topic, promoted := mirrored[name], d.now.promoted[name]
+	for _, name := range selected.names {
+		topic, promoted := selected.mirrored[name], d.now.promoted[name]
 		switch {
 		case promoted == nil && d.req.Kind == Failback:
 			d.notes.addTopic(rule{code: status.NotPromoted, effect: refuses}, name, "")
@@ -178,14 +188,11 @@ func (d *draft) selectTopics(ctx context.Context) error {
 	}
 	d.plan.Totals.Topics = len(d.plan.Topics)
 	switch {
-	case len(names) > 0:
+	case len(selected.names) > 0:
 	case d.req.Kind == Failback:
 		d.notes.add(rule{code: status.NotPromoted, effect: refuses, summary: "no topic of this route is promoted"}, "")
 	default:
-		d.notes.add(rule{
-			code: status.PartitionNotStarted, effect: refuses, summary: "the route mirrors no topic",
-			remedy: "Select topics with `causeway topics add`, or in the configuration file.",
-		}, "")
+		d.notes.add(rule{code: status.NothingMirrored, effect: refuses}, "")
 	}
 	return nil
 }
@@ -314,7 +321,7 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 			plan = p.Plan
 			return map[string]row{}, nil
 		case !p.cancelable():
-			return nil, refusalBy(rule{
+			return nil, refusal(rule{
 				code: status.CutoverInProgress, summary: "the cutover has made changes, so it cannot be canceled",
 				remedy: "Let it finish. `causeway failback` mirrors promoted topics back to the old source.",
 			}, id)

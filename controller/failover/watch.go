@@ -199,7 +199,7 @@ func (m *Manager) Stranded(ctx context.Context, p route.Partition, from route.Of
 	source := t.deps.Source.describe(ctx, []string{p.Topic}, t.cfg.ReadTimeout)
 	log := source.of(p)
 	if log.Err != nil && !source.missing(p) {
-		return StrandedPage{}, refusalBy(rule{code: status.SourceUnreachable, remedy: "Only the old source has the stranded records, so wait until it is back."},
+		return StrandedPage{}, refusal(rule{code: status.SourceUnreachable, remedy: "Only the old source has the stranded records, so wait until it is back."},
 			fmt.Sprintf("cannot read source partition %s: %v", p, log.Err))
 	}
 	if err = t.confirm(ctx, []string{p.Topic}, source); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// newCutovers builds promote, failover and failback. Call it after group sync and config sync have been built.
+// newCutovers builds promote, failover and failback. Call it after the other features have been built.
 func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
@@ -25,9 +25,10 @@ func (c *Controller) newCutovers() *failover.Manager {
 	}
 	deps := failover.Deps{
 		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: c.file.RouteName(), Store: c.deps.Store,
-		Source: &failover.Cluster{Client: c.deps.Source.Control, ReadCommitted: c.readCommitted(), Records: records},
-		Target: &failover.Cluster{Client: c.deps.Target.Control},
-		Mirror: &cutoverMirror{c}, Routes: reverseRoutes{routes: c.deps.Routes, own: c.file.RouteName(), clustersOnly: c.file.Compat.ClustersOnly},
+		Source:    &failover.Cluster{Client: c.deps.Source.Control, ReadCommitted: c.readCommitted(), Records: records},
+		Target:    &failover.Cluster{Client: c.deps.Target.Control},
+		Inventory: c.inventory, Mirror: &cutoverMirror{c},
+		Routes: reverseRoutes{routes: c.deps.Routes, own: c.file.RouteName(), clustersOnly: c.file.Compat.ClustersOnly},
 	}
 	if c.groups != nil {
 		deps.Groups = c.groups

@@ -151,7 +151,9 @@ func readinessRows(t *table, r *failover.Readiness, possible bool) {
 	}
 	t.row("Recovery point:", point)
 	t.row("Groups:", groups)
-	findingRows(t, "problem", asFindings(r.Problems))
+	for i := range r.Problems {
+		conditionRows(t, "problem", &r.Problems[i])
+	}
 	if len(r.Groups) > 0 {
 		t.row("")
 		t.row("GROUP", t.colorize("STATE"), "REASON")
@@ -185,19 +187,16 @@ func findingRows(t *table, label string, findings []failover.Finding) {
 	if len(findings) > 0 {
 		t.row("")
 	}
-	for _, f := range findings {
-		t.row(fmt.Sprintf("%s: %s (%s)", label, f.Condition, f.Code))
-		if f.Remedy != "" {
-			t.row("  " + f.Remedy)
-		}
+	for i := range findings {
+		conditionRows(t, label, &findings[i].Condition)
 	}
 }
 
-func asFindings(conditions []status.Condition) (all []failover.Finding) {
-	for _, c := range conditions {
-		all = append(all, failover.Finding{Condition: c})
+func conditionRows(t *table, label string, c *status.Condition) {
+	t.row(fmt.Sprintf("%s: %s (%s)", label, c, c.Code))
+	if c.Remedy != "" {
+		t.row("  " + c.Remedy)
 	}
-	return all
 }
 
 // nextStep says what the operator does after a finished cutover.

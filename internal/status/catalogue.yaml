@@ -819,7 +819,7 @@
     None. Remove the route when you no longer need its reports.
   state: retired
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
-    target_broker_unreachable, route_paused]
+    target_broker_unreachable, route_paused, certificate_expiring]
 - code: failed_back
   severity: info
   summary: another route mirrors the topics back
