@@ -22,6 +22,7 @@ const (
 	interval   = time.Minute // between two runs; it also limits one run
 	validity   = 3 * interval
 	firstRetry = 200 * time.Millisecond
+	maxRetry   = 2 * time.Second // after an error; the route may be unhealthy until the next run
 	// idleFactor is the minimum ratio of the pause before a retry to the duration of the run, so that retries do not
 	// load a large cluster.
 	idleFactor = 2
@@ -87,7 +88,7 @@ func (j *Job) Run(ctx context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { backoff.Every(ctx, leaderInterval, func() { j.checkLeaders(ctx) }) })
-	var due time.Time
+	var due, logged time.Time
 	var covered []metasync.Topic
 	var seen []status.Condition
 	for delay := firstRetry; ctx.Err() == nil; backoff.Sleep(ctx, min(max(time.Until(due), firstRetry), time.Second)) {
@@ -108,9 +109,11 @@ func (j *Job) Run(ctx context.Context) {
 		}
 		if err == nil {
 			seen = found
-		} else if ctx.Err() == nil {
-			delay = min(delay, leaderInterval) // the result may have expired, and is needed as soon as the outage ends
-			j.deps.Log.Debug("failed to read the inventory; retrying", "error", err, "backoff", delay)
+		} else if delay > maxRetry && ctx.Err() == nil {
+			if delay = maxRetry; start.Sub(logged) >= validity {
+				logged = start
+				j.deps.Log.Warn("failed to read the inventory; retrying", "error", err, "backoff", delay)
+			}
 		}
 		covered, due = topics, time.Now().Add(max(delay, min(idleFactor*time.Since(start), interval/4)))
 	}

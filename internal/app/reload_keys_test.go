@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -135,6 +136,14 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 				f.Route.TransactionStallTimeout = conf.Duration(time.Millisecond)
 			},
 			func(m *liveMirror) bool { return strings.Contains(m.partition("orders").Risk, "for more than 1ms") },
+		},
+		"route.readiness.ignore": {
+			func(_ *liveMirror, f *config.File) { f.Route.Readiness.Ignore = []string{"group_not_selected:aud.*"} },
+			func(m *liveMirror) bool {
+				require.NoError(m.t, m.Route.source.Groups.CommitGroup(m.t.Context(), "audit", groups.Offsets{{Topic: "orders"}: {}}, false))
+				readiness, err := m.Controller.API().Cutovers.Readiness(m.t.Context(), nil)
+				return err == nil && readiness.Ready
+			},
 		},
 		"route.limits.records_per_second": {
 			func(_ *liveMirror, f *config.File) { f.Route.Limits.RecordsPerSecond = 1 },

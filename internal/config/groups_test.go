@@ -20,3 +20,10 @@ func TestInvalidGroupSyncNamesKeys(t *testing.T) {
 	}
 	require.ErrorContains(t, GroupSync{Exclude: []string{"a"}, Interval: conf.Duration(5 * time.Second)}.validate(), "route.sync.groups.exclude")
 }
+
+func TestUnknownCodeInReadinessIgnoreIsAnError(t *testing.T) {
+	t.Parallel()
+	f := Default()
+	f.Route.Readiness.Ignore = []string{"quota_missing", "group_not_selectd:a"}
+	require.ErrorContains(t, f.ValidateRoute(), `route.readiness.ignore[1] "group_not_selectd:a": unknown code, did you mean "group_not_selected"?`)
+}

@@ -583,7 +583,7 @@
   severity: warning
   summary: the source has not been compared with the target
   remedy: >-
-    None, unless this lasts. Then run `causeway failover --dry-run`, which shows the error.
+    None, unless this lasts. Then search the log of the leader for `failed to read the inventory`.
   state: starting
   failover: not ready
 - code: unknown_code
