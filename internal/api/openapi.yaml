@@ -12,11 +12,14 @@ info:
     route, which the query parameter `route=NAME` selects. The parameter is optional if there is one route. Otherwise a request without it returns 400
     `route_required`. An unknown route returns 404, and a route that is not running returns 503. `/readyz` accepts the parameter too.
 
-    A standby controller forwards every request under `/api/v1` to the leader, and responds 503 `no_leader` while there is no leader or the
-    leader is unreachable. It never redirects. If a token is configured, every write requires it.
+    A standby controller forwards requests under `/api/v1` to the leader, and never redirects. If no leader responds, the status, the routes, the
+    topics, the partitions, the excluded topics, the events and the history show what the responding process sees, and `partial` is true. Other
+    requests then return 503 `no_leader`. If a token is configured, every write requires it.
 
-    With `server.auth.protect_reads`, reads need the token too and return 401 without it, except for `/`, `/ui/`, `/healthz`, `/readyz` and this
-    document. A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
+    The paths under `/api/v1/worker` are for the leader, and are never forwarded. Every process that runs a worker serves them.
+
+    With `server.auth.protect_reads`, reads need the token too and return 401 without it, except for `/`, `/ui/`, `/healthz`, `/readyz`, `/startupz`
+    and this document. A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
     the leader's address rejects writes with 503 `leader_unverified`.
   license: {name: Apache-2.0}
 servers: [{url: /}]
@@ -60,12 +63,21 @@ paths:
   /readyz:
     get:
       operationId: getReadiness
-      summary: Check whether the process is ready, and get the reason if it is not.
+      summary: Check whether every route is healthy. Do not use this path as the probe of a pod, because an outage makes it fail on all processes.
       tags: [process]
       x-roles: [worker, controller]
       responses:
-        '200': {description: The process is ready. Any halted partitions are listed., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
-        '503': {description: The process is not ready., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
+        '200': {description: Every route is healthy., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
+        '503': {description: 'A route is not healthy, or there is no route.', content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
+  /startupz:
+    get:
+      operationId: getStartup
+      summary: Check whether the process has reached its clusters and joined its deployment. After the first success, this check always succeeds.
+      tags: [process]
+      x-roles: [worker, controller]
+      responses:
+        '200': {description: The process has started., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
+        '503': {description: The process is still starting., content: {application/json: {schema: {$ref: '#/components/schemas/Readiness'}}}}
   /metrics:
     get:
       operationId: getMetrics
@@ -195,12 +207,11 @@ paths:
   /api/v1/status:
     get:
       operationId: getStatus
-      summary: Get the status of the process and the totals of its route. Every controller returns the leader's view of the route.
+      summary: Get the status of the process, and the verdict on its route. Every controller returns the leader's verdict, or a partial one if no leader responds.
       tags: [read]
       x-roles: [worker, controller]
       responses:
         '200': {description: The status., content: {application/json: {schema: {$ref: '#/components/schemas/Status'}}}}
-        '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/config:
     get:
       operationId: getConfig
@@ -246,7 +257,6 @@ paths:
       responses:
         '200': {description: A page of topics., content: {application/json: {schema: {$ref: '#/components/schemas/TopicList'}}}}
         '422': {$ref: '#/components/responses/Invalid'}
-        '503': {$ref: '#/components/responses/NoLeader'}
     post:
       operationId: addTopic
       summary: Start mirroring a topic. The partition count defaults to that of the source topic.
@@ -544,8 +554,44 @@ paths:
       responses:
         '200': {description: A page of partitions., content: {application/json: {schema: {$ref: '#/components/schemas/PartitionList'}}}}
         '422': {$ref: '#/components/responses/Invalid'}
-        '503': {$ref: '#/components/responses/NoLeader'}
-  /api/v1/checkpoints/commit:
+  /api/v1/worker/report:
+    get:
+      operationId: getWorkerReport
+      summary: Get the facts from which the leader derives the verdict. The format is internal. The response is 304 if If-None-Match names its entity tag.
+      tags: [read]
+      x-roles: [worker]
+      responses:
+        '200':
+          description: The conditions, partitions and excluded topics of the worker.
+          headers: {ETag: {schema: {type: string}}, Causeway-Session: {description: 'The session of the worker, or none.', schema: {type: string}}}
+          content: {application/json: {schema: {type: object, required: [conditions, partitions, excluded], additionalProperties: {}}}}
+  /api/v1/worker/confirm-target:
+    get:
+      operationId: confirmTarget
+      summary: Check that the target still has the records that it acknowledged to the worker.
+      tags: [read]
+      x-roles: [worker]
+      parameters:
+        - {name: topic, in: query, description: The source topic. Defaults to all topics., schema: {type: string}}
+      responses:
+        '204': {description: The target has the records.}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/worker/translate:
+    get:
+      operationId: translateOffsetOnWorker
+      summary: Translate a source offset on the worker. The parameters are those of /api/v1/offsets/translate.
+      tags: [read]
+      x-roles: [worker]
+      parameters:
+        - {name: topic, in: query, required: true, schema: {type: string}}
+        - {name: partition, in: query, allowEmptyValue: true, schema: {type: integer, format: int32, minimum: 0}}
+        - {name: offset, in: query, required: true, schema: {type: integer, format: int64, minimum: 0}}
+      responses:
+        '200': {description: A list with one translation., content: {application/json: {schema: {$ref: '#/components/schemas/TranslationList'}}}}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/worker/commit:
     post:
       operationId: commitCheckpoints
       summary: Make a worker commit its checkpoints now. The leader sends this request for group sync, so it is allowed with server.read_only.
@@ -558,7 +604,7 @@ paths:
   /api/v1/excluded-topics:
     get:
       operationId: listExcludedTopics
-      summary: List the source topics that are not mirrored, with the reasons. A worker returns an empty list, because the controller selects the topics.
+      summary: List the source topics that are not mirrored, with the reasons. A worker lists only the assigned topics that it does not copy.
       tags: [read]
       x-roles: [worker, controller]
       parameters:
@@ -576,7 +622,6 @@ paths:
       responses:
         '200': {description: A page of excluded topics., content: {application/json: {schema: {$ref: '#/components/schemas/ExcludedList'}}}}
         '422': {$ref: '#/components/responses/Invalid'}
-        '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/events:
     get:
       operationId: listEvents
@@ -598,7 +643,6 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/EventList'}}
             text/event-stream: {schema: {type: string}}
         '422': {$ref: '#/components/responses/Invalid'}
-        '503': {$ref: '#/components/responses/NoLeader'}
   /api/v1/history:
     get:
       operationId: getHistory
@@ -619,9 +663,8 @@ paths:
       operationId: waitForLag
       summary: Wait until the target has all records that were in the source at the time of the request.
       description: >-
-        The wait does not succeed while a partition is at risk, has an unknown lag, or is in a state other than mirroring.
-        A paused partition without lag is caught up. Without topic, the wait also does not succeed while no topic is selected
-        or a literally named topic is not mirrored. Records of open transactions count as lag.
+        The wait does not succeed while the lag of a partition is unknown, or while a condition means that the target may lack records.
+        A paused partition without lag is caught up. Records of open transactions count as lag.
       tags: [read]
       x-roles: [worker, controller]
       parameters:
@@ -1012,10 +1055,10 @@ components:
       required: [ready, reason, halted]
       properties:
         ready: {type: boolean}
-        reason: {type: string, description: Why the process is not ready.}
-        halted: {type: array, description: Partitions that are halted., items: {type: string}}
-        at_risk: {type: array, description: Partitions that are at risk but not halted. Absent if there are none., items: {type: string}}
-        not_ready_routes: {type: object, description: 'The reason of each route that is not ready, if there are several routes. One ready route makes the process ready.', additionalProperties: {type: string}}
+        reason: {type: string, description: The most important problem. Empty if the request may not read the API.}
+        halted: {type: array, description: 'Halted partitions, at most 100 for each cause. With several routes, each name starts with the route and a slash.', items: {type: string}}
+        at_risk: {type: array, description: The same for degraded partitions. Absent if there are none., items: {type: string}}
+        not_ready_routes: {type: object, description: The reason of each route that is not healthy., additionalProperties: {type: string}}
     RouteSpec:
       type: object
       required: [name, source, target]
@@ -1036,7 +1079,7 @@ components:
         offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
     RouteInfo:
       type: object
-      required: [name, source, target, origin, label, paused, state, reason]
+      required: [name, source, target, origin, label, paused, state, reason, status]
       properties:
         name: {type: string, example: sjc1-dca1}
         source: {type: string, description: The name of a cluster in the configuration.}
@@ -1052,15 +1095,16 @@ components:
         like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
         offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
         origin: {type: string, enum: [file, api]}
-        label: {type: string, description: The value of the metric label route.}
+        label: {type: string, description: 'The value of the metric label route, which is the name.'}
         paused: {type: boolean}
-        state: {type: string, description: 'The state in the status, or failed if the route cannot start in this process.'}
+        state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
         status: {$ref: '#/components/schemas/Status'}
     RouteList:
       type: object
-      required: [clusters, routes]
+      required: [healthy, clusters, routes]
       properties:
+        healthy: {type: boolean, description: 'True if the list is complete and not empty, and every route is healthy.'}
         clusters: {type: array, items: {type: object, required: [name], properties: {name: {type: string}}}}
         routes: {type: array, items: {$ref: '#/components/schemas/RouteInfo'}}
         problem: {type: string, description: Why the list may be incomplete. Absent if it is complete.}
@@ -1071,29 +1115,41 @@ components:
         id: {type: string, description: 'The ID of the responding process. The role, version and uptime also describe this process.'}
         role: {type: string, enum: [worker, controller]}
         version: {type: string}
-        leader: {type: string, description: The ID of the leading controller. A worker returns its own ID.}
+        leader: {type: string, description: 'The ID of the leading controller, or empty if no leader responds. A worker returns its own ID.'}
         route: {$ref: '#/components/schemas/Route'}
-        workers: {type: integer, description: The number of live workers.}
+        workers: {type: integer, description: 'The number of live workers, or -1 if no leader responds.'}
         uptime_seconds: {type: number}
     Route:
       type: object
-      required: [name, state, reason, partitions, lag_records, recovery_point_seconds, records_per_second, bytes_per_second, spilled_bytes, held_back_records, warnings]
+      description: The verdict on a route, with its totals.
+      required:
+        [name, healthy, caught_up, failover, failover_possible, partial, state, summary, reason, remedy, conditions, warnings, partitions, lag_records,
+         lag_seconds, recovery_point_seconds, records_per_second, bytes_per_second, spilled_bytes, held_back_records]
       properties:
-        name: {type: string, example: '@sjc1@dca1@1'}
+        name: {type: string, example: sjc1-dca1}
+        healthy: {type: boolean, description: 'True if everything was checked recently, and no condition is a warning or an error. Lag is not a problem by itself.'}
+        caught_up: {type: boolean, description: 'True if the lag is 0, and nothing suggests that the target lacks records.'}
+        failover: {type: string, enum: [ready, ready with limits, not ready, ''], description: The failover readiness. Empty if the route has ended on purpose.}
+        failover_possible: {type: boolean, description: 'True if a failover would succeed now, whatever it would leave behind.'}
+        partial: {$ref: '#/components/schemas/Partial'}
         state: {$ref: '#/components/schemas/RouteState'}
-        reason: {type: string}
+        summary: {type: string, description: One line about the condition that has set the state.}
+        reason: {type: string, description: The summary with the details.}
+        remedy: {type: string}
+        conditions: {type: array, description: Sorted by importance. Conditions that are only consequences of another one are omitted., items: {$ref: '#/components/schemas/Condition'}}
         paused: {type: boolean, description: True if the route is paused. The state may name a problem instead.}
-        unreachable: {type: string, enum: [source, target], description: The cluster that a worker cannot reach. Absent otherwise.}
+        unreachable: {type: string, enum: [source, target], description: The cluster that is unreachable. Absent otherwise.}
         delivery: {type: string, enum: [exactly-once, at-least-once], description: 'at-least-once if any partition has that mode. Absent if no partition has a worker.'}
         throttled: {type: string, description: A broker whose quota slows down a lagging partition. Absent otherwise.}
         partitions: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. It is -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
+        lag_records: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if the lag of a partition is unknown.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes spilled to disk that have not been written to the target yet.}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
-        warnings: {type: array, description: Why data may be missing from the target although the route runs., items: {type: string}}
+        lag_seconds: {type: number, description: The maximum over the partitions.}
+        warnings: {type: array, description: One line for each warning and error other than the one in reason., items: {type: string}}
         offsets: {type: object, description: 'With route.preserve_offsets, the number of running partitions for each value of their offsets field.', additionalProperties: {type: integer}}
         padding:
           type: object
@@ -1103,12 +1159,30 @@ components:
             offsets: {type: integer, format: int64}
             remaining_offsets: {type: integer, format: int64}
             seconds_remaining: {type: number, description: 'The longest estimate of a partition, or -1 if there is none yet.'}
-    RouteState: {type: string, enum: [starting, mirroring, paused, standby, suspended, degraded, draining, stopped, halted, unassigned, promoted]}
+    RouteState: {type: string, enum: [starting, padding, mirroring, paused, suspended, degraded, draining, stopped, halted, unassigned, promoted, retired, failed]}
+    Partial: {type: boolean, description: 'True if the response has only what the responding process sees, because it is a worker or no leader responds.'}
+    Condition:
+      type: object
+      description: A problem, or a fact that an operator should know. The conditions of a partition have no summary and no remedy.
+      required: [code, severity, scope, message]
+      properties:
+        code: {type: string, description: docs/runbook.md lists the codes., example: target_unreachable}
+        severity: {type: string, enum: [info, warning, error]}
+        scope: {type: string, enum: [deployment, route, topic, partition, group, resource]}
+        subjects: {type: array, description: 'The affected topics, partitions, groups or resources; at most 100.', items: {type: string}}
+        count: {type: integer, description: The number of all subjects.}
+        workers: {type: array, description: The workers to which a condition of the route is limited., items: {type: string}}
+        since: {type: string, format: date-time}
+        message: {type: string, description: The details. May be empty.}
+        summary: {type: string}
+        remedy: {type: string}
+        failover: {type: string, enum: [ready with limits, not ready], description: The best failover readiness with this condition. Absent if it has no effect.}
     TopicList:
       type: object
       required: [items, next]
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/Topic'}}
+        partial: {$ref: '#/components/schemas/Partial'}
         next: {$ref: '#/components/schemas/Next'}
     Topic:
       type: object
@@ -1122,7 +1196,7 @@ components:
           description: Whether a pattern or an operator added the topic; unknown if uReplicator added it. Workers omit it.
         partition_count: {type: integer}
         states: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
-        lag_records: {type: integer, format: int64, description: 'The sum of the known lags. It is -1 (unknown) if a lag is unknown and the others are 0, or if the lag of a degraded partition is unknown.'}
+        lag_records: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if the lag of a partition is unknown.'}
         lag_seconds: {type: number, description: The maximum over the partitions.}
         recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
         records_per_second: {type: number}
@@ -1137,6 +1211,7 @@ components:
       required: [items, next]
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/Partition'}}
+        partial: {$ref: '#/components/schemas/Partial'}
         next: {$ref: '#/components/schemas/Next'}
     Partition:
       type: object
@@ -1144,14 +1219,16 @@ components:
       required:
         [topic, partition, target_topic, target_partition, worker, state, reason, source_start, source_end, source_last_stable, position, acked,
          committed, target_end, lag_records, lag_bytes, lag_seconds, recovery_point_seconds, records_per_second, bytes_per_second, spilled_bytes, path,
-         last_error, risk, held_back_records]
+         last_error, risk, held_back_records, copying]
       properties:
         topic: {type: string}
         partition: {type: integer, format: int32}
         target_topic: {type: string}
         target_partition: {type: integer, format: int32}
         worker: {type: string}
-        state: {type: string, enum: [starting, padding, mirroring, paused, suspended, draining, halted, degraded, stopped, unassigned, promoted]}
+        copying: {type: boolean, description: 'True if the worker knows which records the target has, and is copying the others or is waiting for new ones.'}
+        conditions: {type: array, items: {$ref: '#/components/schemas/Condition'}}
+        state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
         delivery: {type: string, enum: [exactly-once, at-least-once], description: The delivery mode of the worker. Absent without a worker.}
         throttled: {type: string, description: A broker whose quota slows down the route. Absent unless the partition lags.}
@@ -1193,12 +1270,14 @@ components:
         items:
           type: array
           items: {type: object, required: [topic, reason], properties: {topic: {type: string}, reason: {type: string}}}
+        partial: {$ref: '#/components/schemas/Partial'}
         next: {$ref: '#/components/schemas/Next'}
     EventList:
       type: object
       required: [items, next]
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/Event'}}
+        partial: {$ref: '#/components/schemas/Partial'}
         next: {$ref: '#/components/schemas/Next'}
     Event:
       type: object
@@ -1242,6 +1321,7 @@ components:
         metric: {type: string}
         topic: {type: string, description: Empty for the whole route.}
         interval_seconds: {type: number}
+        partial: {$ref: '#/components/schemas/Partial'}
         items:
           type: array
           description: Oldest first. An unknown value is null.
@@ -1288,6 +1368,7 @@ components:
           properties:
             enabled: {type: boolean}
             interval_seconds: {type: number}
+        partial: {$ref: '#/components/schemas/Partial'}
             last_round: {type: string, format: date-time, description: Absent until the first round has finished.}
             age_seconds: {type: number, description: The longest time for which a group has not been handled without a failure.}
             states: {type: object, description: The number of groups in each state., additionalProperties: {type: integer}}
