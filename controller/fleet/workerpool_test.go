@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/apitest"
 )
 
 // addresses maps worker IDs to the addresses of their APIs.
@@ -269,8 +270,7 @@ func TestWorkerThatWasNeverReachedFailsAWaitAndDegradesTheRoute(t *testing.T) {
 func TestPollDecodesPartitionsOnlyAfterAChange(t *testing.T) {
 	t.Parallel()
 	worker := workerWith(reportOf(status.Partition{Topic: "orders"}))
-	server, err := api.New(api.DefaultConfig(), api.Deps{Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), Mirror: &view{}, Worker: worker})
-	require.NoError(t, err)
+	server := apitest.New(t, api.DefaultConfig(), api.Deps{Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry(), Mirror: &view{}, Worker: worker})
 	listener := httptest.NewServer(server)
 	t.Cleanup(listener.Close)
 	pool := poolOf(t, addresses{"w1": listener.URL})

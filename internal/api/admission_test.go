@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -22,16 +23,15 @@ func harnessWithConfig(t *testing.T, change func(*Config)) harness {
 	h := newHarness(t)
 	cfg := DefaultConfig()
 	change(&cfg)
-	var err error
 	h.reg = prometheus.NewRegistry()
-	h.server, err = New(cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: h.reg, Identity: h.server.deps.Identity})
-	require.NoError(t, err)
+	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: h.reg, Identity: h.server.deps.Identity})
 	return h
 }
 
 func TestFullPoolRejectsRequestsButNotProbes(t *testing.T) {
 	t.Parallel()
 	h := harnessWithConfig(t, func(c *Config) { c.MaxRequests, c.MaxWaits = 1, 1 })
+	h.mirror.partitions = []status.Partition{partition("orders", 0, 0)}
 	busy := func(path string) bool {
 		code, header, body := h.do(t, http.MethodGet, path)
 		if code != http.StatusServiceUnavailable {
@@ -53,7 +53,7 @@ func TestFullPoolRejectsRequestsButNotProbes(t *testing.T) {
 	require.True(t, h.server.admission.requests.TryAcquire())
 	require.True(t, busy("/api/v1/status"))
 	require.True(t, busy("/ui/"))
-	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
+	for _, path := range []string{"/healthz", "/readyz", "/startupz", "/metrics"} {
 		require.False(t, busy(path))
 	}
 	_, _, metrics := h.do(t, http.MethodGet, "/metrics")

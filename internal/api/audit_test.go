@@ -70,7 +70,7 @@ func TestAuditRateLimitsRejectedWrites(t *testing.T) {
 func TestAuditTruncatesLongMethod(t *testing.T) {
 	t.Parallel()
 	s, log := auditedServer(t)
-	s.deps.Fallback = http.NotFoundHandler()
+	routeOf(s).deps.Fallback = http.NotFoundHandler()
 	s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), strings.Repeat("A", 100_000), "/topics", http.NoBody))
 	require.Less(t, log.Len(), 2*maxLoggedPath)
 	require.Contains(t, log.String(), `"status":401`)

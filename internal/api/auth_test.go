@@ -120,11 +120,10 @@ func TestUReplicatorAPIRequiresToken(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.TokenFile = tokenFile(t, "s3cret")
 	var rate float64
-	s, err := New(cfg, Deps{
+	s := newServer(t, cfg, Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity,
 		Fallback: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { rate = 5 }),
 	})
-	require.NoError(t, err)
 	const path = "/ratelimiter?messagerate=5"
 	require.Equal(t, http.StatusUnauthorized, send(t, s, http.MethodPut, path).Code)
 	require.Zero(t, rate)

@@ -82,8 +82,7 @@ func operatorServer(t *testing.T, o *fakeOperator) *Server {
 			{Topic: "orders", Partition: 2, Copying: true, SourceStart: 100, SourceEnd: 200}, partition("orders", 3, -1),
 		}},
 	}
-	s, err := New(DefaultConfig(), deps)
-	require.NoError(t, err)
+	s := newServer(t, DefaultConfig(), deps)
 	return s
 }
 

@@ -19,11 +19,10 @@ func TestOnlyAPostWithTheTokenCommitsCheckpoints(t *testing.T) {
 	cfg.TokenFile, cfg.ReadOnly = filepath.Join(t.TempDir(), "token"), true
 	require.NoError(t, os.WriteFile(cfg.TokenFile, []byte("s3cret"), 0o600))
 	var log strings.Builder
-	commits, deps := 0, newHarness(t).server.deps
+	commits, deps := 0, routeOf(newHarness(t).server).deps
 	deps.Log, deps.Registry = hclog.New(&hclog.LoggerOptions{Output: &log}), prometheus.NewRegistry()
 	deps.Worker = fakeWorker{commits: &commits}
-	s, err := New(cfg, deps)
-	require.NoError(t, err)
+	s := newServer(t, cfg, deps)
 	send := func(method, path, token string) int {
 		r, w := httptest.NewRequestWithContext(t.Context(), method, path, http.NoBody), httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+token)

@@ -12,7 +12,7 @@ import (
 func TestConfigNeedsTheTokenEvenIfOtherReadsDoNot(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	h.server.deps.Config = func() any { return map[string]int{"streams": 4} }
+	routeOf(h.server).deps.Config = func() any { return map[string]int{"streams": 4} }
 	h.server.guard.tokenFile = filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(h.server.guard.tokenFile, []byte("s3cret"), 0o600))
 

@@ -30,10 +30,9 @@ func diagnose(t *testing.T, log hclog.Logger, profiling bool) func(method, path,
 	cfg := DefaultConfig()
 	cfg.TokenFile, cfg.Pprof = filepath.Join(t.TempDir(), "token"), profiling
 	require.NoError(t, os.WriteFile(cfg.TokenFile, []byte("s3cret"), 0o600))
-	deps := newHarness(t).server.deps
+	deps := routeOf(newHarness(t).server).deps
 	deps.Log, deps.Registry = log.Named("api"), prometheus.NewRegistry()
-	s, err := New(cfg, deps)
-	require.NoError(t, err)
+	s := newServer(t, cfg, deps)
 	d, _ := readDescription(t)
 	return func(method, path, body, token string) int {
 		r, w := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body)), httptest.NewRecorder()

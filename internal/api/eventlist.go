@@ -45,7 +45,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	s.extendDeadline(w, wait)
 	found := s.await(r.Context(), max(since, after), wait, wanted)
 	out := pageOfEvents(found, query)
-	out.Partial = !s.leads() || s.deps.Identity.Role == "worker"
+	out.Partial = s.partial()
 	respond(w, http.StatusOK, out)
 }
 

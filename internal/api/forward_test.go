@@ -47,8 +47,8 @@ func standbyOf(t *testing.T, address string, change func(*Config, *fakeMirror)) 
 	peers := NewPeerTransport("")
 	t.Cleanup(peers.CloseIdleConnections)
 	s := serverOf(t, "controller", standby{address}, change)
-	s.deps.Peers = peers
-	s.deps.Fallback = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	routeOf(s).deps.Peers = peers
+	routeOf(s).deps.Fallback = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	return s
 }
 
@@ -90,7 +90,7 @@ func TestForwardedResponseCannotActUnderOurOrigin(t *testing.T) {
 		_, _ = io.WriteString(w, "<script>alert(1)</script>")
 	}))
 	s := standbyOf(t, evil.URL, unchanged)
-	for _, path := range []string{"/topics", "/api/v1/topics"} {
+	for _, path := range []string{"/topics", "/api/v1/workers"} {
 		w := send(t, s, http.MethodGet, path)
 		require.Equal(t, http.StatusOK, w.Code)
 		var headers strings.Builder
@@ -109,7 +109,7 @@ func TestLeaderAddressIsReducedToAnHTTPOrigin(t *testing.T) {
 	w := send(t, standbyOf(t, strings.Replace(leader.URL, "//", "//user:pw@", 1)+"/path?q", unchanged), http.MethodGet, "/api/v1/topics")
 	require.Equal(t, "/api/v1/topics", w.Body.String())
 	require.NotContains(t, leader.headers(), "Authorization")
-	w = send(t, standbyOf(t, "javascript://x/%0aalert(1)", unchanged), http.MethodGet, "/api/v1/topics")
+	w = send(t, standbyOf(t, "javascript://x/%0aalert(1)", unchanged), http.MethodGet, "/api/v1/workers")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 }
 
@@ -122,18 +122,21 @@ func TestStandbyForwardsEveryDocumentedRequest(t *testing.T) {
 	s, leaderless := standbyOf(t, leader.URL, unchanged), standbyOf(t, "", unchanged)
 	_, operations := readDescription(t)
 	for _, o := range operations {
-		servedLocally := slices.Contains([]string{"/api/v1/openapi.yaml", "/api/v1/config", "/api/v1/routes", "/api/v1/routes/{name}", LogLevelPath}, o.path)
+		servedLocally := slices.Contains([]string{"/api/v1/openapi.yaml", "/api/v1/config", "/api/v1/routes", "/api/v1/routes/{name}", "/api/v1/status", LogLevelPath}, o.path)
 		if !strings.HasPrefix(o.path, "/api/v1/") || servedLocally || !slices.Contains(o.roles, "controller") {
 			continue
 		}
 		path := strings.NewReplacer("{", "", "}", "").Replace(o.path)
 		code, body := call(t, s, o.method, path, "the body")
 		require.Equal(t, []any{http.StatusTeapot, "the body"}, []any{code, body}, "%s %s", o.method, path)
+		if table(o.node, "responses")["503"] == nil || o.path == "/api/v1/history" {
+			continue // see TestProcessServesWhatItSeesIfNoLeaderResponds
+		}
 		code, body = call(t, leaderless, o.method, path, "")
 		require.Equal(t, http.StatusServiceUnavailable, code, "%s %s", o.method, path)
 		require.Contains(t, body, `"code":"no_leader"`)
 	}
-	for _, own := range []string{"/healthz", "/readyz", "/metrics", "/ui/"} {
+	for _, own := range []string{"/healthz", "/metrics", "/ui/"} {
 		require.Equal(t, http.StatusOK, send(t, s, http.MethodGet, own).Code, own)
 	}
 	send(t, s, http.MethodGet, "/api/v1/events", "Last-Event-ID", "42")

@@ -132,7 +132,7 @@ func (s *Server) partitions(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) excluded(w http.ResponseWriter, r *http.Request) {
 	if out, ok := pageOf(w, r, excludedLister(), s.deps.Mirror.Excluded()); ok {
-		out.Partial = s.deps.Mirror.Status().Route.Partial
+		out.Partial = s.partial()
 		respond(w, http.StatusOK, out)
 	}
 }

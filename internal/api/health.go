@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// leaderStatusTimeout is how long a process waits for the leader's status, before it serves its own.
+	// leaderStatusTimeout is how long a process waits for the leader's response to a read, before it serves its own view.
 	leaderStatusTimeout = 3 * time.Second
 	// maxStatusRequests limits the concurrent requests for the status of the routes.
 	maxStatusRequests = 4
@@ -78,7 +78,8 @@ func (s *Server) statusOfLeader(ctx context.Context) (out Status, err error) {
 	if resp.StatusCode != http.StatusOK {
 		return out, fmt.Errorf("%w: HTTP status %d", errNoLeader, resp.StatusCode)
 	}
-	return out, json.NewDecoder(io.LimitReader(resp.Body, maxBodyBytes)).Decode(&out)
+	err = json.NewDecoder(io.LimitReader(resp.Body, maxBodyBytes)).Decode(&out)
+	return out, err
 }
 
 func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {

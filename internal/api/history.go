@@ -70,7 +70,8 @@ type History struct {
 	Metric          string   `json:"metric"`
 	Topic           string   `json:"topic"` // empty for the totals of the whole route
 	IntervalSeconds float64  `json:"interval_seconds"`
-	Items           []Sample `json:"items"` // oldest first
+	Items           []Sample `json:"items"`             // oldest first
+	Partial         bool     `json:"partial,omitempty"` // see List.Partial
 }
 
 // Sample is the value of a metric at one time.
@@ -204,10 +205,8 @@ func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
 	items, found := s.history.read(topic, metric, since)
 	switch {
 	case found:
-		respond(w, http.StatusOK, History{Metric: name, Topic: topic, IntervalSeconds: historyInterval.Seconds(), Items: items})
-	case len(s.deps.Mirror.Status().Of(topic)) == 0:
-		writeError(w, http.StatusNotFound, "not_found", fmt.Sprintf("topic %q is not mirrored", topic))
-	default:
+		respond(w, http.StatusOK, History{Metric: name, Topic: topic, IntervalSeconds: historyInterval.Seconds(), Items: items, Partial: s.partial()})
+	case s.partitionsOrNotFound(w, topic) != nil:
 		message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it (the limit is %d topics for all routes together)",
 			topic, historyTopics)
 		writeError(w, http.StatusNotFound, "not_kept", message)

@@ -29,7 +29,8 @@ type mutableMirror struct {
 }
 
 func (c *mutableMirror) Status() *status.Status {
-	return (&fakeMirror{partitions: *c.now.Load()}).Status()
+	parts := *c.now.Load()
+	return &status.Status{Route: status.Route{Totals: status.Sum(parts)}, Partitions: parts}
 }
 
 func (c *mutableMirror) set(parts ...status.Partition) { c.now.Store(&parts) }
@@ -57,14 +58,13 @@ func values(h History) (out []float64) {
 func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &mutableMirror{}
-		s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
-		require.NoError(t, err)
+		s := newServer(t, DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer synctest.Wait()
 		defer cancel()
 		m.set(status.Partition{Topic: "a", LagRecords: 4, LagSeconds: 9, RecordsPerSecond: 1}, status.Partition{Topic: "a", Partition: 1, RecordsPerSecond: 2},
 			status.Partition{Topic: "b", LagRecords: 5, LagSeconds: 3, BytesPerSecond: 7})
-		go s.Sample(ctx)
+		go routeOf(s).Sample(ctx)
 		start := time.Now()
 		time.Sleep(historyInterval) // advances the simulated clock
 		synctest.Wait()
@@ -113,11 +113,10 @@ func TestTheLastHourIsSampledEveryTenSeconds(t *testing.T) {
 func TestUnknownLagIsGapInHistory(t *testing.T) {
 	t.Parallel()
 	m := &mutableMirror{}
-	s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
-	require.NoError(t, err)
+	s := newServer(t, DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry()})
 	m.set()
 	for _, lag := range []int64{3, -1, 0} {
-		s.history.add(time.Now(), &status.Route{Totals: status.Totals{LagRecords: lag, RecoveryPointSeconds: float64(lag)}},
+		routeOf(s).history.add(time.Now(), &status.Route{Totals: status.Totals{LagRecords: lag, RecoveryPointSeconds: float64(lag)}},
 			[]Topic{{Topic: "a", LagRecords: lag, RecordsPerSecond: 1}, {Topic: "b", LagRecords: lag, LagSeconds: 2}})
 	}
 	for query, want := range map[string][]float64{
@@ -127,25 +126,7 @@ func TestUnknownLagIsGapInHistory(t *testing.T) {
 		_, h := queryHistory(t, s, query)
 		require.Equal(t, want, values(h), query)
 	}
-	require.Equal(t, []*float64{new(3.0), nil, new(0.0)}, s.history.trend("a", slices.Index(historyMetrics(), "lag_records")))
-}
-
-func TestStandbyTakesNoSamples(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := &mutableMirror{}
-		m.set(status.Partition{Topic: "a"})
-		s, err := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Mirror: m, Registry: prometheus.NewRegistry(), Leadership: standby{""}})
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
-		go s.Sample(ctx)
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		items, found := s.history.read("", 0, time.Time{})
-		require.True(t, found)
-		require.Empty(t, items)
-		cancel()
-		synctest.Wait()
-	})
+	require.Equal(t, []*float64{new(3.0), nil, new(0.0)}, routeOf(s).history.trend("a", slices.Index(historyMetrics(), "lag_records")))
 }
 
 func TestHistoryRejectsInvalidQueries(t *testing.T) {
@@ -222,10 +203,10 @@ func TestTopicListIncludesTrend(t *testing.T) {
 	h := newHarness(t)
 	all := totalsOfTopics(h.mirror.Status().Partitions) // bills, orders, zebra
 	for range trendSamples {
-		h.server.history.add(time.Now(), &status.Route{}, all)
+		routeOf(h.server).history.add(time.Now(), &status.Route{}, all)
 	}
-	h.server.history.add(time.Now(), &status.Route{}, all[:1])
-	h.server.history.add(time.Now(), &status.Route{}, all[:2])
+	routeOf(h.server).history.add(time.Now(), &status.Route{}, all[:1])
+	routeOf(h.server).history.add(time.Now(), &status.Route{}, all[:2])
 	code, _, body := h.do(t, http.MethodGet, "/api/v1/topics?trend=lag_records&limit=2")
 	require.Equal(t, http.StatusOK, code)
 	var got List[Topic]

@@ -30,9 +30,9 @@ func TestHostIsCheckedWithoutAToken(t *testing.T) {
 			require.Equal(t, allowed, send(t, h, row[0], "http://"+host+row[1]).Code != http.StatusForbidden, "%s %v", host, row)
 		}
 	}
-	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
+	for _, path := range []string{"/healthz", "/readyz", "/startupz", "/metrics"} {
 		w := send(t, h, http.MethodGet, "http://any.example"+path)
-		require.Equal(t, http.StatusOK, w.Code, path)
+		require.NotEqual(t, http.StatusForbidden, w.Code, path)
 		require.NotContains(t, w.Body.String(), "orders-")
 	}
 }
@@ -48,7 +48,7 @@ func TestHostIsCheckedWithATokenOnlyIfHostsAreListed(t *testing.T) {
 func TestProtectedReadsNeedTheToken(t *testing.T) {
 	t.Parallel()
 	_, operations := readDescription(t)
-	open := []string{"/", "/ui/", "/healthz", "/readyz", "/api/v1/openapi.yaml"}
+	open := []string{"/", "/ui/", "/healthz", "/readyz", "/startupz", "/api/v1/openapi.yaml"}
 	protect := func(c *Config, _ *fakeMirror) { c.TokenFile, c.ProtectReads = tokenFile(t, "s3cret"), true }
 	for _, role := range roles() {
 		s := serverOf(t, role, leader{fakeAdmin{}}, protect)

@@ -174,32 +174,18 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 		deps.Worker = fakeWorker{commits: new(0), mirror: h.mirror}
 	}
 	deps.Translator, deps.Groups, deps.Deployment = fakeTranslator{}, fakeGroups{}, "causeway"
-	s, err := New(cfg, deps)
-	require.NoError(t, err)
-	s.deps.Routes = fakeRoutes{onlyRoute{s}, lead}
-	s.history.add(time.Now(), &status.Route{}, totalsOfTopics(h.mirror.Status().Partitions))
+	s := newServer(t, cfg, deps)
+	switch l := lead.(type) { // changes of the routes fail in the same way as the other commands
+	case standby:
+		routesOf(s).err = context.DeadlineExceeded
+		s.deps.Startup = func() string { return "the process has not joined its deployment" }
+	case leader:
+		admin, _ := l.admin.(fakeAdmin)
+		routesOf(s).err = admin.err
+	}
+	routeOf(s).history.add(time.Now(), &status.Route{}, totalsOfTopics(h.mirror.Status().Partitions))
 	return s
 }
-
-// fakeRoutes fails in the same way as the leadership of a request.
-type fakeRoutes struct {
-	onlyRoute
-
-	lead Leadership
-}
-
-func (f fakeRoutes) err() error {
-	if _, isStandby := f.lead.(standby); isStandby {
-		return context.DeadlineExceeded
-	}
-	l, _ := f.lead.(leader)
-	admin, _ := l.admin.(fakeAdmin)
-	return admin.err
-}
-
-func (f fakeRoutes) Refresh(context.Context) error                { return f.err() }
-func (f fakeRoutes) Add(context.Context, control.RouteSpec) error { return f.err() }
-func (f fakeRoutes) Remove(context.Context, string) error         { return f.err() }
 
 func unchanged(*Config, *fakeMirror) {}
 
@@ -217,7 +203,7 @@ func TestOpenAPIMatchesRoutesOfEachRole(t *testing.T) {
 				documented = append(documented, pattern)
 			}
 		}
-		require.ElementsMatch(t, documented, serverOf(t, role, leader{fakeAdmin{}}, unchanged).mux.patterns, role)
+		require.ElementsMatch(t, documented, routeOf(serverOf(t, role, leader{fakeAdmin{}}, unchanged)).mux.patterns, role)
 	}
 }
 
@@ -284,12 +270,15 @@ func bodies() map[string]string {
 
 // queries returns the query string that makes a GET request return the given HTTP status.
 func queries(path string, code int) string {
+	if path == WorkerTranslatePath {
+		path = "/api/v1/offsets/translate"
+	}
 	switch {
 	case path == "/api/v1/groups/{group}/sync" && code == http.StatusUnprocessableEntity:
 		return "?force=x"
 	case code == http.StatusUnprocessableEntity:
 		return map[string]string{"/api/v1/events": "?since=x", "/api/v1/history": "?since=x", "/api/v1/wait": "?lag=x", "/api/v1/offsets/translate": "?offset=x"}[path]
-	case path == "/api/v1/history" && code == http.StatusNotFound:
+	case path == "/api/v1/history" && code != http.StatusOK:
 		return "?metric=lag_seconds&topic=nosuch"
 	case path == "/api/v1/history":
 		return "?metric=lag_seconds&topic=orders&since=1h"
@@ -307,7 +296,7 @@ func queries(path string, code int) string {
 func requestFor(t *testing.T, o operation, code int) request {
 	t.Helper()
 	topic := "orders"
-	if code == http.StatusNotFound && o.method == http.MethodGet {
+	if (code == http.StatusNotFound || code == http.StatusServiceUnavailable) && o.method == http.MethodGet {
 		topic = "nosuch"
 	}
 	name := map[bool]string{true: "nosuch", false: route.DefaultName}[code == http.StatusNotFound || code == http.StatusServiceUnavailable]
@@ -377,7 +366,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 // needsLeader reports whether a response means that the leader is unavailable. Only a controller returns such a
 // response.
 func needsLeader(o operation, code int) bool {
-	return code == http.StatusServiceUnavailable && o.path != "/readyz"
+	return code == http.StatusServiceUnavailable && !slices.Contains([]string{"/readyz", "/startupz", ConfirmTargetPath}, o.path)
 }
 
 // compare validates a response against its documented content.

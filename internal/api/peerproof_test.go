@@ -18,7 +18,7 @@ func memberWith(t *testing.T, token string) *recordedPeer {
 	s := serverOf(t, "controller", leader{fakeAdmin{}}, func(c *Config, _ *fakeMirror) {
 		c.TokenFile, c.ProtectReads = tokenFile(t, token), true
 	})
-	s.deps.Fallback = http.NotFoundHandler()
+	routeOf(s).deps.Fallback = http.NotFoundHandler()
 	member := newRecordedPeer(t, s)
 	s.deps.Address = member.URL
 	return member

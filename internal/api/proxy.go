@@ -1,11 +1,11 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
 	"strings"
@@ -33,6 +33,9 @@ func (s *Server) leads() bool {
 	return ok
 }
 
+// partial reports whether this process sees only a part of the route.
+func (s *Server) partial() bool { return !s.leads() || s.deps.Identity.Role == "worker" }
+
 // onLeader runs a handler on the leader, and forwards the request on a standby.
 func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -50,9 +53,19 @@ func (s *Server) onLeaderOrHere(handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.leads() {
 			handle(w, r)
-		} else { // the error handler gets the forwarded request, whose context may have ended
-			s.forward(w, r, handle, func(http.ResponseWriter, *http.Request, error) { handle(w, r) })
+			return
 		}
+		timeout := leaderStatusTimeout
+		if !wantsStream(r) { // a stream starts with its headers, but a long poll sends nothing until it ends
+			timeout += s.waitTime(r)
+		}
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		silence := time.AfterFunc(timeout, cancel)
+		defer silence.Stop()
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotFirstResponseByte: func() { silence.Stop() }})
+		here := func(http.ResponseWriter, *http.Request) { handle(w, r) } // with the request whose context has not ended
+		s.forward(w, r.WithContext(ctx), here, func(http.ResponseWriter, *http.Request, error) { handle(w, r) })
 	}
 }
 
@@ -79,7 +92,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	proxy := &httputil.ReverseProxy{
-		Transport: cmp.Or(s.deps.Peers, http.DefaultTransport),
+		Transport: s.deps.Peers,
 		ErrorLog:  s.deps.Log.StandardLogger(nil),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(leader)
@@ -154,7 +167,7 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request, leader *url.U
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), forwardTimeout)
 	defer cancel()
-	err := s.verifier.Verify(ctx, cmp.Or(s.deps.Peers, http.DefaultTransport), leader, token, r.TLS != nil)
+	err := s.verifier.Verify(ctx, s.deps.Peers, leader, token, r.TLS != nil)
 	switch {
 	case err == nil:
 		return true

@@ -74,8 +74,8 @@ func TestRequestIsForwardedAtMostOnce(t *testing.T) {
 // controller was gaining or losing leadership.
 func TestControllerDoesNotForwardToItself(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8080"}, unchanged)
-	s.deps.Address = "http://me:8080"
-	for _, row := range [][2]string{{"DELETE", "/api/v1/topics/x"}, {"POST", "/api/v1/topics/x/pause"}, {"GET", "/api/v1/topics"}} {
+	routeOf(s).deps.Address = "http://me:8080"
+	for _, row := range [][2]string{{"DELETE", "/api/v1/topics/x"}, {"POST", "/api/v1/topics/x/pause"}, {"GET", "/api/v1/workers"}} {
 		w := send(t, s, row[0], row[1])
 		require.Equal(t, http.StatusServiceUnavailable, w.Code, row)
 		require.Empty(t, w.Header().Get("Location"))
@@ -113,11 +113,11 @@ func (p *deadlineRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestForwardedWaitHonorsRequestedTimeout(t *testing.T) {
 	for query, least := range map[string]time.Duration{
 		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": defaultWaitTimeout, "wait?topic=x&timeout=long": forwardTimeout - time.Second,
-		"topics?timeout=5m": forwardTimeout - time.Second, "events?wait=2m": 2 * time.Minute, "dead-letters/x": DefaultConfig().MaxWait,
+		"workers?timeout=5m": forwardTimeout - time.Second, "events?wait=2m&limit=x": 2 * time.Minute, "dead-letters/x": DefaultConfig().MaxWait,
 	} {
 		p := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
 		s := serverOf(t, "controller", standby{"http://leader"}, unchanged)
-		s.deps.Peers = p
+		routeOf(s).deps.Peers = p
 		s.ServeHTTP(p, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/"+query, http.NoBody))
 		require.GreaterOrEqual(t, p.forwardTimeout, least, query)
 		require.Greater(t, p.writeTimeout, p.forwardTimeout, query)
@@ -126,7 +126,7 @@ func TestForwardedWaitHonorsRequestedTimeout(t *testing.T) {
 
 func TestForwardingErrorsAreJSON(t *testing.T) {
 	s := serverOf(t, "controller", standby{"http://127.0.0.1:1"}, unchanged)
-	w := send(t, s, "GET", "/api/v1/topics")
+	w := send(t, s, "GET", "/api/v1/workers")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 	require.Equal(t, "application/json", w.Header().Get("Content-Type"), w.Body.String())
 }
@@ -199,8 +199,8 @@ func TestPartitionCountAboveSourceIsRejected(t *testing.T) {
 func TestStandbyForwardsToALeaderWithTheSameID(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8081"}, unchanged)
 	require.Equal(t, "w1", s.deps.Identity.Worker)
-	s.deps.Address = "http://me:8080"
-	leader, ok := s.leaderURL(t.Context())
+	routeOf(s).deps.Address = "http://me:8080"
+	leader, ok := routeOf(s).leaderURL(t.Context())
 	require.True(t, ok)
 	require.Equal(t, "me:8081", leader.Host)
 }

@@ -116,7 +116,7 @@ func isWorkerCommand(r *http.Request) bool {
 
 // serverFor returns the server of the route that must handle a request. It returns nil if s handles the request.
 func (s *Server) serverFor(r *http.Request) *Server {
-	if s.deps.Mirror != nil || s.deps.Fallback != nil && !isNative(r) {
+	if s.deps.Fallback != nil && !isNative(r) {
 		return nil
 	}
 	if _, pattern := s.mux.Handler(r); pattern != "" && isNative(r) {
@@ -164,7 +164,7 @@ func (s *Server) rejectUnselected(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		writeAdminError(w, err)
 	case hosted.Server != nil:
-		hosted.Server.ServeHTTP(w, r)
+		hosted.Server.handle(w, r)
 	case r.Method == http.MethodGet && r.URL.Path == "/api/v1/status":
 		respond(w, http.StatusOK, s.info(r.Context(), &hosted).Status)
 	default:
@@ -257,37 +257,9 @@ func (s *Server) pauseRoute(on bool) adminHandler {
 func (s *Server) gather() ([]*dto.MetricFamily, error) {
 	all := prometheus.Gatherers{s.deps.Registry}
 	for _, hosted := range s.deps.Routes.Hosted() {
-		if hosted.Server != nil && hosted.Server.deps.Registry != s.deps.Registry {
+		if hosted.Server != nil {
 			all = append(all, hosted.Server.deps.Registry)
 		}
 	}
 	return all.Gather()
 }
-
-// onlyRoute implements Routes for a server that is not part of a process with a list of routes.
-type onlyRoute struct{ server *Server }
-
-// Hosted implements Routes.
-func (o onlyRoute) Hosted() []HostedRoute {
-	id := o.server.deps.Identity.Route
-	spec := control.RouteSpec{Name: id.Key(), Source: id.Source, Target: id.Target}
-	return []HostedRoute{{RouteEntry: control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}, Server: o.server}}
-}
-
-// Clusters implements Routes.
-func (o onlyRoute) Clusters() []string {
-	id := o.server.deps.Identity.Route
-	return slices.Compact(slices.Sorted(slices.Values([]string{id.Source, id.Target})))
-}
-
-// Problem implements Routes.
-func (onlyRoute) Problem() error { return nil }
-
-// Refresh implements Routes.
-func (onlyRoute) Refresh(context.Context) error { return nil }
-
-// Add implements Routes.
-func (onlyRoute) Add(context.Context, control.RouteSpec) error { return control.ErrUnsupported }
-
-// Remove implements Routes.
-func (onlyRoute) Remove(context.Context, string) error { return control.ErrUnsupported }

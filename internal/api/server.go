@@ -56,8 +56,7 @@ type Deps struct {
 	Log      hclog.Logger
 	Identity Identity
 	Mirror   Mirror // nil for the server of a process, which passes requests to the servers of its Routes
-	// Routes are the routes of the process. If it is nil, the server's own route is the only one.
-	Routes Routes
+	Routes   Routes
 	// Ready, if set, delays all requests for the route until it is closed.
 	Ready    <-chan struct{}
 	Events   Events
@@ -65,7 +64,7 @@ type Deps struct {
 	Fallback http.Handler         // handles all non-native paths; if nil, they return 404
 	// Leadership is set if the process has a controller.
 	Leadership Leadership
-	Peers      http.RoundTripper // transport to the leader (see NewPeerTransport); required with Leadership
+	Peers      http.RoundTripper // transport to the leader (see NewPeerTransport); nil means http.DefaultTransport
 	// DeadLetters is required if Leadership is set.
 	DeadLetters DeadLetterStore
 	// Groups is nil if consumer group sync is off.
@@ -109,16 +108,16 @@ type Server struct {
 	verifier *PeerVerifier
 }
 
-// New loads the TLS certificate if there is one, and returns a server. It opens no sockets.
+// New loads the TLS certificate if there is one, and returns the server of a process. It opens no sockets.
 func New(cfg Config, deps Deps) (*Server, error) {
+	deps.Peers = cmp.Or(deps.Peers, http.DefaultTransport)
 	s := &Server{
 		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admission: newAdmission(cfg, deps),
 		guard: &guard{
 			readOnly: cfg.ReadOnly, tokenFile: cfg.TokenFile, protectReads: cfg.ProtectReads,
 			origins: http.NewCrossOriginProtection(), log: deps.Log,
 		},
-		audit: &audit{log: deps.Log.Named("audit")}, verifier: &PeerVerifier{},
-		toLeader: WithToken(cmp.Or(deps.Peers, http.DefaultTransport), cfg),
+		audit: &audit{log: deps.Log.Named("audit")}, verifier: &PeerVerifier{}, toLeader: WithToken(deps.Peers, cfg),
 	}
 	if cfg.CertFile != "" {
 		var err error
@@ -127,49 +126,25 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		}
 		watchCertificate(deps.Registry, deps.Identity, s.cert)
 	}
-	if deps.Mirror == nil {
-		s.mux = s.processRoutes()
-	} else {
-		s.serveRoute()
-	}
+	s.mux = s.processRoutes()
 	deps.Registry.MustRegister(statusCollector{s})
 	return s, nil
 }
 
-// ForRoute returns the server of one route of a process. It shares the authentication and the limits of s. The caller
-// must run its method Sample.
+// ForRoute returns the server of one route of a process, which needs its own Registry. It shares the authentication, the
+// limits, Routes, Address and Peers of s, and gets its requests from s. The caller must run its method Sample.
 func (s *Server) ForRoute(deps Deps) *Server {
-	deps.Routes, deps.Address = s.deps.Routes, s.deps.Address
+	deps.Routes, deps.Address, deps.Peers = s.deps.Routes, s.deps.Address, s.deps.Peers
+	exportBuildInfo(deps.Registry, deps.Identity)
 	route := *s
-	route.deps = deps
-	route.serveRoute()
+	route.deps, route.history = deps, newHistory()
+	route.mux = route.routes()
 	return &route
 }
 
-func (s *Server) serveRoute() {
-	if s.deps.Routes == nil {
-		s.deps.Routes = onlyRoute{s}
-	}
-	s.history = newHistory()
-	exportBuildInfo(s.deps.Registry, s.deps.Identity)
-	s.mux = s.routes()
-}
-
-// Run serves HTTP on l and samples the metric history until ctx is canceled. Long polls then return immediately, and
-// other in-flight requests get DrainTimeout to finish. Run closes l. It returns an error if the listener fails.
+// Run serves HTTP on l until ctx is canceled. Long polls then return immediately, and other in-flight requests get
+// DrainTimeout to finish. Run closes l. It returns an error if the listener fails.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
-	sampling, stopSampling := context.WithCancel(ctx)
-	sampled := make(chan struct{})
-	go func() {
-		defer close(sampled)
-		if s.deps.Mirror != nil {
-			s.Sample(sampling)
-		}
-	}()
-	defer func() {
-		stopSampling()
-		<-sampled
-	}()
 	srv := &http.Server{
 		Handler:           s.protect(l.Addr()),
 		ReadHeaderTimeout: s.cfg.HeaderTimeout,

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -83,6 +84,23 @@ func (f *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int
 	return f.lag.Load(), false, nil
 }
 
+// newServer returns the server of a process whose only route has the given dependencies. The process gets deps.Registry.
+func newServer(t *testing.T, cfg Config, deps Deps) *Server {
+	t.Helper()
+	routes := &fakeRoutes{}
+	s, err := New(cfg, Deps{Log: deps.Log, Identity: deps.Identity, Registry: deps.Registry, Routes: routes, Peers: deps.Peers, Deployment: deps.Deployment})
+	require.NoError(t, err)
+	deps.Registry = prometheus.NewRegistry()
+	spec := control.RouteSpec{Name: deps.Identity.Route.Key(), Source: "a", Target: "b"}
+	routes.hosted = []HostedRoute{{RouteEntry: control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}, Server: s.ForRoute(deps)}}
+	return s
+}
+
+func routesOf(s *Server) *fakeRoutes { return s.deps.Routes.(*fakeRoutes) }
+
+// routeOf returns the server of the first route of a process.
+func routeOf(s *Server) *Server { return routesOf(s).hosted[0].Server }
+
 type harness struct {
 	mirror *fakeMirror
 	log    *events.Log
@@ -109,12 +127,10 @@ func newHarness(t *testing.T) harness {
 	parts[0].BytesPerSecond = 9
 	parts[1].LagSeconds, parts[1].RecordsPerSecond = 4, 1
 	parts[2].LagSeconds, parts[2].RecordsPerSecond, parts[2].BytesPerSecond = 1, 2, 3
-	server, err := New(DefaultConfig(), Deps{
+	h.server = newServer(t, DefaultConfig(), Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg,
 		Identity: Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	})
-	require.NoError(t, err)
-	h.server = server
 	return h
 }
 

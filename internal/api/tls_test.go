@@ -30,9 +30,7 @@ func startTLSServer(t *testing.T, ca *testkit.Authority, log hclog.Logger) (addr
 	h := newHarness(t)
 	cfg := DefaultConfig()
 	cfg.CertFile, cfg.KeyFile = ca.Files(t, "first")
-	var err error
-	h.server, err = New(cfg, Deps{Log: log, Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
-	require.NoError(t, err)
+	h.server = newServer(t, cfg, Deps{Log: log, Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
 	base, stop := startServer(t, h)
 	t.Cleanup(func() { require.NoError(t, stop()) })
 	return base[len("http://"):], cfg.CertFile, cfg.KeyFile
@@ -145,11 +143,10 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	peers := NewPeerTransport(ca.File)
 	defer peers.CloseIdleConnections()
 	h := newHarness(t)
-	s, err := New(DefaultConfig(), Deps{
+	s := newServer(t, DefaultConfig(), Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity,
 		Leadership: standby{"https://" + address}, Peers: peers,
 	})
-	require.NoError(t, err)
 	w := send(t, s, http.MethodGet, "/api/v1/topics/orders")
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.Contains(t, w.Body.String(), `"topic":"orders"`)
@@ -157,10 +154,9 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 
 func TestNewFailsWithoutCertificateFile(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t)
 	cfg := DefaultConfig()
 	cfg.CertFile, cfg.KeyFile = "/nosuch", "/nosuch"
-	_, err := New(cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
+	_, err := New(cfg, Deps{Log: hclog.NewNullLogger(), Registry: prometheus.NewRegistry()})
 	require.ErrorContains(t, err, "/nosuch")
 }
 
@@ -170,9 +166,7 @@ func TestConnectionLimitIsPerAddress(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Connections.PerAddress = 2
 	reg := prometheus.NewRegistry()
-	var err error
-	h.server, err = New(cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg, Identity: h.server.deps.Identity})
-	require.NoError(t, err)
+	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg, Identity: h.server.deps.Identity})
 	base, stop := startServer(t, h)
 	defer func() { require.NoError(t, stop()) }()
 	address := base[len("http://"):]
@@ -198,8 +192,8 @@ func TestConnectionLimitIsPerAddress(t *testing.T) {
 	require.True(t, ok, "another address")
 	w := httptest.NewRecorder()
 	h.server.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))
-	require.Contains(t, w.Body.String(), `causeway_network_connections{listener="api",route="@a@b@1"} 3`)
-	require.Contains(t, w.Body.String(), `causeway_network_connections_refused_total{listener="api",route="@a@b@1"} 1`)
+	require.Contains(t, w.Body.String(), `causeway_network_connections{listener="api",route="default"} 3`)
+	require.Contains(t, w.Body.String(), `causeway_network_connections_refused_total{listener="api",route="default"} 1`)
 	require.NoError(t, first.Close())
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		if _, ok = healthy("127.0.0.1"); ok {
@@ -214,9 +208,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 	h := newHarness(t)
 	cfg := DefaultConfig()
 	cfg.IdleTimeout = 50 * time.Millisecond
-	var err error
-	h.server, err = New(cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
-	require.NoError(t, err)
+	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
 	base, stop := startServer(t, h)
 	defer func() { require.NoError(t, stop()) }()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", base[len("http://"):])
@@ -239,9 +231,7 @@ func TestLongPollsAndStreamsWorkOverHTTP2(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.CertFile, cfg.KeyFile = ca.Files(t, "me")
 	cfg.WriteTimeout = 200 * time.Millisecond
-	var err error
-	h.server, err = New(cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
-	require.NoError(t, err)
+	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
 	base, stop := startServer(t, h)
 	ended := sync.OnceValue(stop)
 	defer func() { require.NoError(t, ended()) }()

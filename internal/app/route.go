@@ -161,7 +161,7 @@ func (p *Process) buildRouteServer(r *Route) {
 		deps.Worker, deps.Ready = r.Worker, r.ready
 	}
 	deps.Log, deps.Events, deps.Registry = r.Log.Named("api"), r.events, r.registry
-	deps.Identity, deps.Peers = p.identity(r.initial.RouteName()), p.peers
+	deps.Identity = p.identity(r.initial.RouteName())
 	if !r.initial.Compat.NoCatalog { // otherwise the configuration holds only a part of uReplicator's options
 		deps.Config = func() any { return r.file.Load() }
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/apitest"
 )
 
 // fakeCluster is an in-memory api.Mirror and api.Admin. Commands take effect immediately.
@@ -284,8 +285,7 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 		t.Cleanup(peers.CloseIdleConnections)
 		deps.Peers = peers
 	}
-	server, err := api.New(cfg, deps)
-	require.NoError(t, err)
+	server := apitest.New(t, cfg, deps)
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))

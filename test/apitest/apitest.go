@@ -1,0 +1,41 @@
+// Package apitest builds the API server of a process that has one route, for tests that use a fake mirror.
+package apitest
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/control"
+)
+
+// New returns the server of a process whose only route has the given dependencies.
+func New(tb testing.TB, cfg api.Config, deps api.Deps) *api.Server {
+	tb.Helper()
+	id, only := deps.Identity.Route, &oneRoute{}
+	process, err := api.New(cfg, api.Deps{
+		Log: deps.Log, Identity: deps.Identity, Registry: prometheus.NewRegistry(), Routes: only, Peers: deps.Peers, Address: deps.Address,
+	})
+	require.NoError(tb, err)
+	only.RouteSpec, only.Origin = control.RouteSpec{Name: id.Key(), Source: id.Source, Target: id.Target}, control.OriginFile
+	only.Server = process.ForRoute(deps)
+	return process
+}
+
+// oneRoute implements api.Routes for a route that cannot be changed.
+type oneRoute struct{ api.HostedRoute }
+
+func (o *oneRoute) Hosted() []api.HostedRoute { return []api.HostedRoute{o.HostedRoute} }
+
+func (o *oneRoute) Clusters() []string {
+	return slices.Compact(slices.Sorted(slices.Values([]string{o.Source, o.Target})))
+}
+
+func (*oneRoute) Problem() error                               { return nil }
+func (*oneRoute) Refresh(context.Context) error                { return nil }
+func (*oneRoute) Add(context.Context, control.RouteSpec) error { return control.ErrUnsupported }
+func (*oneRoute) Remove(context.Context, string) error         { return control.ErrUnsupported }
