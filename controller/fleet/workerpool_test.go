@@ -228,12 +228,10 @@ func TestRestartedWorkerIsNotMistakenForItsPredecessor(t *testing.T) {
 }
 
 func TestRateOfAMovingPartitionIsTheHighestOne(t *testing.T) {
-	reporting := func(bytes float64) string {
-		return serving(t, func(*http.Request) (int, any) {
-			return http.StatusOK, reportOf(status.Partition{Topic: "orders", BytesPerSecond: bytes})
-		}).URL
+	rate := func(bytes float64) string {
+		return reporting(t, reportOf(status.Partition{Topic: "orders", BytesPerSecond: bytes}))
 	}
-	c := poolOf(t, addresses{"w1": reporting(3), "w2": reporting(1), "w3": reporting(0)})
+	c := poolOf(t, addresses{"w1": rate(3), "w2": rate(1), "w3": rate(0)})
 	for range 20 { // the order of the reports is that of a map
 		rates, err := c.Rates(t.Context())
 		require.NoError(t, err)

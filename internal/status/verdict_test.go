@@ -247,3 +247,47 @@ func TestAHaltedPartitionBlocksOnlyItsTopic(t *testing.T) {
 		t.Fatalf("%+v", s.Route)
 	}
 }
+
+// Regression test: a route was shown as mirroring with lag 0 although its partitions were halted or unassigned. The
+// checkpoint of such a partition may be for another target cluster, or for a deleted source topic.
+func TestStateAndLagOfARouteFollowItsPartitions(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		codes         []Code // the conditions of the first partitions, which are not being copied
+		measured, lag int64
+		state         State
+	}{
+		"all are halted":        {slices.Repeat([]Code{ACLMissing}, 4), 0, -1, StateHalted},
+		"all are unassigned":    {slices.Repeat([]Code{NoWorker}, 4), 0, -1, StateUnassigned},
+		"halted and unassigned": {[]Code{ACLMissing, ACLMissing, NoWorker, NoWorker}, 0, -1, StateDegraded},
+		"halted with lag":       {[]Code{ACLMissing}, 5, 5, StateDegraded},
+		"stopped":               {[]Code{SourceTopicDeleted}, 0, -1, StateDegraded},
+		"starting":              {[]Code{PartitionNotStarted}, -1, -1, StateStarting},
+		"paused without lag":    {[]Code{PartitionPaused}, 0, 0, StateDegraded},
+		"paused with lag":       {[]Code{PartitionPaused}, 1, 1, StateDegraded},
+	} {
+		f := goodFacts()
+		for i, code := range row.codes {
+			f.Expected[i].LagRecords = row.measured
+			p := f.Reports[f.Expected[i].Worker].Find(f.Expected[i].Source())
+			p.Copying = false
+			p.Add(code, "")
+		}
+		if r := Evaluate(f, now).Route; r.Healthy || r.State != row.state || r.LagRecords != row.lag || r.CaughtUp != (row.lag == 0) {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+}
+
+func TestTheRecoveryPointOfARouteIsTheWorstOne(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Expected[0].RecoveryPointSeconds, f.Expected[1].RecoveryPointSeconds = 9, 3
+	if got := Evaluate(f, now).Route.RecoveryPointSeconds; got != 9 {
+		t.Errorf("got %v", got)
+	}
+	f.Expected[2].RecoveryPointSeconds = -1
+	if got := Evaluate(f, now).Route.RecoveryPointSeconds; got != -1 {
+		t.Errorf("with an unknown value: got %v", got)
+	}
+}
