@@ -1368,7 +1368,6 @@ components:
           properties:
             enabled: {type: boolean}
             interval_seconds: {type: number}
-        partial: {$ref: '#/components/schemas/Partial'}
             last_round: {type: string, format: date-time, description: Absent until the first round has finished.}
             age_seconds: {type: number, description: The longest time for which a group has not been handled without a failure.}
             states: {type: object, description: The number of groups in each state., additionalProperties: {type: integer}}

@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/apitest"
 )
 
 // fakeOperator implements the topic and partition commands in memory.
@@ -318,8 +319,7 @@ func apiAt(t *testing.T, address, role string, backend any, change ...func(*api.
 			deps.Mirror = b.mirror
 		}
 	}
-	server, err := api.New(cfg, deps)
-	require.NoError(t, err)
+	server := apitest.New(t, cfg, deps)
 	return server
 }
 

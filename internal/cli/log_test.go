@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/apitest"
 )
 
 func TestAuditLogIgnoresLogLevel(t *testing.T) {
@@ -26,10 +27,9 @@ func TestAuditLogIgnoresLogLevel(t *testing.T) {
 		)
 		s.Log.Level = level
 		log, reg := s.Logger("causeway", &text), prometheus.NewRegistry()
-		server, err := api.New(api.DefaultConfig(), api.Deps{
+		server := apitest.New(t, api.DefaultConfig(), api.Deps{
 			Log: log.Named("api"), Mirror: &fakeMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
 		})
-		require.NoError(t, err)
 		for range 50 {
 			server.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/topics", http.NoBody))
 		}

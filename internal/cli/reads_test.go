@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/apitest"
 )
 
 // fakeMirror is an api.Mirror with fixed facts.
@@ -70,11 +71,10 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 			SourceEnd: 1234, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
 		})
 	}
-	server, err := api.New(api.DefaultConfig(), api.Deps{
+	server := apitest.New(t, api.DefaultConfig(), api.Deps{
 		Log: hclog.NewNullLogger(), Mirror: mirror, Events: log, Registry: reg,
 		Identity: api.Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	})
-	require.NoError(t, err)
 	web := httptest.NewServer(server)
 	t.Cleanup(web.Close)
 	return web.URL, log, mirror
