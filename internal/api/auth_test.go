@@ -84,7 +84,7 @@ func TestEveryDocumentedWriteRequiresToken(t *testing.T) {
 				continue
 			}
 			writes++
-			path := strings.NewReplacer("{topic}", "orders", "{partition}", "3", "{id}", "w1").Replace(o.path)
+			path := strings.NewReplacer("{name}", "default", "{topic}", "orders", "{partition}", "3", "{id}", "w1").Replace(o.path)
 			if !slices.Contains(o.roles, role) { // a process with this role does not serve the endpoint
 				require.Contains(t, []int{http.StatusNotFound, http.StatusMethodNotAllowed}, send(t, s, o.method, path).Code, "%s: %s %s", role, o.method, path)
 				continue
@@ -105,7 +105,7 @@ func TestReadOnlyRejectsEveryDocumentedWrite(t *testing.T) {
 			if o.method == http.MethodGet || o.path == CommitPath || !slices.Contains(o.roles, role) {
 				continue
 			}
-			path := strings.NewReplacer("{topic}", "orders", "{partition}", "3", "{id}", "w1").Replace(o.path)
+			path := strings.NewReplacer("{name}", "default", "{topic}", "orders", "{partition}", "3", "{id}", "w1").Replace(o.path)
 			response := send(t, s, o.method, path, "Authorization", "Bearer s3cret")
 			require.Equal(t, http.StatusForbidden, response.Code, "%s: %s %s", role, o.method, path)
 			require.Contains(t, response.Body.String(), `"read_only"`)

@@ -126,7 +126,7 @@ func TestStandbyForwardsEveryDocumentedRequest(t *testing.T) {
 		if !strings.HasPrefix(o.path, "/api/v1/") || servedLocally || !slices.Contains(o.roles, "controller") {
 			continue
 		}
-		path := strings.NewReplacer("{", "", "}", "").Replace(o.path)
+		path := strings.NewReplacer("{name}", "default", "{", "", "}", "").Replace(o.path)
 		code, body := call(t, s, o.method, path, "the body")
 		require.Equal(t, []any{http.StatusTeapot, "the body"}, []any{code, body}, "%s %s", o.method, path)
 		if table(o.node, "responses")["503"] == nil || o.path == "/api/v1/history" {
