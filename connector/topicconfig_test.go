@@ -215,7 +215,8 @@ func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 }
 
 func (l *configFixture) risk() string {
-	return l.connector.Shown()[0].Risk
+	conflict, _ := status.Find(l.connector.Shown()[0].Conditions, status.ConfigConflict)
+	return conflict.Message
 }
 
 func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
@@ -230,7 +231,7 @@ func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
 		return shown.State != status.StateStarting
 	}, 20*time.Second, time.Millisecond)
 	require.Equal(t, status.StateDegraded, shown.State, "the partition must never appear healthy")
-	require.Contains(t, shown.Risk, "cleanup.policy")
+	require.Contains(t, l.risk(), "cleanup.policy")
 	l.alter(l.target, "orders-copy", "cleanup.policy", "compact")
 	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond,
 		"a lower max.message.bytes is a conflict, but it deletes nothing")
