@@ -45,6 +45,8 @@ type Deps struct {
 	Store Store
 	// Backend is nil if the coordination backend reports no problems of its own.
 	Backend Backend
+	// StateOnSource is true if the backend is lost together with the source, as for the reverse route of a failback.
+	StateOnSource bool
 	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
 	IgnoredPatterns func() []string
 

@@ -315,6 +315,9 @@ func (v *view) addCutovers(f *status.Facts, assigned []string) {
 		return
 	}
 	promoted, ofRoute := v.cutovers.Facts(assigned)
+	if v.deps.StateOnSource && len(assigned) > 0 {
+		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))
+	}
 	f.Expected, f.Process.Conditions = append(f.Expected, promoted...), append(f.Process.Conditions, ofRoute...)
 	if len(promoted) > 0 {
 		slices.SortStableFunc(f.Expected, func(a, b status.Partition) int { return strings.Compare(a.Topic, b.Topic) })

@@ -186,10 +186,13 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, ro
 	found, err := readEach(all, &list, func(one *client.Client) ([]cutoverReport, error) {
 		r, err := c.forecast(ctx, one)
 		if invalid, ok := errors.AsType[*client.Error](err); ok && invalid.Status == http.StatusUnprocessableEntity {
-			invalid.Status = http.StatusNotFound // no pattern matches, which is an error only if it is so for every route
+			return nil, nil // the patterns select the topics of another route
 		}
 		return []cutoverReport{r}, err
 	})
+	if err == nil && found.err == nil && len(found.items) == 0 {
+		err = config.InvalidValue("--topics", strings.Join(c.topics, ","), "no route has a topic for each pattern")
+	}
 	if err != nil {
 		return err
 	}

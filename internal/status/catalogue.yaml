@@ -622,6 +622,13 @@
     expiry, or in the last quarter of the validity period if that is later.
   details: >-
     Write the new certificate to a temporary file, and rename that file to [replace the old one](security.md#rotation).
+- code: state_on_source
+  severity: info
+  summary: the state topic is on the source, so a failover is impossible if the source is lost
+  remedy: >-
+    After a failback, move the clients back with `causeway promote`. Otherwise move the state to another cluster with
+    `causeway state migrate`.
+  failover: not ready
 - code: failover_blocked
   severity: info
   summary: the failover command would be refused
@@ -749,7 +756,8 @@
   severity: warning
   summary: partitions are lagging
   remedy: >-
-    Wait until the mirror has caught up. If the cutover times out, run it again with a longer `--timeout`.
+    Wait until the mirror has caught up. If a promotion times out, allow more time, such as `causeway promote --timeout
+    30m`.
 - code: open_transaction
   severity: warning
   summary: source partitions have an open transaction
@@ -759,7 +767,8 @@
   severity: warning
   summary: the source is reachable
   remedy: >-
-    Use `causeway promote`, which leaves no record on the source. If a part of the source is lost, add `--force`.
+    Use `causeway promote`, which leaves no record on the source. If a part of the source is lost, run `causeway
+    failover --force`.
 - code: topic_recreated
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
@@ -787,7 +796,8 @@
   severity: warning
   summary: consumer groups are still reading the source
   remedy: >-
-    Stop the consumers or let them catch up. With `--force`, they read some records again on the target.
+    Stop the consumers or let them catch up. After `causeway promote --force`, they read some records again on the
+    target.
 - code: group_sync_off
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target
@@ -802,13 +812,13 @@
   severity: error
   summary: a worker has mirrored records after the cutover
   remedy: >-
-    A failback gives the source a second copy of these records. Check that no worker still mirrors the topics, and add
-    `--force` to accept the duplicates.
+    A failback gives the source a second copy of these records. Check that no worker still mirrors the topics, and
+    accept the duplicates with `causeway failback --force`.
 - code: records_missing
   severity: warning
   summary: the target may lack records
   remedy: >-
-    Resolve the cause before the cutover, or add `--force`. After the cutover, `causeway failback --dry-run
+    Resolve the cause, or accept the risk with `causeway promote --force`. After a cutover, `causeway failback --dry-run
     --export-stranded FILE` saves the records.
 
 # Facts that need no action.

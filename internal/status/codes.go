@@ -109,6 +109,7 @@ const (
 	GroupSyncFailed     Code = "group_sync_failed"
 	SyncFailed          Code = "sync_failed"
 	CertificateExpiring Code = "certificate_expiring"
+	StateOnSource       Code = "state_on_source"
 	FailoverBlocked     Code = "failover_blocked"
 	CutoverInProgress   Code = "cutover_in_progress"
 )
