@@ -333,8 +333,6 @@ type fakeKafka struct {
 
 var errFake = errors.New("the cluster is not responding")
 
-func (*fakeKafka) String() string { return "fake cluster" }
-
 func (k *fakeKafka) HiddenTopics(context.Context, ...string) (map[string]error, error) {
 	return k.hidden, nil
 }

@@ -17,8 +17,6 @@ const kafkaTimeout = 30 * time.Second
 
 // Kafka is the controller's read-only access to a Kafka cluster.
 type Kafka interface {
-	// String describes the cluster for messages: its role (source or target), name and addresses.
-	String() string
 	// Counts returns the partition counts of the named topics, or of all topics if none is named. It omits internal
 	// topics and topics that do not exist.
 	Counts(ctx context.Context, topics ...string) (map[string]int32, error)
@@ -49,15 +47,12 @@ func NewKafka(set *clients.Set, readCommitted bool) Kafka {
 	return kafka{set, readCommitted}
 }
 
-// String implements Kafka.
-func (k kafka) String() string { return k.Config.Describe() }
-
 // explain adds the cluster to an error, unless the error already names it.
 func (k kafka) explain(err error) error {
 	if _, namesCluster := errors.AsType[*wire.LinkError](err); namesCluster || err == nil {
 		return err
 	}
-	return fmt.Errorf("%s: %s: %w", k, cluster.Classify(err), err)
+	return fmt.Errorf("%s: %s: %w", k.Config.Describe(), cluster.Classify(err), err)
 }
 
 func (k kafka) topics(ctx context.Context, names []string) (map[string]wire.TopicMetadata, error) {

@@ -119,10 +119,7 @@ func (r routeProgress) of(ctx context.Context, t *controller.Term) []lag.Progres
 // Before the first topic discovery, the offsets of all topics would be deleted as no longer mirrored.
 func (r routeProgress) published(ctx context.Context, name route.Route) (lag.GroupState, bool) {
 	t, err := r.view.controller.Term()
-	if err != nil {
-		return lag.GroupState{}, false
-	}
-	if !t.Discovered() {
+	if err != nil || !t.Discovered() {
 		return lag.GroupState{}, false
 	}
 	stored, err := r.checkpoints.Route(ctx)

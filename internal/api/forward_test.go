@@ -9,8 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // recordedPeer is an HTTP server that simulates a process whose address is registered in ZooKeeper. It records the

@@ -15,10 +15,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // mutableMirror is a Mirror whose partitions the test can replace.

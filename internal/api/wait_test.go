@@ -5,8 +5,9 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // The fake mirror reports that it has reached all log end offsets, so these wait requests can fail only because of the

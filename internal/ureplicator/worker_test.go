@@ -223,7 +223,7 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 		resp, err := http.DefaultClient.Do(req)
 		require.NoError(t, err)
 		defer resp.Body.Close()
-		if path != "/metrics" { // a session belongs to one route
+		if path == api.ReportPath {
 			require.Equal(t, "none", resp.Header.Get(api.SessionHeader))
 		}
 		text, err := io.ReadAll(resp.Body)
@@ -233,6 +233,8 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	code, body := ask(http.MethodGet, "/readyz")
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, body, "zookeeper 127.0.0.1:3")
+	code, body = ask(http.MethodGet, api.ReportPath)
+	require.Equal(t, http.StatusOK, code, body)
 	code, body = ask(http.MethodPut, "/ratelimiter?messagerate=5")
 	require.Equal(t, http.StatusOK, code, body)
 	code, body = ask(http.MethodGet, "/metrics")
