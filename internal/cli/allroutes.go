@@ -142,7 +142,8 @@ func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Cli
 		name := list.Routes[i].Name
 		switch {
 		case err == nil:
-			partial := clients[i].Partial() || list.Routes[i].Status.Route.Partial
+			// The route's status is not used here, because it is older than the items. A wait may begin before a leader exists.
+			partial := clients[i].Partial() || list.Routes[i].Status.Role == "worker"
 			out.items = append(out.items, withRoute(name, partial || list.Problem != "", items[i])...)
 			if partial {
 				out.warnings = append(out.warnings, "route "+name+": "+partialView)
@@ -209,12 +210,6 @@ func (r routeResults[T]) print(cmd *cobra.Command, out output, fill func(t *tabl
 func coversAllRoutes(cmd *cobra.Command) *cobra.Command {
 	cmd.Flag("route").Usage = "`NAME` of one route (default: all routes)"
 	return cmd
-}
-
-// getOne reads one object, for a routeQuery that describes it.
-func getOne[T any](ctx context.Context, c *client.Client, path string) ([]T, error) {
-	found := make([]T, 1)
-	return found, c.Get(ctx, path, nil, &found[0])
 }
 
 // sections prints objects that need several lines each. With several routes, a line with the route precedes each object.

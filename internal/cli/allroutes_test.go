@@ -52,9 +52,9 @@ func TestARouteThatFailsDoesNotHideTheOthers(t *testing.T) {
 
 func TestAnObjectIsMissingOnlyIfNoRouteHasIt(t *testing.T) {
 	t.Parallel()
-	at := serveRoutes(t, map[string]string{"routes": twoRoutes, "topics/orders b": `{"topic":"orders"}`})
-	require.Contains(t, exits(t, exitOK, "topics describe orders -o json", at), `"route": "b"`)
-	require.Regexp(t, `(?s)route a: not here.*route b: not here`, exits(t, exitFailure, "topics describe other", at))
+	at := serveRoutes(t, map[string]string{"routes": twoRoutes, "groups/billing b": `{"group":"billing"}`})
+	require.Contains(t, exits(t, exitOK, "groups describe billing -o json", at), `"route": "b"`)
+	require.Regexp(t, `(?s)route a: not here.*route b: not here`, exits(t, exitFailure, "groups describe other", at))
 }
 
 func TestAWorkerIsListedOnce(t *testing.T) {

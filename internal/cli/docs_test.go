@@ -95,7 +95,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", name, line)
 		}
 		for _, line := range mentionedLines(text) {
-			if err := parseCommand(t, line); err != nil {
+			if err := parseCommand(t, strings.ReplaceAll(line, "--partition N", "--partition 0")); err != nil {
 				require.Empty(t, missing.ReplaceAllString(err.Error(), ""), "%s: %s", name, line)
 			}
 		}

@@ -63,7 +63,8 @@ func newGroupsDescribe(stdout io.Writer) *cobra.Command {
 	return routeQuery[groupsync.Group]{
 		use: "describe GROUP", short: "Show the source and target offsets of a consumer group in each partition",
 		get: func(ctx context.Context, c *client.Client, args []string) ([]groupsync.Group, error) {
-			found, err := getOne[groupsync.Group](ctx, c, groupPath(args[0]))
+			found := make([]groupsync.Group, 1)
+			err := c.Get(ctx, groupPath(args[0]), nil, &found[0])
 			return found, c.ExplainRole(ctx, err)
 		},
 		object: groupRows,

@@ -346,9 +346,6 @@ const (
 // colorize colors a cell by the most severe state that it names. It returns the cell unchanged if colors are off. Apply
 // it to every cell of a column, including the heading, because tabwriter counts escape sequences as text.
 func (t *table) colorize(cell string) string {
-	if !t.colors {
-		return cell
-	}
 	color := defaultColor
 	for word := range strings.FieldsFuncSeq(cell, func(r rune) bool { return r == ' ' || r == ',' || r == ':' }) {
 		switch word {
@@ -364,7 +361,15 @@ func (t *table) colorize(cell string) string {
 			}
 		}
 	}
-	return escape + color + "m" + cell + escape + "0m"
+	return t.paint(color, cell)
+}
+
+// paint returns text in a color, or unchanged if colors are off.
+func (t *table) paint(color, text string) string {
+	if !t.colors {
+		return text
+	}
+	return escape + color + "m" + text + escape + "0m"
 }
 
 // colorOverhead is the number of invisible characters that colorize adds to a cell.

@@ -83,7 +83,7 @@ func TestEntriesThatMatchNothingAreWarningsWhileOthersMatch(t *testing.T) {
 	t.Parallel()
 	r := startRoute(t, embedded(t, "log1"), `route: {topics: {include: [log1, "nomatch.*"], exclude: [Log1],
   mapping: {log2: other}, overrides: {LOG1: {limits: {records_per_second: 5}}}}}`)
-	r.require(t, exitOK, `"nomatch.*"`, "wait")
+	r.require(t, exitOK, `"Log1"`, "wait")
 	for _, entry := range []string{"nomatch.*", "Log1", "log2", "LOG1"} {
 		r.require(t, exitFailure, entry, "status")
 		for _, name := range []string{"events", "verify", "check"} {

@@ -113,8 +113,11 @@ func statusRows(t *table, view *statusView) {
 
 // verdictRows shows what has happened to a route, what to do about it, and the route's totals.
 func verdictRows(t *table, info *api.RouteInfo) {
-	r := &info.Status.Route
-	t.row(fmt.Sprintf("route %s (%s -> %s): %s", info.Name, info.Source, info.Target, t.colorize(headline(r))))
+	r, color := &info.Status.Route, red
+	if r.Healthy {
+		color = green
+	}
+	t.row(fmt.Sprintf("route %s (%s -> %s): %s", info.Name, info.Source, info.Target, t.paint(color, headline(r))))
 	if r.Remedy != "" {
 		t.row("remedy", r.Remedy)
 	}

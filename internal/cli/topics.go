@@ -79,7 +79,16 @@ func newTopicsDescribe(stdout io.Writer) *cobra.Command {
 	return routeQuery[api.Topic]{
 		use: "describe TOPIC", short: "Show one topic and its partitions",
 		get: func(ctx context.Context, c *client.Client, args []string) ([]api.Topic, error) {
-			return getOne[api.Topic](ctx, c, topicPath(args[0]))
+			// Only lists state whether they are partial, so the topic is put together from two lists.
+			parts, err := partitionsOf(ctx, c, args[0], url.Values{})
+			if err != nil {
+				return nil, err
+			}
+			topics, err := client.All[api.Topic](ctx, c, "/api/v1/topics", url.Values{"topic": {args[0]}})
+			for i := range topics {
+				topics[i].Partitions = parts
+			}
+			return topics, err
 		},
 		object: func(t *table, topic *api.Topic) {
 			t.row("topic", topic.Topic+" -> "+topic.TargetTopic)
