@@ -119,6 +119,10 @@ routes:
 coordination: {kafka: {cluster: b}}
 worker: {shutdown_timeout: 2s}
 `))
+		eventually(t, "the process has joined", func() bool { // so that the first process leads
+			status, _ := get(t, "http://"+kafkad.Loopback(ports[i])+"/startupz")
+			return status == http.StatusOK
+		})
 	}
 	dir := t.TempDir()
 	start(t, "prometheus", "prometheus", "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+kafkad.Loopback(ports[2]),
