@@ -67,7 +67,7 @@ func typedLines(text string) []string {
 func mentionedLines(text string) []string {
 	var lines []string
 	for _, inline := range regexp.MustCompile("`(causeway [a-z][^`]*)`").FindAllStringSubmatch(text, -1) {
-		lines = append(lines, inline[1])
+		lines = append(lines, strings.ReplaceAll(inline[1], "--partition N", "--partition 0"))
 	}
 	return lines
 }
@@ -99,6 +99,19 @@ func TestDocumentedCommandsParse(t *testing.T) {
 				require.Empty(t, missing.ReplaceAllString(err.Error(), ""), "%s: %s", name, line)
 			}
 		}
+	}
+}
+
+// A remedy may name a flag without its command.
+func TestFlagsInTheRunbookExist(t *testing.T) {
+	t.Parallel()
+	var hasFlag func(cmd *cobra.Command, name string) bool
+	hasFlag = func(cmd *cobra.Command, name string) bool {
+		return cmd.Flag(name) != nil || slices.ContainsFunc(cmd.Commands(), func(c *cobra.Command) bool { return hasFlag(c, name) })
+	}
+	root := newRoot(io.Discard, io.Discard)
+	for _, m := range regexp.MustCompile("`--([a-z-]+)").FindAllStringSubmatch(document(t, "docs/runbook.md"), -1) {
+		require.True(t, hasFlag(root, m[1]), "no command has the flag --%s", m[1])
 	}
 }
 

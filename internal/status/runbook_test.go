@@ -37,21 +37,15 @@ func TestRunbookMatchesTheCatalogue(t *testing.T) {
 	require.Equal(t, want, have, "run `go test ./internal/status -run Runbook -update` to regenerate the file")
 }
 
-// The tests of package cli parse the commands in the runbook. This test covers the config keys, and the flags that
-// appear without a command.
-func TestRemediesNameKeysAndFlagsThatExist(t *testing.T) {
+// The tests of package cli check the commands and the flags in the runbook.
+func TestRemediesNameConfigKeysThatExist(t *testing.T) {
 	t.Parallel()
 	reference := readFile(t, "../../docs/configuration.md")
 	key := regexp.MustCompile("`((?:route|routes|clusters|worker|controller|coordination|offsets|server)\\.[a-z_.]+)[`:]")
-	option := regexp.MustCompile("`(--[a-z-]+)")
 	for _, e := range Catalogue() {
 		for _, m := range key.FindAllStringSubmatch(e.Remedy+e.Details, -1) {
 			listed := strings.Contains(reference, "\n| `"+m[1]+"` |")
 			require.True(t, listed, "%s names the unknown config key %s", e.Code, m[1])
-		}
-		for _, m := range option.FindAllStringSubmatch(e.Remedy+e.Details, -1) {
-			listed := strings.Contains(reference, "Flag: `"+m[1]+"`")
-			require.True(t, listed, "%s names %s, which sets no config key; write the whole command", e.Code, m[1])
 		}
 	}
 }
