@@ -152,7 +152,8 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 		return page, err
 	}
 	if to > log.End {
-		return page, refusal(rule{code: status.OpenTransaction}, fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
+		return page, refusal(rule{code: status.OpenTransaction},
+			fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
 	}
 	page.Deleted, from = int64(max(0, min(log.Start, to)-from)), max(from, log.Start)
 	size := 0

@@ -82,14 +82,14 @@ func newFailback(stdout, stderr io.Writer) *cobra.Command {
 // command returns the command with the flags that all kinds of cutovers have.
 func (c *cutoverCommand) command(short, example string) *cobra.Command {
 	cmd := &cobra.Command{Use: string(c.request.Kind), Short: short, Example: example, Args: argsFromUsage}
-	withClient(cmd, func(ctx context.Context, api *client.Client, _ []string) error {
+	withClient(cmd, func(ctx context.Context, mirror *client.Client, _ []string) error {
 		if isTerminal(os.Stdin) {
 			c.terminal = os.Stdin
 		}
 		if err := c.parse(); err != nil {
 			return err
 		}
-		return c.run(ctx, api)
+		return c.run(ctx, mirror)
 	})
 	c.out.flag(cmd)
 	set := cmd.Flags()
@@ -121,16 +121,16 @@ func checkPatterns(flags []string) error {
 	return nil
 }
 
-func (c *cutoverCommand) run(ctx context.Context, api *client.Client) error {
+func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 	if c.request.DryRun {
-		return c.dryRun(ctx, api)
+		return c.dryRun(ctx, mirror)
 	}
-	api = withRouteName(ctx, api)
-	shown, err := c.confirm(ctx, api)
+	mirror = withRouteName(ctx, mirror)
+	shown, err := c.confirm(ctx, mirror)
 	if err != nil {
 		return err
 	}
-	plan, err := startCutover(ctx, api, c.request)
+	plan, err := startCutover(ctx, mirror, c.request)
 	if err != nil {
 		return err
 	}
@@ -138,11 +138,11 @@ func (c *cutoverCommand) run(ctx context.Context, api *client.Client) error {
 		if !shown {
 			c.showPlan(&plan)
 		}
-		if plan, err = c.follow(ctx, api, &plan); err != nil {
+		if plan, err = c.follow(ctx, mirror, &plan); err != nil {
 			return err
 		}
 	}
-	err = c.report(ctx, api, &cutoverReport{Plan: plan})
+	err = c.report(ctx, mirror, &cutoverReport{Plan: plan})
 	if plan.State != failover.Done {
 		return errors.Join(fmt.Errorf("%s: %s", plan.Kind, plan.Reason), err)
 	}
@@ -152,38 +152,38 @@ func (c *cutoverCommand) run(ctx context.Context, api *client.Client) error {
 // withRouteName returns a client that adds the route's name to every request, also if --route was omitted because there
 // is only one route. A failback adds a second route, after which the server rejects requests without a name. If the
 // routes cannot be listed, the client is returned unchanged, and its next request reports the error.
-func withRouteName(ctx context.Context, api *client.Client) *client.Client {
-	if api.Route != "" {
-		return api
+func withRouteName(ctx context.Context, mirror *client.Client) *client.Client {
+	if mirror.Route != "" {
+		return mirror
 	}
-	if list, err := selectedRoutes(ctx, api); err == nil && list.Problem == "" && len(list.Routes) == 1 {
-		return api.ForRoute(list.Routes[0].Name)
+	if list, err := selectedRoutes(ctx, mirror); err == nil && list.Problem == "" && len(list.Routes) == 1 {
+		return mirror.ForRoute(list.Routes[0].Name)
 	}
-	return api
+	return mirror
 }
 
 // dryRun prints the plan, and returns an error if the cutover would be refused. The dry run of a failover is the readiness
 // view, so it covers all routes.
-func (c *cutoverCommand) dryRun(ctx context.Context, api *client.Client) error {
-	if c.request.Kind == failover.Failover && api.Route == "" && c.reportFile == "" {
-		if list, err := selectedRoutes(ctx, api); err == nil && len(list.Routes) > 1 {
-			return c.dryRunOfAll(ctx, api, list.Routes)
+func (c *cutoverCommand) dryRun(ctx context.Context, mirror *client.Client) error {
+	if c.request.Kind == failover.Failover && mirror.Route == "" && c.reportFile == "" {
+		if list, err := selectedRoutes(ctx, mirror); err == nil && len(list.Routes) > 1 {
+			return c.dryRunOfAll(ctx, mirror, &list)
 		}
 	}
-	r, err := c.forecast(ctx, api)
+	r, err := c.forecast(ctx, mirror)
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.refusal(), c.report(ctx, api, &r))
+	return errors.Join(r.refusal(), c.report(ctx, mirror, &r))
 }
 
 // dryRunOfAll omits the routes that have ended, and those that have none of the selected topics.
-func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, routes []api.RouteInfo) error {
-	list := api.RouteList{Routes: slices.DeleteFunc(routes, func(r api.RouteInfo) bool { return r.Status.Route.Failover == "" })}
+func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, list *api.RouteList) error {
+	list.Routes = slices.DeleteFunc(list.Routes, func(r api.RouteInfo) bool { return r.Status.Route.Failover == "" })
 	if len(list.Routes) == 0 {
 		return errors.New("all routes have ended, so there is nothing to fail over")
 	}
-	found, err := readEach(all, &list, func(one *client.Client) ([]cutoverReport, error) {
+	found, err := readEach(all, list, func(one *client.Client) ([]cutoverReport, error) {
 		r, err := c.forecast(ctx, one)
 		if invalid, ok := errors.AsType[*client.Error](err); ok && invalid.Status == http.StatusUnprocessableEntity {
 			return nil, nil // the patterns select the topics of another route
@@ -197,7 +197,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, ro
 		return err
 	}
 	found.objects, found.several = true, true
-	errs := []error{found.err, c.out.print(c.stdout, found, func(t *table) {
+	errs := []error{found.finish(c.stderr), c.out.print(c.stdout, found, func(t *table) {
 		found.rows(t, sections(func(t *table, r *cutoverReport) { r.rows(t) }))
 	})}
 	for i := range found.items {
@@ -209,22 +209,22 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, ro
 }
 
 // forecast returns the result of a dry run.
-func (c *cutoverCommand) forecast(ctx context.Context, api *client.Client) (r cutoverReport, err error) {
-	if r.Plan, err = startCutover(ctx, api, c.request); err == nil && r.Kind == failover.Failover && r.State == failover.Planned {
+func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r cutoverReport, err error) {
+	if r.Plan, err = startCutover(ctx, mirror, c.request); err == nil && r.Kind == failover.Failover && r.State == failover.Planned {
 		r.Readiness = new(failover.Readiness)
-		*r.Readiness, err = api.Readiness(ctx, c.request.Topics)
+		*r.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
 	}
 	return r, err
 }
 
 // confirm shows the plan on a terminal and waits for the confirmation. It reports whether it has shown the plan.
-func (c *cutoverCommand) confirm(ctx context.Context, api *client.Client) (shown bool, err error) {
+func (c *cutoverCommand) confirm(ctx context.Context, mirror *client.Client) (shown bool, err error) {
 	if c.yes || c.terminal == nil {
 		return false, nil
 	}
 	request := c.request
 	request.DryRun = true
-	plan, err := startCutover(ctx, api, request)
+	plan, err := startCutover(ctx, mirror, request)
 	if err != nil || plan.State != failover.Planned {
 		return false, err
 	}
@@ -265,9 +265,9 @@ func (c *cutoverCommand) showPlan(plan *failover.Plan) {
 
 // startCutover sends the request, and repeats it during a leader change. The server returns the same plan if it has
 // already received the request.
-func startCutover(ctx context.Context, api *client.Client, request failover.Request) (failover.Plan, error) {
+func startCutover(ctx context.Context, mirror *client.Client, request failover.Request) (failover.Plan, error) {
 	for deadline := time.Now().Add(leaderChangeTimeout); ; {
-		plan, err := api.StartCutover(ctx, request)
+		plan, err := mirror.StartCutover(ctx, request)
 		rejected, ok := errors.AsType[*client.Error](err)
 		if !ok || rejected.Status != http.StatusServiceUnavailable || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
 			return plan, err
@@ -276,11 +276,11 @@ func startCutover(ctx context.Context, api *client.Client, request failover.Requ
 }
 
 // follow prints the progress of a plan until it has finished, and returns its report.
-func (c *cutoverCommand) follow(ctx context.Context, api *client.Client, started *failover.Plan) (failover.Plan, error) {
+func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *failover.Plan) (failover.Plan, error) {
 	progress := stepProgress{w: c.stderr}
 	progress.show(started, time.Now())
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
-		plan, err := readProgress(ctx, api, started.ID)
+		plan, err := readProgress(ctx, mirror, started.ID)
 		if err == nil {
 			responded = time.Now()
 			if progress.show(&plan, responded); plan.State.Finished() {
@@ -303,8 +303,8 @@ func (c *cutoverCommand) follow(ctx context.Context, api *client.Client, started
 }
 
 // readProgress returns a running plan from the list of plans, which is small, and a finished plan with all details.
-func readProgress(ctx context.Context, api *client.Client, id string) (failover.Plan, error) {
-	plans, err := api.Cutovers(ctx)
+func readProgress(ctx context.Context, mirror *client.Client, id string) (failover.Plan, error) {
+	plans, err := mirror.Cutovers(ctx)
 	if err != nil {
 		return failover.Plan{}, err
 	}
@@ -313,11 +313,11 @@ func readProgress(ctx context.Context, api *client.Client, id string) (failover.
 			return plans[i], nil
 		}
 	}
-	return api.Cutover(ctx, id)
+	return mirror.Cutover(ctx, id)
 }
 
 // report prints the report and writes the requested files.
-func (c *cutoverCommand) report(ctx context.Context, api *client.Client, r *cutoverReport) error {
+func (c *cutoverCommand) report(ctx context.Context, mirror *client.Client, r *cutoverReport) error {
 	errs := []error{c.out.print(c.stdout, r, r.rows)}
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")
@@ -328,7 +328,7 @@ func (c *cutoverCommand) report(ctx context.Context, api *client.Client, r *cuto
 	}
 	// A refused failback has not measured the stranded tail. An empty file would claim that there is none.
 	if c.exportFile != "" && (r.State == failover.Done || r.State == failover.Planned && len(r.Blockers) == 0) {
-		errs = append(errs, exportStranded(ctx, api, r.Partitions, c.exportFile, c.stderr))
+		errs = append(errs, exportStranded(ctx, mirror, r.Partitions, c.exportFile, c.stderr))
 	}
 	return errors.Join(errs...)
 }
@@ -419,14 +419,14 @@ func confirmRetirement(ctx context.Context, forecast *failover.Retirement, stder
 
 // exportStranded writes the stranded tails of the partitions to a file, with one JSON object for each record. The file
 // appears only after all pages have been read.
-func exportStranded(ctx context.Context, api *client.Client, partitions []failover.Partition, path string, messages io.Writer) error {
+func exportStranded(ctx context.Context, mirror *client.Client, partitions []failover.Partition, path string, messages io.Writer) error {
 	file, err := createBeside(path)
 	if err != nil {
 		return writeError("--export-stranded", path, err)
 	}
 	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
 	buffer := bufio.NewWriter(file)
-	records, deleted, err := copyStranded(ctx, api, partitions, json.NewEncoder(buffer))
+	records, deleted, err := copyStranded(ctx, mirror, partitions, json.NewEncoder(buffer))
 	if err = errors.Join(err, buffer.Flush(), file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("failed to export the stranded records to %s; run the command again: %w", path, err)
 	}
@@ -445,7 +445,7 @@ func exportStranded(ctx context.Context, api *client.Client, partitions []failov
 }
 
 // copyStranded returns the number of written records, and the number of offsets that the source no longer has.
-func copyStranded(ctx context.Context, api *client.Client, partitions []failover.Partition, to *json.Encoder) (records, deleted int64, err error) {
+func copyStranded(ctx context.Context, mirror *client.Client, partitions []failover.Partition, to *json.Encoder) (records, deleted int64, err error) {
 	write := func(page failover.StrandedPage) error {
 		records, deleted = records+int64(len(page.Records)), deleted+page.Deleted
 		for i := range page.Records {
@@ -459,7 +459,7 @@ func copyStranded(ctx context.Context, api *client.Client, partitions []failover
 		if p.Missing == 0 { // a partition with an unknown number is read too
 			continue
 		}
-		if err = api.Stranded(ctx, route.Partition{Topic: p.Topic, Partition: p.Partition}, write); err != nil {
+		if err = mirror.Stranded(ctx, route.Partition{Topic: p.Topic, Partition: p.Partition}, write); err != nil {
 			return records, deleted, fmt.Errorf("partition %s-%d: %w", p.Topic, p.Partition, err)
 		}
 	}
