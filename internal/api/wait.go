@@ -21,6 +21,8 @@ const (
 	// check is repeated if the mirror has no lag but has another problem, such as a halted partition.
 	minRecheck = 50 * time.Millisecond
 	maxRecheck = 2 * time.Second
+	// startGrace limits how long a successful wait is delayed while the route is still starting.
+	startGrace = 2 * time.Second
 )
 
 func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
@@ -32,18 +34,22 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
-	if err = s.discover(r.Context(), topic); err != nil {
+	s.extendDeadline(w, timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+	if err = s.discover(r.Context(), topic, timeout); err != nil {
 		writeError(w, http.StatusServiceUnavailable, "unavailable", whyNotCaughtUp(s.deps.Mirror.Status(), "", err.Error()))
 		return
 	}
 	if topic != "" && s.partitionsOrNotFound(w, topic) == nil {
 		return
 	}
-	s.extendDeadline(w, timeout)
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
 	lag, ok, err := s.awaitCaughtUp(ctx, topic, limit)
 	current := s.deps.Mirror.Status()
+	// A small topic is copied before the first inventory is complete. A script that runs `status` next would fail.
+	for end := time.Now().Add(startGrace); ok && current.Route.State == status.StateStarting && time.Now().Before(end) && backoff.Sleep(ctx, minRecheck); {
+		current = s.deps.Mirror.Status()
+	}
 	switch {
 	case ok:
 		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: lag, Warnings: current.Route.Problems()})
@@ -62,13 +68,13 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 
 // discover makes the leader look for new topics if a wait names a topic that the route does not have. A client that waits
 // for all routes skips a route that responds with 404, so that status must not mean "not discovered yet".
-func (s *Server) discover(ctx context.Context, topic string) error {
+func (s *Server) discover(ctx context.Context, topic string, timeout time.Duration) error {
 	current := s.deps.Mirror.Status()
 	ended := current.Route.Failover == "" || current.Route.State == status.StatePromoted // the source may be gone
 	if topic == "" || len(current.Of(topic)) > 0 || current.Route.Partial || ended {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(timeout, lookupTimeout))
 	defer cancel()
 	if _, _, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, math.MaxInt64); !errors.Is(err, control.ErrNotFound) {
 		return err

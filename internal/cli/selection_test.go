@@ -92,6 +92,17 @@ func TestEntriesThatMatchNothingAreWarningsWhileOthersMatch(t *testing.T) {
 	}
 }
 
+// A route that has not discovered a topic yet must not look like a route that does not mirror it.
+func TestWaitFindsNewTopicsAndLeavesAHealthyRoute(t *testing.T) {
+	t.Parallel()
+	source := embedded(t, "log1")
+	r := startRoute(t, source, `route: {topics: {include: ["log.*"], discover_interval: 1h}}`)
+	r.require(t, exitOK, "caught up", "wait")
+	r.require(t, exitOK, "healthy", "status")
+	require.NoError(t, source.CreateTopic("log2", 1, nil))
+	r.require(t, exitOK, `"log1,log2"`, "wait", "--topics", "log.*", "-o", "json")
+}
+
 func TestMistypedTopicFailsWaitAndVerify(t *testing.T) {
 	t.Parallel()
 	r := startRoute(t, embedded(t, "log1", "orders"), `route: {topics: {include: ["log1|odrers"]}}`)

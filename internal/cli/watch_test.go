@@ -19,14 +19,14 @@ func TestListsCanBeWatched(t *testing.T) {
 			t.Parallel()
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
-			var calls atomic.Int32
+			var rounds atomic.Int32
 			web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Path == routesPath {
+					if rounds.Add(1) == 2 {
+						interrupt()
+					}
 					_, _ = io.WriteString(w, `{"routes":[{"name":"default"}]}`)
 					return
-				}
-				if calls.Add(1) == 2 {
-					interrupt()
 				}
 				_, _ = io.WriteString(w, `{"items":[]}`)
 			}))
