@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -175,7 +177,10 @@ func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
 
 			r.state = backup // the old checkpoint is fenced, because the partition resumed in a newer producer epoch
 			r.start(connector.StartEarliest)
-			awaitState(t, r.c, r.part, status.StateDegraded)
+			require.Eventually(t, func() bool {
+				return strings.HasPrefix(stateOf(r.c, r.part).LastError, takeover.CodeFenced)
+			}, time.Minute, 5*time.Millisecond)
+			require.False(t, stateOf(r.c, r.part).Copying)
 			require.Equal(t, 150, r.targetEnd())
 		})
 	}

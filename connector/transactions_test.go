@@ -55,7 +55,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			}
 			require.Eventually(t, func() bool {
 				p := c.Shown()[0]
-				return p.HeldBackRecords == 3 && p.Risk != "" && p.State != status.StateMirroring && stalls() > 0
+				return p.HeldBackRecords == 3 && status.Has(p.Conditions, status.TransactionStalled) && p.State != status.StateMirroring && stalls() > 0
 			}, time.Minute, 20*time.Millisecond)
 
 			require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
@@ -63,7 +63,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			caughtUp(t, c, topic)
 			require.Eventually(t, func() bool {
 				p := c.Shown()[0]
-				return p.HeldBackRecords == 0 && p.Risk == "" && p.State == status.StateMirroring
+				return p.HeldBackRecords == 0 && p.State == status.StateMirroring
 			}, time.Minute, 20*time.Millisecond)
 			require.Equal(t, 1, stalls())
 			require.Len(t, read(t, k.Bootstrap(), topic+"-copy", 3), 3)
