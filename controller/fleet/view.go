@@ -137,7 +137,11 @@ func (v *view) processConditions() (all []status.Condition) {
 	_, notLeading := v.controller.Term()
 	switch {
 	case notLeading != nil && leader.seen.IsZero() && time.Since(v.created) < joinGrace:
-		all = append(all, status.RouteStarting.OfRoute("waiting for a leader"))
+		message := "waiting for a leader"
+		if problem != nil {
+			message += ": " + problem.Error()
+		}
+		all = append(all, status.RouteStarting.OfRoute(message))
 	case problem != nil:
 		all = append(all, status.StateUnavailable.OfRoute(problem.Error()))
 	case notLeading != nil && !leader.found:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -212,6 +213,7 @@ func TestControllerThatDoesNotLeadNamesTheCause(t *testing.T) {
 		r.leader.Store(&row.lookup)
 		s := r.Status()
 		require.Equal(t, row.want, s.Route.Conditions[0].Code)
+		require.Equal(t, row.lookup.err != nil, strings.Contains(s.Route.Reason, refused.Error()), s.Route.Reason)
 		require.Equal(t, []any{true, false, int64(-1)}, []any{s.Route.Partial, s.Route.Healthy, s.Route.LagRecords}, row.want)
 		require.Equal(t, status.StateMirroring, s.Partitions[0].State, "the worker of the process still copies")
 	}

@@ -158,7 +158,7 @@ func TestStandbyForwardsRequestsAndTakesOver(t *testing.T) {
 	first.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 	second := launch(t, zookeeper, "mirrors", "c2")
 	second.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
-	second.eventually(t, http.MethodGet, "/readyz", http.StatusOK, "")
+	second.eventually(t, http.MethodGet, "/startupz", http.StatusOK, "")
 
 	leave := join(t, zookeeper, "mirrors", "w_1")
 	second.eventually(t, http.MethodGet, "/instances", http.StatusOK, `"allInstances":["w_1"]`)
@@ -202,7 +202,8 @@ func TestRequestsReturn503WithoutAReachableLeader(t *testing.T) {
 	require.NoError(t, s.CreateEphemeral(ctx, cfg.Cluster.Root()+"/CONTROLLER/LEADER", text))
 
 	p := launch(t, zookeeper, "mirrors", "c1")
-	p.eventually(t, http.MethodGet, "/readyz", http.StatusOK, "")
+	p.eventually(t, http.MethodGet, "/startupz", http.StatusOK, "")
+	p.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"partial_view"`)
 	status, body := p.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusServiceUnavailable, status, body)
 	p.eventually(t, http.MethodGet, "/nosuch", http.StatusNotFound, `"code":404`)
@@ -215,14 +216,16 @@ func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
 	require.NoError(t, z.Kill())
 	p := launch(t, z.Addr(), "mirrors", "c1")
 	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "connection refused")
+	p.eventually(t, http.MethodGet, "/startupz", http.StatusServiceUnavailable, "connection refused")
 	p.eventually(t, http.MethodGet, "/healthz", http.StatusOK, "")
 	p.eventually(t, http.MethodGet, "/topics", http.StatusServiceUnavailable, "")
 	require.NoError(t, z.Start(t.Context()))
 	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
-	p.eventually(t, http.MethodGet, "/readyz", http.StatusOK, "")
+	p.eventually(t, http.MethodGet, "/startupz", http.StatusOK, "")
 	status, text := p.request(http.MethodPost, "/api/v1/topics", `{"topic":"orders","partitions":4}`)
 	require.Equal(t, http.StatusCreated, status, text)
-	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "no worker is available; unassigned partitions: 4")
+	p.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"no_worker"`)
+	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "")
 }
 
 func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
