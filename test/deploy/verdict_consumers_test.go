@@ -190,6 +190,7 @@ type partitionList struct {
 // read decodes the response to a GET request, which must have the status 200.
 func (p *mirrorProcess) read(t *testing.T, path string, into any) error {
 	t.Helper()
+	require.True(t, p.Running(), "%s has exited", p.Name)
 	code, body := get(t, p.api+path)
 	if code != http.StatusOK {
 		return fmt.Errorf("%s returns %d: %s", path, code, body)
