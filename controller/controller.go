@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -226,20 +227,13 @@ const backoffFactor = 5
 
 // every runs a job periodically until ctx ends. A failed run is logged and counted, and does not stop the job.
 func (t *Term) every(ctx context.Context, name string, first, interval time.Duration, do func(context.Context) error) {
-	timer := time.NewTimer(first)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for delay := first; backoff.Sleep(ctx, delay); {
 		start := time.Now()
 		if err := do(ctx); err != nil && ctx.Err() == nil {
 			t.metrics.jobErrors.WithLabelValues(name).Inc()
 			t.deps.Log.Warn("periodic job failed; retrying at the next interval", "job", name, "error", err)
 		}
-		timer.Reset(max(interval, backoffFactor*time.Since(start)))
+		delay = max(interval, backoffFactor*time.Since(start))
 	}
 }
 
@@ -274,12 +268,7 @@ func (t *Term) change(ctx context.Context, do func(s *coordination.State) error)
 }
 
 // wake makes the watch goroutine check the state again.
-func (t *Term) wake() {
-	select {
-	case t.kick <- struct{}{}:
-	default:
-	}
-}
+func (t *Term) wake() { backoff.Wake(t.kick) }
 
 // sortedKeys returns the keys of a map in sorted order.
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

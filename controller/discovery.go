@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -54,10 +55,7 @@ type discoveryReport struct {
 func (c *Controller) SetDiscovery(d Discovery) {
 	c.discovery.Store(&d)
 	if t := c.term.Load(); t != nil {
-		select {
-		case t.discovery.wake <- struct{}{}:
-		default:
-		}
+		backoff.Wake(t.discovery.wake)
 	}
 }
 
@@ -97,13 +95,7 @@ func (t *Term) runDiscovery(ctx context.Context) {
 	if t.deps.Source == nil || d.Interval == 0 {
 		return
 	}
-	for delay, retry := d.First, minDiscoveryRetry; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(delay):
-		case <-t.discovery.wake:
-		}
+	for delay, retry := d.First, minDiscoveryRetry; backoff.SleepOrWake(ctx, delay, t.discovery.wake); {
 		start := time.Now()
 		if err := t.discover(ctx); err != nil {
 			delay, retry = min(retry, d.Interval), min(2*retry, maxDiscoveryRetry)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -81,8 +82,6 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, limit int64) (present
 			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: stored[p].SourceOffset, End: end}
 		}
 	}
-	ticker := time.NewTicker(waitPollInterval)
-	defer ticker.Stop()
 	for {
 		present = 0
 		parts = slices.DeleteFunc(parts, func(p route.Partition) bool {
@@ -93,10 +92,8 @@ func (t *Term) CaughtUp(ctx context.Context, topic string, limit int64) (present
 		if present <= limit {
 			return present, true, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, waitPollInterval) {
 			return present, false, nil
-		case <-ticker.C:
 		}
 		if stored, err = t.deps.Checkpoints.Load(ctx, parts); err != nil {
 			return present, false, fmt.Errorf("read checkpoints: %w", err)

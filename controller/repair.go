@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -35,17 +36,9 @@ func newRepairs() *repairs { return &repairs{tries: map[route.Partition]*reset{}
 // Partitions normally leave the ERROR state without help, so the reset is a fallback. repairAll has its own goroutine
 // because each reset reads the worker's whole Helix message queue, and a failover must not wait for that.
 func (t *Term) repairAll(ctx context.Context) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
+	for ctx.Err() == nil {
 		changed := t.cluster.Changed()
-		timer.Reset(t.repair(ctx, t.cluster.State()))
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		case <-timer.C:
-		}
+		backoff.SleepOrWake(ctx, t.repair(ctx, t.cluster.State()), changed)
 	}
 }
 

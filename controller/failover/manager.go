@@ -183,21 +183,13 @@ func (t *term) run(ctx context.Context) error {
 	for {
 		if plan := t.state.Load().running(); plan != nil {
 			(&run{term: t, id: plan.ID}).execute(ctx)
-			signal(t.watch.wake)
+			backoff.Wake(t.watch.wake)
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-t.wake:
 		}
-	}
-}
-
-// signal wakes the receiver of a channel that has a capacity of 1.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

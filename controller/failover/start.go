@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -298,7 +299,7 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 		return Plan{}, err
 	}
 	d.deps.Log.Info("cutover started", "plan", p.ID, "topics", len(p.Topics), "force", p.Force)
-	signal(d.wake)
+	backoff.Wake(d.wake)
 	return p.Plan, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -61,14 +62,7 @@ func (t *term) topics(ctx context.Context) (map[string]Topic, error) {
 
 // watchOldSource calls checkOldSource at each interval and after each plan, until ctx ends.
 func (t *term) watchOldSource(ctx context.Context) {
-	for {
-		t.checkOldSource(ctx)
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.watch.wake:
-		case <-time.After(t.cfg.WatchInterval):
-		}
+	for t.checkOldSource(ctx); backoff.SleepOrWake(ctx, t.cfg.WatchInterval, t.watch.wake); t.checkOldSource(ctx) {
 		if _, err := t.topics(ctx); err != nil {
 			t.deps.Log.Debug("failed to list the mirrored topics; retrying", "error", err)
 		}

@@ -64,10 +64,7 @@ func (f *refiner) request(keys map[refinement]bool, sourceUp bool) {
 			f.wanted[key] = refined{due: now}
 		}
 	}
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(f.wake)
 }
 
 // next returns the offset that has waited longest. Idle groups therefore come before groups that move in every round.

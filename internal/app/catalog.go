@@ -54,7 +54,7 @@ func (rs *Routes) Refresh(ctx context.Context) error {
 	}
 	stored, err := coordination.ReadRoutes(ctx, rs.catalog)
 	if err != nil {
-		signal(rs.reread) // the failed read may have consumed a notification
+		backoff.Wake(rs.reread) // the failed read may have consumed a notification
 		return err
 	}
 	rs.mu.Lock()
@@ -88,7 +88,7 @@ func (rs *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
 	if rs.catalog == nil {
 		return control.ErrUnsupported
 	}
-	defer signal(rs.reread) // this read is not applied, and may have consumed a notification
+	defer backoff.Wake(rs.reread) // this read is not applied, and may have consumed a notification
 	c, err := coordination.ReadRoutes(ctx, rs.catalog)
 	if err != nil {
 		return err
@@ -145,12 +145,4 @@ func (rs *Routes) change(ctx context.Context, name string, change func(*coordina
 		}
 	}
 	return nil
-}
-
-// signal wakes the receiver of a channel with a buffer of one, without blocking.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

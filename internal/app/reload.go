@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/redact"
@@ -131,7 +132,7 @@ func (rs *Routes) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{Keys: []string{"routes", "route.topics.include"}, Apply: func(f *config.File) { p.backend.Reconfigure(f) }},
-		{Keys: []string{"routes"}, Apply: func(f *config.File) { rs.file = f; signal(rs.wake) }},
+		{Keys: []string{"routes"}, Apply: func(f *config.File) { rs.file = f; backoff.Wake(rs.wake) }},
 	}
 }
 

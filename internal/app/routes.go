@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/fleet"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -121,11 +122,7 @@ func (rs *Routes) supervise(ctx context.Context) error {
 		defer background(ctx, rs.followCatalog)()
 	}
 	for rs.reconcile(ctx) {
-		select {
-		case <-ctx.Done():
-		case <-rs.wake:
-		case <-time.After(retryInterval):
-		}
+		backoff.SleepOrWake(ctx, retryInterval, rs.wake)
 	}
 	return nil
 }
@@ -288,7 +285,7 @@ func (rs *Routes) run(ctx context.Context, s *slot) {
 	if !rs.stopping { // the API shows a draining route until the process exits
 		rs.publishLocked()
 	}
-	signal(rs.wake)
+	backoff.Wake(rs.wake)
 }
 
 // isFatalLocked reports whether the error of a route must end the process. That is the case if the backend rejects the

@@ -81,3 +81,22 @@ func Every(ctx context.Context, interval time.Duration, f func()) {
 		}
 	}
 }
+
+// SleepOrWake is like Sleep, but also returns true as soon as wake is signaled or closed.
+func SleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
+// Wake signals the receiver of a channel that has a capacity of 1. It never blocks, because one pending signal is enough.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

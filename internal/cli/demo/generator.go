@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // Topic is a topic that the demo fills.
@@ -69,19 +71,13 @@ func (g *Generator) Close() {
 func (g *Generator) Run(ctx context.Context) error {
 	const tick = 20 * time.Millisecond
 	startTime, made := time.Now(), 0
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
 	last := context.WithoutCancel(ctx) // do not abort records that are already buffered
 	for ctx.Err() == nil {
-		// Compute the number of records to produce from the elapsed time, because the ticker drops ticks on a busy
-		// machine.
+		// Compute the number of records to produce from the elapsed time, because a busy machine wakes up late.
 		for due := int(time.Since(startTime).Seconds() * float64(g.rate)); made < due; made++ {
 			g.produce(last, made)
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, tick)
 	}
 	limited, cancel := context.WithTimeout(last, 10*time.Second)
 	defer cancel()
