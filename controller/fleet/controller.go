@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -85,7 +86,7 @@ type Controller struct {
 	reload      func(*config.File)
 	workers     *workerPool
 	view        *view
-	deadLetters *deadLetterStore
+	deadLetters *deadletter.Queue // nil without the target cluster
 
 	cutovers  *failover.Manager // nil without both clusters and the checkpoint store
 	groups    *groupsync.Syncer // nil if group sync is off
@@ -125,7 +126,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	if c.Controller, err = controller.New(cfg, inputs); err != nil {
 		return nil, err
 	}
-	c.deadLetters = c.newDeadLetterStore()
+	c.deadLetters = c.newDeadLetterQueue()
 	c.view = newView(c.Controller, c.workers, deps, c.targetName)
 	c.view.cutovers, c.view.groups, c.view.inventory = c.cutovers, c.groups, c.observeInventory
 	c.ignoreItems(f)
@@ -263,7 +264,7 @@ func (c *Controller) SetDraining() { c.view.draining.Store(true) }
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	deps := api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c.deadLetters, Translator: c.translator()}
+	deps := api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c, Translator: c.translator()}
 	// A nil pointer in an interface would not compare equal to nil.
 	if c.cutovers != nil {
 		deps.Cutovers = c.cutovers

@@ -24,9 +24,7 @@ func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	f.Route.Target.Bootstrap = k.ListenAddrs()
 	c := &Controller{file: &f, deps: Deps{Log: hclog.NewNullLogger(), Target: clientsOf(t, cluster.RoleTarget, f.Route.Target)}}
 	retry := func() error {
-		office := c.newDeadLetterStore()
-		office.mirrored = func(string) error { return nil }
-		_, err := office.RetryDeadLetters(t.Context(), "orders")
+		_, err := c.newDeadLetterQueue().Replay(t.Context(), "orders", "orders.dead-letter")
 		return err
 	}
 	err = retry()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -34,11 +35,11 @@ func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.Of
 }
 
 func (f *fakeOperator) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
-	return DeadLetters{Topic: topic, Replayed: 2}, f.record("letters %s", topic)
+	return DeadLetters{Topic: topic, Result: deadletter.Result{Replayed: 2}}, f.record("letters %s", topic)
 }
 
-func (f *fakeOperator) DeadLetters(_ context.Context, topic string) ([]DeadLetter, error) {
-	all := []DeadLetter{{DeadLetterPartition: 1, DeadLetterOffset: 4}, {DeadLetterOffset: 30, Reason: "refused: no key"}, {DeadLetterOffset: 4}}
+func (f *fakeOperator) DeadLetters(_ context.Context, topic string) ([]deadletter.Letter, error) {
+	all := []deadletter.Letter{{DeadLetterPartition: 1, DeadLetterOffset: 4}, {DeadLetterOffset: 30, Reason: "refused: no key"}, {DeadLetterOffset: 4}}
 	return all, f.record("list letters %s", topic)
 }
 

@@ -5,7 +5,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"time"
+
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 )
 
 // DeadLetterStore lists and replays the dead letters of a source topic.
@@ -14,48 +15,29 @@ type DeadLetterStore interface {
 	// is complete.
 	RetryDeadLetters(ctx context.Context, topic string) (DeadLetters, error)
 	// DeadLetters lists the dead letters that have not been replayed.
-	DeadLetters(ctx context.Context, topic string) ([]DeadLetter, error)
+	DeadLetters(ctx context.Context, topic string) ([]deadletter.Letter, error)
 }
 
 // DeadLetters is the result of replaying the dead letters of a topic.
 type DeadLetters struct {
 	Topic           string `json:"topic"` // source topic
 	DeadLetterTopic string `json:"dead_letter_topic"`
-	Replayed        int64  `json:"put_back"` // records written to their target topics
-	Rejected        int64  `json:"refused"`  // records rejected again and appended to the dead-letter topic
-	Foreign         int64  `json:"foreign"`  // records skipped because they are not dead letters of this topic
+	deadletter.Result
 }
 
-// DeadLetter is a record that the target rejected. It has not been replayed yet. A field that holds an offset or a
-// partition is -1 if the value is unknown.
-type DeadLetter struct {
-	DeadLetterTopic     string    `json:"dead_letter_topic"`
-	DeadLetterPartition int32     `json:"dead_letter_partition"`
-	DeadLetterOffset    int64     `json:"dead_letter_offset"`
-	Topic               string    `json:"topic"` // Topic, Partition and Offset refer to the source
-	Partition           int32     `json:"partition"`
-	Offset              int64     `json:"offset"`
-	TargetTopic         string    `json:"target_topic"` // the topic that rejected the record
-	TargetPartition     int32     `json:"target_partition"`
-	Reason              string    `json:"reason"`
-	Time                time.Time `json:"time"`      // when the dead letter was written
-	Timestamp           time.Time `json:"timestamp"` // timestamp of the original record
-	Bytes               int       `json:"bytes"`     // size of the key and value
-}
-
-func deadLetterLister() lister[DeadLetter] {
-	return lister[DeadLetter]{
+func deadLetterLister() lister[deadletter.Letter] {
+	return lister[deadletter.Letter]{
 		// The numbers are zero-padded so that the pagination keys sort numerically.
-		key: func(l *DeadLetter) string {
+		key: func(l *deadletter.Letter) string {
 			return fmt.Sprintf("%010d/%020d", l.DeadLetterPartition, l.DeadLetterOffset)
 		},
-		text: func(l *DeadLetter) []string { return []string{l.TargetTopic, l.Reason} },
-		sorts: map[string]func(a, b *DeadLetter) int{
-			"time": func(a, b *DeadLetter) int { return a.Time.Compare(b.Time) },
-			"offset": func(a, b *DeadLetter) int {
+		text: func(l *deadletter.Letter) []string { return []string{l.TargetTopic, l.Reason} },
+		sorts: map[string]func(a, b *deadletter.Letter) int{
+			"time": func(a, b *deadletter.Letter) int { return a.Time.Compare(b.Time) },
+			"offset": func(a, b *deadletter.Letter) int {
 				return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 			},
-			"bytes": func(a, b *DeadLetter) int { return cmp.Compare(a.Bytes, b.Bytes) },
+			"bytes": func(a, b *deadletter.Letter) int { return cmp.Compare(a.Bytes, b.Bytes) },
 		},
 	}
 }
@@ -69,7 +51,7 @@ func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin
 	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // validate the query before the slow read from Kafka
 		return
 	}
-	var letters []DeadLetter
+	var letters []deadletter.Letter
 	err := s.admission.scans.run(ctx, func() (err error) {
 		letters, err = s.deps.DeadLetters.DeadLetters(ctx, r.PathValue("topic"))
 		return err

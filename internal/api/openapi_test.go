@@ -25,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -92,11 +93,11 @@ func (f fakeAdmin) LimitPartition(context.Context, route.Partition, control.Limi
 }
 
 func (f fakeAdmin) RetryDeadLetters(_ context.Context, topic string) (DeadLetters, error) {
-	return DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Replayed: 3, Rejected: 1}, f.err
+	return DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Result: deadletter.Result{Replayed: 3, Rejected: 1}}, f.err
 }
 
-func (f fakeAdmin) DeadLetters(_ context.Context, topic string) ([]DeadLetter, error) {
-	return []DeadLetter{{DeadLetterTopic: topic + ".dead-letter", Topic: topic, Offset: 6, Reason: "oversized"}}, f.err
+func (f fakeAdmin) DeadLetters(_ context.Context, topic string) ([]deadletter.Letter, error) {
+	return []deadletter.Letter{{DeadLetterTopic: topic + ".dead-letter", Topic: topic, Offset: 6, Reason: "oversized"}}, f.err
 }
 
 func (f fakeAdmin) PauseRoute(context.Context, bool) error                      { return f.err }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
@@ -25,16 +26,16 @@ func newDeadLetters(stdout io.Writer) *cobra.Command {
 
 func newDeadLettersList(stdout io.Writer) *cobra.Command {
 	var filter string
-	return routeQuery[api.DeadLetter]{
+	return routeQuery[deadletter.Letter]{
 		use: "list TOPIC", short: "List the dead letters of a topic that have not been replayed",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only dead letters whose reason or target topic contains this text")
 		},
-		get: func(ctx context.Context, c *client.Client, args []string) ([]api.DeadLetter, error) {
-			letters, err := client.All[api.DeadLetter](ctx, c, "/api/v1/dead-letters/"+url.PathEscape(args[0]), filterQuery(filter))
+		get: func(ctx context.Context, c *client.Client, args []string) ([]deadletter.Letter, error) {
+			letters, err := client.All[deadletter.Letter](ctx, c, "/api/v1/dead-letters/"+url.PathEscape(args[0]), filterQuery(filter))
 			return letters, c.ExplainRole(ctx, err)
 		},
-		table: func(t *table, letters []routed[api.DeadLetter]) {
+		table: func(t *table, letters []routed[deadletter.Letter]) {
 			t.row("ROUTE", "TIME", "SOURCE", "OFFSET", "TARGET", "BYTES", "REASON")
 			for i := range letters {
 				l := &letters[i].item

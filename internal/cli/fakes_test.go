@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/apitest"
@@ -97,14 +98,14 @@ func (*fakeOperator) RetryDeadLetters(_ context.Context, topic string) (api.Dead
 	if topic != "orders" {
 		return api.DeadLetters{}, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", control.ErrNotFound, topic)
 	}
-	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Replayed: 3, Rejected: 1}, nil
+	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Result: deadletter.Result{Replayed: 3, Rejected: 1}}, nil
 }
 
-func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]api.DeadLetter, error) {
+func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]deadletter.Letter, error) {
 	if topic != "orders" {
 		return nil, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", control.ErrNotFound, topic)
 	}
-	return []api.DeadLetter{{
+	return []deadletter.Letter{{
 		DeadLetterTopic: topic + ".dead-letter", DeadLetterOffset: 4, Topic: topic, Partition: 3, Offset: 1006, TargetTopic: topic, TargetPartition: 3,
 		Reason: "oversized: MESSAGE_TOO_LARGE", Time: time.Unix(1_700_000_000, 0).UTC(), Bytes: 1_500_000,
 	}}, nil

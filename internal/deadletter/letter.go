@@ -119,14 +119,21 @@ func parseLetter(r *batch.Record) (l letter, ok bool) {
 	return l, valid && l.target.Partition >= 0 && l.source != "" && l.target.Topic != ""
 }
 
-// Letter describes a dead letter that has not been replayed yet.
+// Letter is a record that the target rejected. It has not been replayed yet. A field that holds an offset or a
+// partition is -1 if the value is unknown.
 type Letter struct {
-	At        route.Partition // its partition in the dead-letter topic
-	Offset    route.Offset    // its offset in that partition
-	WrittenAt time.Time       // when the dead letter was written
-	Time      time.Time       // the original timestamp of the record
-	From      Origin          // From.Cluster is left empty
-	Bytes     int             // the size of the key and the value
+	DeadLetterTopic     string    `json:"dead_letter_topic"`
+	DeadLetterPartition int32     `json:"dead_letter_partition"`
+	DeadLetterOffset    int64     `json:"dead_letter_offset"`
+	Topic               string    `json:"topic"` // Topic, Partition and Offset refer to the source
+	Partition           int32     `json:"partition"`
+	Offset              int64     `json:"offset"`
+	TargetTopic         string    `json:"target_topic"` // the topic that rejected the record
+	TargetPartition     int32     `json:"target_partition"`
+	Reason              string    `json:"reason"`
+	Time                time.Time `json:"time"`      // when the dead letter was written
+	Timestamp           time.Time `json:"timestamp"` // timestamp of the original record
+	Bytes               int       `json:"bytes"`     // size of the key and value
 }
 
 // maxLetters limits the number of dead letters that List returns, because the result is held in memory.
@@ -159,8 +166,9 @@ func (q *Queue) List(ctx context.Context, source, topic string) (all []Letter, e
 				return fmt.Errorf("cannot list the dead letters: the total size of their rejection reasons exceeds %d bytes", maxListText) //nolint:err113 // only displayed
 			}
 			all = append(all, Letter{
-				At: p, Offset: record.First, WrittenAt: time.UnixMilli(r.Timestamp).UTC(), Time: time.UnixMilli(l.timestamp).UTC(), Bytes: len(r.Key) + len(r.Value),
-				From: Origin{Source: route.Partition{Topic: source, Partition: l.partition}, Offset: l.offset, Target: l.target, Reason: l.reason},
+				DeadLetterTopic: p.Topic, DeadLetterPartition: p.Partition, DeadLetterOffset: int64(record.First),
+				Topic: source, Partition: l.partition, Offset: int64(l.offset), TargetTopic: l.target.Topic, TargetPartition: l.target.Partition,
+				Reason: l.reason, Time: time.UnixMilli(r.Timestamp).UTC(), Timestamp: time.UnixMilli(l.timestamp).UTC(), Bytes: len(r.Key) + len(r.Value),
 			})
 			return nil
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -25,9 +26,9 @@ const GroupPrefix = "causeway.dead-letters."
 
 var (
 	// ErrBusy means that this process is already replaying dead letters.
-	ErrBusy = errors.New("a dead-letter replay is already in progress")
+	ErrBusy = fmt.Errorf("%w: a dead-letter replay is already in progress", control.ErrAlready)
 	// ErrNoTopic means that the dead-letter topic does not exist.
-	ErrNoTopic = errors.New("dead-letter topic not found")
+	ErrNoTopic = fmt.Errorf("%w: dead-letter topic not found", control.ErrNotFound)
 )
 
 // ProgressStore stores one text per topic in a consumer group's offset metadata on the target. *groups.Client
@@ -39,9 +40,9 @@ type ProgressStore interface {
 
 // Result counts the records that one replay has processed.
 type Result struct {
-	Replayed int64 // written to their target topics
-	Rejected int64 // rejected again, and appended to the dead-letter topic again
-	Foreign  int64 // skipped, because they are not dead letters of this source topic
+	Replayed int64 `json:"put_back"` // written to their target topics
+	Rejected int64 `json:"refused"`  // rejected again, and appended to the dead-letter topic again
+	Foreign  int64 `json:"foreign"`  // skipped, because they are not dead letters of this source topic
 }
 
 // Queue lists and replays the dead letters of a route. It is safe for concurrent use.
@@ -95,8 +96,10 @@ func (q *Queue) Replay(ctx context.Context, source, topic string) (Result, error
 	if w.id, w.epoch, err = q.client.InitProducerID(ctx); err != nil {
 		return Result{}, fmt.Errorf("target: %w", err)
 	}
-	if err := q.announceID(ctx, source, w.id); err != nil {
-		return Result{}, err
+	if q.announce != nil {
+		if err := q.announce(ctx, source, w.id); err != nil {
+			return Result{}, err
+		}
 	}
 	if err := w.reserve(ctx, topic); err != nil {
 		return Result{}, err
@@ -133,13 +136,6 @@ func (q *Queue) newPass(ctx context.Context, source, topic string) (*pass, error
 		w.ranges = append(w.ranges, partitionRange{p, log, max(stored.Next[source][i], log.Start), log.End})
 	}
 	return w, nil
-}
-
-func (q *Queue) announceID(ctx context.Context, source string, id int64) error {
-	if q.announce == nil {
-		return nil
-	}
-	return q.announce(ctx, source, id)
 }
 
 var errUnknown = errors.New("does not exist, or the principal may not describe it")

@@ -173,7 +173,7 @@ func TestDeadLettersAreReplayedOnce(t *testing.T) {
 		letterOf("payments", "another topic's", 1), letterOf("orders", "no partition header", -1), letterOf("orders", "last", 1))
 	listed := o.list()
 	require.Len(t, listed, 3)
-	require.Equal(t, []any{"oversized", int64(1700000000123), 5}, []any{listed[0].From.Reason, listed[0].Time.UnixMilli(), listed[0].Bytes})
+	require.Equal(t, []any{"oversized", int64(1700000000123), 5}, []any{listed[0].Reason, listed[0].Timestamp.UnixMilli(), listed[0].Bytes})
 	o.busy.Store(2)
 	o.requireReplay(Result{Replayed: 2, Rejected: 1, Foreign: 3})
 	require.Len(t, o.list(), 1, "the record that was rejected again")

@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -126,7 +127,9 @@ func (*fakeCluster) RetryDeadLetters(_ context.Context, topic string) (api.DeadL
 }
 
 // DeadLetters returns an empty list.
-func (*fakeCluster) DeadLetters(context.Context, string) ([]api.DeadLetter, error) { return nil, nil }
+func (*fakeCluster) DeadLetters(context.Context, string) ([]deadletter.Letter, error) {
+	return nil, nil
+}
 
 // PauseTopic sets the state of the topic's partitions.
 func (c *fakeCluster) PauseTopic(_ context.Context, topic string, on bool) error {
