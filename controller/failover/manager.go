@@ -147,7 +147,7 @@ type term struct {
 // New returns a Manager. It does no I/O.
 func New(cfg Config, deps Deps) *Manager {
 	m := &Manager{cfg: cfg, deps: deps}
-	deps.Registerer.MustRegister(newMetrics(m))
+	deps.Registerer.MustRegister(m.collector())
 	return m
 }
 
@@ -245,56 +245,37 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 	return rules, nil
 }
 
-// metrics computes the gauges when they are scraped. Only the leader exports them.
-type metrics struct {
-	manager                              *Manager
-	promoted, running, stranded, written *prometheus.Desc
-}
-
-func newMetrics(m *Manager) *metrics {
+// collector computes the gauges when they are scraped. Only the leader exports them.
+func (m *Manager) collector() prometheus.CollectorFunc {
 	labels, topic := prometheus.Labels{"route": m.deps.Route.Key()}, []string{"topic"}
-	return &metrics{
-		manager:  m,
-		promoted: prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route no longer mirrors.", nil, labels),
-		running:  prometheus.NewDesc("causeway_cutover_running", "1 while a promote, a failover or a failback is running.", nil, labels),
-		stranded: prometheus.NewDesc("causeway_stranded_records",
-			"Source offsets of a promoted topic that were not mirrored. Absent if that is unknown.", topic, labels),
-		written: prometheus.NewDesc("causeway_source_written_after_cutover_records",
-			"Offsets by which a promoted topic has grown on the old source since the cutover. 0 after a failback.", topic, labels),
-	}
-}
-
-// Describe implements prometheus.Collector.
-func (m *metrics) Describe(out chan<- *prometheus.Desc) {
-	out <- m.promoted
-	out <- m.running
-	out <- m.stranded
-	out <- m.written
-}
-
-// Collect implements prometheus.Collector.
-func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	t := m.manager.active()
-	all, known := m.manager.Promotions()
-	if t == nil || t.state.Load() == nil || !known {
-		return
-	}
-	running := 0.0
-	if t.state.Load().running() != nil {
-		running = 1
-	}
-	out <- prometheus.MustNewConstMetric(m.running, prometheus.GaugeValue, running)
-	out <- prometheus.MustNewConstMetric(m.promoted, prometheus.GaugeValue, float64(len(all)))
-	for i := range all {
-		one := &all[i]
-		if !one.Retired.IsZero() {
-			continue
+	promoted := prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route no longer mirrors.", nil, labels)
+	running := prometheus.NewDesc("causeway_cutover_running", "1 while a promote, a failover or a failback is running.", nil, labels)
+	stranded := prometheus.NewDesc("causeway_stranded_records",
+		"Source offsets of a promoted topic that were not mirrored. Absent if that is unknown.", topic, labels)
+	written := prometheus.NewDesc("causeway_source_written_after_cutover_records",
+		"Offsets by which a promoted topic has grown on the old source since the cutover. 0 after a failback.", topic, labels)
+	return func(out chan<- prometheus.Metric) {
+		t := m.active()
+		if t == nil || t.state.Load() == nil {
+			return
 		}
-		if one.Stranded >= 0 {
-			out <- prometheus.MustNewConstMetric(m.stranded, prometheus.GaugeValue, float64(one.Stranded), one.Topic)
+		all, plans := t.promotions(t.state.Load()), 0.0
+		if t.state.Load().running() != nil {
+			plans = 1
 		}
-		if one.Stranded >= 0 || one.written > 0 {
-			out <- prometheus.MustNewConstMetric(m.written, prometheus.GaugeValue, float64(one.written), one.Topic)
+		out <- prometheus.MustNewConstMetric(running, prometheus.GaugeValue, plans)
+		out <- prometheus.MustNewConstMetric(promoted, prometheus.GaugeValue, float64(len(all)))
+		for i := range all {
+			one := &all[i]
+			if !one.Retired.IsZero() {
+				continue
+			}
+			if one.Stranded >= 0 {
+				out <- prometheus.MustNewConstMetric(stranded, prometheus.GaugeValue, float64(one.Stranded), one.Topic)
+			}
+			if one.Stranded >= 0 || one.written > 0 {
+				out <- prometheus.MustNewConstMetric(written, prometheus.GaugeValue, float64(one.written), one.Topic)
+			}
 		}
 	}
 }

@@ -8,15 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics has no label for the group, because the number of groups is not bounded. It computes the gauges when they are
-// scraped, so that the sync age grows even while a round is blocked.
+// metrics has no label for the group, because the number of groups is not bounded.
 type metrics struct {
 	commits      prometheus.Counter
 	failures     *prometheus.CounterVec
 	roundSeconds prometheus.Histogram
-
-	status                       func() *Status // returns nil unless this controller is the leader
-	age, groups, unmatched, kept *prometheus.Desc
 }
 
 func newMetrics(reg prometheus.Registerer, route string, status func() *Status) *metrics {
@@ -34,47 +30,41 @@ func newMetrics(reg prometheus.Registerer, route string, status func() *Status) 
 			Name: "causeway_group_sync_round_seconds", Help: "Duration of a round of group sync.", ConstLabels: labels,
 			Buckets: prometheus.ExponentialBuckets(0.01, 2, 12),
 		}),
-		status: status,
-		age: prometheus.NewDesc("causeway_group_sync_age_seconds",
-			"The longest time for which a selected consumer group has not been handled without a failure.", nil, labels),
-		groups: prometheus.NewDesc("causeway_group_sync_groups", "Number of selected consumer groups, by sync state.", []string{"state"}, labels),
-		kept: prometheus.NewDesc("causeway_group_sync_target_offset_wins_groups",
-			"Number of consumer groups that are not synced in a partition, because another client has committed the offset on the target.", nil, labels),
-		unmatched: prometheus.NewDesc("causeway_group_sync_unmatched_patterns",
-			"Number of patterns in route.sync.groups.include that select no consumer group.", nil, labels),
 	}
 	for _, problem := range failures() {
 		m.failures.WithLabelValues(string(problem))
 	}
-	reg.MustRegister(m)
+	reg.MustRegister(gauges(labels, status))
 	return m
 }
 
-// Describe implements prometheus.Collector.
-func (m *metrics) Describe(out chan<- *prometheus.Desc) {
-	out <- m.age
-	out <- m.groups
-	out <- m.unmatched
-	out <- m.kept
-}
-
-// Collect implements prometheus.Collector.
-func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	status := m.status()
-	if status == nil {
-		return
-	}
-	out <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, time.Since(status.Current).Seconds())
-	out <- prometheus.MustNewConstMetric(m.unmatched, prometheus.GaugeValue, float64(len(status.Unmatched)))
-	counts, kept := map[State]int{}, 0
-	for i := range status.Groups {
-		counts[status.Groups[i].State]++
-		if slices.ContainsFunc(status.Groups[i].Partitions, func(p Partition) bool { return p.Problem == TargetOffsetWins }) {
-			kept++
+// gauges computes the gauges when they are scraped, so that the sync age grows even while a round is blocked. latest
+// returns nil unless this controller is the leader.
+func gauges(labels prometheus.Labels, latest func() *Status) prometheus.CollectorFunc {
+	age := prometheus.NewDesc("causeway_group_sync_age_seconds",
+		"The longest time for which a selected consumer group has not been handled without a failure.", nil, labels)
+	byState := prometheus.NewDesc("causeway_group_sync_groups", "Number of selected consumer groups, by sync state.", []string{"state"}, labels)
+	targetWins := prometheus.NewDesc("causeway_group_sync_target_offset_wins_groups",
+		"Number of consumer groups that are not synced in a partition, because another client has committed the offset on the target.", nil, labels)
+	unmatched := prometheus.NewDesc("causeway_group_sync_unmatched_patterns",
+		"Number of patterns in route.sync.groups.include that select no consumer group.", nil, labels)
+	return func(out chan<- prometheus.Metric) {
+		status := latest()
+		if status == nil {
+			return
 		}
-	}
-	out <- prometheus.MustNewConstMetric(m.kept, prometheus.GaugeValue, float64(kept))
-	for _, state := range States() {
-		out <- prometheus.MustNewConstMetric(m.groups, prometheus.GaugeValue, float64(counts[state]), string(state))
+		out <- prometheus.MustNewConstMetric(age, prometheus.GaugeValue, time.Since(status.Current).Seconds())
+		out <- prometheus.MustNewConstMetric(unmatched, prometheus.GaugeValue, float64(len(status.Unmatched)))
+		counts, kept := map[State]int{}, 0
+		for i := range status.Groups {
+			counts[status.Groups[i].State]++
+			if slices.ContainsFunc(status.Groups[i].Partitions, func(p Partition) bool { return p.Problem == TargetOffsetWins }) {
+				kept++
+			}
+		}
+		out <- prometheus.MustNewConstMetric(targetWins, prometheus.GaugeValue, float64(kept))
+		for _, state := range States() {
+			out <- prometheus.MustNewConstMetric(byState, prometheus.GaugeValue, float64(counts[state]), string(state))
+		}
 	}
 }

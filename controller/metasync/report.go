@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -129,55 +130,45 @@ func (s *Syncer) Conditions() (conditions []status.Condition) {
 	return conditions
 }
 
-// metrics are the metrics of a Syncer. Only the leader reports the gauges.
+// metrics are the counters of a Syncer.
 type metrics struct {
-	syncer            *Syncer
 	changes, failures *prometheus.CounterVec
-	age, pending      *prometheus.Desc
 }
 
 func newMetrics(s *Syncer) *metrics {
 	with, labels := promauto.With(s.deps.Registerer), prometheus.Labels{"route": s.deps.Route.Key()}
 	m := &metrics{
-		syncer: s,
 		changes: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_sync_changes_total", Help: "Topic configs and ACLs that were changed on the target.", ConstLabels: labels,
 		}, []string{"kind"}),
 		failures: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_sync_failures_total", Help: "Failed rounds of topic config sync and ACL sync.", ConstLabels: labels,
 		}, []string{"kind"}),
-		age: prometheus.NewDesc("causeway_sync_age_seconds",
-			"Time since the last successful round of topic config sync or ACL sync, or since the election of the leader.",
-			[]string{"kind"}, labels),
-		pending: prometheus.NewDesc("causeway_sync_pending_changes",
-			"Differences in topic configs or ACLs that remained after the last round, by status.", []string{"kind", "status"}, labels),
 	}
 	for _, kind := range []Kind{Configs, ACLs} { // create the counters at 0, so that increase() detects the first change
 		m.changes.WithLabelValues(string(kind))
 		m.failures.WithLabelValues(string(kind))
 	}
 	if s.deps.Registerer != nil {
-		s.deps.Registerer.MustRegister(m)
+		s.deps.Registerer.MustRegister(s.gauges(labels))
 	}
 	return m
 }
 
-// Describe implements prometheus.Collector.
-func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	to <- m.age
-	to <- m.pending
-}
-
-// Collect implements prometheus.Collector.
-func (m *metrics) Collect(to chan<- prometheus.Metric) {
-	for kind, r := range m.syncer.leaderResults() {
-		since := r.lastSync
-		if since.IsZero() {
-			since = r.termStart
-		}
-		to <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, time.Since(since).Seconds(), string(kind))
-		for _, state := range []Status{Pending, Waiting, Withheld, Skipped, Blocked} {
-			to <- prometheus.MustNewConstMetric(m.pending, prometheus.GaugeValue, float64(r.counts[state]), string(kind), string(state))
+// gauges computes the gauges when they are scraped. Only the leader reports them.
+func (s *Syncer) gauges(labels prometheus.Labels) prometheus.CollectorFunc {
+	age := prometheus.NewDesc("causeway_sync_age_seconds",
+		"Time since the last successful round of topic config sync or ACL sync, or since the election of the leader.",
+		[]string{"kind"}, labels)
+	pending := prometheus.NewDesc("causeway_sync_pending_changes",
+		"Differences in topic configs or ACLs that remained after the last round, by status.", []string{"kind", "status"}, labels)
+	return func(to chan<- prometheus.Metric) {
+		for kind, r := range s.leaderResults() {
+			since := cmp.Or(r.lastSync, r.termStart)
+			to <- prometheus.MustNewConstMetric(age, prometheus.GaugeValue, time.Since(since).Seconds(), string(kind))
+			for _, state := range []Status{Pending, Waiting, Withheld, Skipped, Blocked} {
+				to <- prometheus.MustNewConstMetric(pending, prometheus.GaugeValue, float64(r.counts[state]), string(kind), string(state))
+			}
 		}
 	}
 }

@@ -256,9 +256,9 @@ func TestSourceWithoutAuthorizerDeletesNothingAndIsReportedOnce(t *testing.T) {
 	require.NotEmpty(t, f.Plan(t.Context()).ACLs.Error)
 	require.True(t, status.Has(f.Conditions(), status.SyncFailed))
 	require.InDelta(t, 2, testutil.ToFloat64(f.metrics.failures.WithLabelValues("acls")), 0)
-	require.Equal(t, 2, testutil.CollectAndCount(f.metrics, "causeway_sync_age_seconds"))
+	require.Equal(t, 2, testutil.CollectAndCount(f.gauges(nil), "causeway_sync_age_seconds"))
 	resign()
-	require.Zero(t, testutil.CollectAndCount(f.metrics), "a former leader must not report a growing age")
+	require.Zero(t, testutil.CollectAndCount(f.gauges(nil)), "a former leader must not report a growing age")
 }
 
 func TestPrefixedACLSurvivesTheRemovalOfOneTopicWithoutConfigSync(t *testing.T) {
