@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -85,19 +87,27 @@ type Controller struct {
 	deps        Deps
 	reload      func(*config.File)
 	workers     *workerPool
-	view        *view
 	deadLetters *deadletter.Queue // nil without the target cluster
 
 	cutovers  *failover.Manager // nil without both clusters and the checkpoint store
 	groups    *groupsync.Syncer // nil if group sync is off
 	configs   *metasync.Syncer  // nil with config.Compat.ClustersOnly
 	inventory *inventory.Job    // nil if cutovers is nil
+
+	created   time.Time
+	recovery  lag.Monitor
+	since     status.Tracker
+	leader    atomic.Pointer[leaderLookup]    // never nil
+	ignored   atomic.Pointer[[]status.Ignore] // never nil
+	draining  atomic.Bool
+	unsettled atomic.Bool // a status has had partitions that their workers had not started at the latest poll
 }
 
 // New returns the controller of the route that f.Route describes. The caller must have validated f. New does no network
 // I/O.
 func New(f *config.File, deps Deps) (*Controller, error) {
-	c := &Controller{file: f, deps: deps}
+	c := &Controller{file: f, deps: deps, created: time.Now()}
+	c.leader.Store(&leaderLookup{})
 	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
 	cfg := f.ControllerConfig(deps.Handler)
 	cfg.ResetError = deps.ResetError
@@ -127,8 +137,6 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		return nil, err
 	}
 	c.deadLetters = c.newDeadLetterQueue()
-	c.view = newView(c.Controller, c.workers, deps, c.targetName)
-	c.view.cutovers, c.view.groups, c.view.inventory = c.cutovers, c.groups, c.observeInventory
 	c.ignoreItems(f)
 	return c, nil
 }
@@ -178,18 +186,19 @@ func (c *Controller) unlessRetired(start func(context.Context) func(context.Cont
 func (c *Controller) Monitor(ctx context.Context) {
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	jobs.Go(func() { c.view.watch(ctx) })
+	jobs.Go(func() { c.watch(ctx) })
 	if c.deps.Source == nil {
 		return
 	}
 	// The interval follows the lag interval, except that uReplicator's default of five minutes would be too long.
 	interval := min(cmp.Or(c.file.Controller.LagInterval.Duration(), lag.MaxInterval), lag.MaxInterval)
-	r := routeProgress{view: c.view, checkpoints: c.deps.Store, log: c.deps.Log.Named("progress")}
-	jobs.Go(func() { c.view.recovery.Run(ctx, interval, r, lag.NewSource(c.deps.Source.Control), r.log) })
+	jobs.Go(func() {
+		c.recovery.Run(ctx, interval, c, lag.NewSource(c.deps.Source.Control), c.deps.Log.Named("progress"))
+	})
 	if group := c.file.Route.ProgressGroup; group != "" {
 		publisher := lag.NewPublisher(group, c.deps.Source.Groups, c.deps.Events)
 		backoff.Every(ctx, interval, func() {
-			if state, ok := r.published(ctx, c.file.RouteName()); ok {
+			if state, ok := c.groupState(ctx); ok {
 				publisher.Publish(ctx, state)
 			}
 		})
@@ -209,7 +218,7 @@ func (c *Controller) reloadHooks() []config.Hook {
 
 func (c *Controller) ignoreItems(f *config.File) {
 	ignored, _ := f.Route.Readiness.Ignored() // f has been validated
-	c.view.ignored.Store(&ignored)
+	c.ignored.Store(&ignored)
 }
 
 // The limits of AwaitLeader. The timeout covers the route check while a cluster is unreachable.
@@ -250,21 +259,21 @@ func (c *Controller) liveWorkers() (ids []string) {
 // Joined reports whether this controller has seen a leader. It does no I/O.
 func (c *Controller) Joined() bool {
 	_, err := c.Term()
-	return err == nil || !c.view.leader.Load().seen.IsZero()
+	return err == nil || !c.leader.Load().seen.IsZero()
 }
 
 // Follows reports whether another process was the leader at the latest lookup. It does no I/O.
 func (c *Controller) Follows() bool {
 	_, err := c.Term()
-	return err != nil && c.view.leader.Load().found
+	return err != nil && c.leader.Load().found
 }
 
 // SetDraining makes the status show that the process is shutting down.
-func (c *Controller) SetDraining() { c.view.draining.Store(true) }
+func (c *Controller) SetDraining() { c.draining.Store(true) }
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	deps := api.Deps{Mirror: c.view, Leadership: api.Lead(c.Controller), DeadLetters: c, Translator: c.translator()}
+	deps := api.Deps{Mirror: c, Leadership: api.Lead(c.Controller), DeadLetters: c, Translator: c}
 	// A nil pointer in an interface would not compare equal to nil.
 	if c.cutovers != nil {
 		deps.Cutovers = c.cutovers

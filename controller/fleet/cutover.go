@@ -93,7 +93,7 @@ func (m *cutoverMirror) Status(ctx context.Context) (*status.Status, error) {
 	if _, err := m.poll(ctx); err != nil {
 		return nil, err
 	}
-	return m.controller.view.Status(), nil
+	return m.controller.Status(), nil
 }
 
 // CommitCheckpoints implements failover.Mirror.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -39,25 +37,18 @@ func secondsBefore(t time.Time, age float64) time.Time {
 }
 
 // recoveryPointSeconds returns the recovery point of a partition, or -1 if it is unknown.
-func (v *view) recoveryPointSeconds(p lag.Progress) float64 {
-	if age := v.recovery.Age(p); age != lag.Unknown {
+func (c *Controller) recoveryPointSeconds(p lag.Progress) float64 {
+	if age := c.recovery.Age(p); age != lag.Unknown {
 		return age.Round(time.Millisecond).Seconds()
 	}
 	return -1
 }
 
-// routeProgress implements lag.Route.
-type routeProgress struct {
-	view        *view
-	checkpoints controller.Checkpoints // may be nil
-	log         hclog.Logger
-}
-
 // PartitionCount implements lag.Route.
-func (r routeProgress) PartitionCount() (n int) {
-	t, err := r.view.controller.Term()
+func (c *Controller) PartitionCount() (n int) {
+	t, err := c.Term()
 	if err != nil {
-		return len(r.ofOwnWorker())
+		return len(c.ownProgress())
 	}
 	for _, topic := range t.State().Topics {
 		n += int(topic.Partitions)
@@ -66,29 +57,29 @@ func (r routeProgress) PartitionCount() (n int) {
 }
 
 // Progress implements lag.Route.
-func (r routeProgress) Progress(ctx context.Context) []lag.Progress {
-	t, err := r.view.controller.Term()
+func (c *Controller) Progress(ctx context.Context) []lag.Progress {
+	t, err := c.Term()
 	if err != nil {
-		return r.ofOwnWorker()
+		return c.ownProgress()
 	}
-	return r.of(ctx, t)
+	return c.progressOf(ctx, t)
 }
 
-// ofOwnWorker returns the progress of the partitions in this process while the route has no leader to measure them.
-func (r routeProgress) ofOwnWorker() (all []lag.Progress) {
-	if r.view.workers.local == nil || r.view.leader.Load().found {
+// ownProgress returns the progress of the partitions in this process while the route has no leader to measure them.
+func (c *Controller) ownProgress() (all []lag.Progress) {
+	if c.workers.local == nil || c.leader.Load().found {
 		return nil
 	}
-	known, id, now := r.view.workers.current(), r.view.workers.localID, time.Now()
+	known, id, now := c.workers.current(), c.workers.localID, time.Now()
 	for i, own := 0, known.byWorker[id].Partitions; i < len(own); i++ {
 		all = append(all, known.progress(own[i].Source(), id, now))
 	}
 	return all
 }
 
-// of returns the progress of all partitions. It reads only the checkpoints of partitions that no worker reports.
-func (r routeProgress) of(ctx context.Context, t *controller.Term) []lag.Progress {
-	s, known, now := t.State(), r.view.workers.current(), time.Now()
+// progressOf returns the progress of all partitions. It reads only the checkpoints of partitions that no worker reports.
+func (c *Controller) progressOf(ctx context.Context, t *controller.Term) []lag.Progress {
+	s, known, now := t.State(), c.workers.current(), time.Now()
 	parts := s.Partitions()
 	all, unreported := make([]lag.Progress, len(parts)), map[route.Partition]*lag.Progress{}
 	for i, p := range parts {
@@ -96,39 +87,39 @@ func (r routeProgress) of(ctx context.Context, t *controller.Term) []lag.Progres
 			unreported[p] = &all[i]
 		}
 	}
-	if len(unreported) == 0 || r.checkpoints == nil {
+	if len(unreported) == 0 || c.deps.Store == nil {
 		return all
 	}
 	ctx, cancel := context.WithTimeout(ctx, lag.MaxInterval)
 	defer cancel()
-	stored, err := r.checkpoints.Load(ctx, slices.Collect(maps.Keys(unreported)))
+	stored, err := c.deps.Store.Load(ctx, slices.Collect(maps.Keys(unreported)))
 	if err != nil { // the lag measurement reports this failure
-		r.log.Debug("failed to read checkpoints; retrying", "error", err)
+		c.deps.Log.Named("progress").Debug("failed to read checkpoints; retrying", "error", err)
 	}
 	for p, progress := range unreported {
-		if c, ok := stored[p]; ok {
-			progress.Acked = c.SourceOffset
+		if checkpoint, ok := stored[p]; ok {
+			progress.Acked = checkpoint.SourceOffset
 		}
 		progress.NeverStarted = progress.Acked < 0 && err == nil
 	}
 	return all
 }
 
-// published returns the state for the progress group. It returns false if this controller is not the leader,
+// groupState returns the state for the progress group. It returns false if this controller is not the leader,
 // and while the route is starting.
 // Before the first topic discovery, the offsets of all topics would be deleted as no longer mirrored.
-func (r routeProgress) published(ctx context.Context, name route.Route) (lag.GroupState, bool) {
-	t, err := r.view.controller.Term()
+func (c *Controller) groupState(ctx context.Context) (lag.GroupState, bool) {
+	t, err := c.Term()
 	if err != nil || !t.Discovered() {
 		return lag.GroupState{}, false
 	}
-	stored, err := r.checkpoints.Route(ctx)
+	stored, err := c.deps.Store.Route(ctx)
 	if err != nil || stored.TargetCluster == "" {
-		r.log.Debug("the target's cluster ID is not known yet; the progress is not committed", "error", err)
+		c.deps.Log.Named("progress").Debug("the target's cluster ID is not known yet; the progress is not committed", "error", err)
 		return lag.GroupState{}, false
 	}
-	state := lag.GroupState{Tag: lag.Tag(name, stored.TargetCluster), Offsets: map[route.Partition]route.Offset{}}
-	for _, p := range r.of(ctx, t) {
+	state := lag.GroupState{Tag: lag.Tag(c.file.RouteName(), stored.TargetCluster), Offsets: map[route.Partition]route.Offset{}}
+	for _, p := range c.progressOf(ctx, t) {
 		state.Offsets[p.Partition] = p.Acked
 	}
 	return state, true

@@ -82,7 +82,7 @@ func (r reverseRoutes) opposite(e *control.RouteEntry) bool {
 
 func (r reverseRoutes) hasPromoted(name string, mapping map[string]string) bool {
 	c, running := r.routes.Controller(name)
-	return running && c.view.hasPromoted(func(p failover.Promotion) bool { return mapping[p.Topic] == p.TargetTopic })
+	return running && c.hasPromoted(func(p failover.Promotion) bool { return mapping[p.Topic] == p.TargetTopic })
 }
 
 // check returns why a route cannot mirror the topics back.

@@ -76,7 +76,7 @@ func (m mirroredRoute) CommitCheckpoints(ctx context.Context) {
 
 // Refine implements groupsync.Mirror.
 func (m mirroredRoute) Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, bool) {
-	t, err := m.controller.translator().Translate(ctx, p, offset)
+	t, err := m.controller.Translate(ctx, p, offset)
 	return route.Offset(t.TargetOffset), err == nil && t.Exact && t.TargetOffset >= 0
 }
 
@@ -132,7 +132,7 @@ func (c *Controller) syncedTopics() (topics []metasync.Topic) {
 	if err != nil {
 		return nil
 	}
-	state, reports, excluded := term.State(), c.workers.current(), c.view.Excluded()
+	state, reports, excluded := term.State(), c.workers.current(), c.Excluded()
 	for _, name := range state.TopicNames() {
 		t := syncedTopic(c.deps.Handler, name, state.Topics[name].Partitions)
 		t.Target = cmp.Or(t.Target, reports.targetName(name))

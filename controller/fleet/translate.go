@@ -11,26 +11,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// translator implements api.Translator for the whole route. It forwards each offset translation to a worker.
-type translator struct {
-	view   *view
-	source *clients.Set // may be nil
-}
-
-func (c *Controller) translator() translator { return translator{view: c.view, source: c.deps.Source} }
-
 // Translate implements api.Translator.
-func (t translator) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
-	state, workers, err := t.owners(ctx)
+func (c *Controller) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
+	state, workers, err := c.owners(ctx)
 	if err != nil {
 		return api.Translation{}, err
 	}
-	undiscovered, missing := t.undiscovered(), state.CheckPartition(p)
+	undiscovered, missing := c.undiscovered(), state.CheckPartition(p)
 	if missing != nil && undiscovered == nil {
 		return api.Translation{}, missing
 	}
@@ -44,8 +35,8 @@ func (t translator) Translate(ctx context.Context, p route.Partition, offset rou
 
 // undiscovered returns an error until the topics have been discovered. Without it, the error for an unknown topic would
 // be a misleading "not mirrored".
-func (t translator) undiscovered() error {
-	term, err := t.view.controller.Term()
+func (c *Controller) undiscovered() error {
+	term, err := c.Term()
 	if err != nil {
 		return err
 	}
@@ -57,36 +48,36 @@ func (t translator) undiscovered() error {
 
 // TranslateGroup implements api.Translator. The controller reads the consumer group's offsets itself, instead of asking
 // each worker to do so. Asking the workers would silently omit partitions that are moving or unassigned.
-func (t translator) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
-	if t.source == nil {
+func (c *Controller) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
+	if c.deps.Source == nil {
 		return nil, control.ErrNoSource
 	}
-	committed, err := t.source.Groups.GroupOffsets(ctx, group)
+	committed, err := c.deps.Source.Groups.GroupOffsets(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("read the committed offsets of group %s on the source (a single offset can be translated without the source): %w", group, err)
 	}
-	state, workers, err := t.owners(ctx)
+	state, workers, err := c.owners(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.undiscovered(); err != nil && len(state.Topics) == 0 {
+	if err := c.undiscovered(); err != nil && len(state.Topics) == 0 {
 		return nil, err
 	}
-	return t.translateAll(ctx, state, workers, committed), nil
+	return c.translateAll(ctx, state, workers, committed), nil
 }
 
-func (t translator) owners(ctx context.Context) (*coordination.State, map[string]workerClient, error) {
-	term, err := t.view.controller.Term()
+func (c *Controller) owners(ctx context.Context) (*coordination.State, map[string]workerClient, error) {
+	term, err := c.Term()
 	if err != nil {
 		return nil, nil, err
 	}
-	workers, err := t.view.workers.clients(ctx)
+	workers, err := c.workers.clients(ctx)
 	return term.State(), workers, err
 }
 
 // translateAll returns one result for each offset in a mirrored topic. If an offset cannot be translated, its result
 // contains the reason.
-func (t translator) translateAll(ctx context.Context, s *coordination.State, workers map[string]workerClient,
+func (c *Controller) translateAll(ctx context.Context, s *coordination.State, workers map[string]workerClient,
 	committed groups.Offsets,
 ) []api.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
@@ -96,7 +87,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, wor
 	fail := func(i int, err error) {
 		p := parts[i]
 		all[i] = api.Translation{
-			Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p].Offset), TargetTopic: t.view.mapped(p.Topic),
+			Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p].Offset), TargetTopic: c.targetName(p.Topic),
 			TargetPartition: p.Partition, TargetOffset: -1, Reason: err.Error(),
 		}
 	}
@@ -115,7 +106,7 @@ func (t translator) translateAll(ctx context.Context, s *coordination.State, wor
 			var err error
 			for _, i := range indexes {
 				// If the worker is unreachable, skip the remaining requests, because each of them would time out.
-				if r := t.view.workers.last.Load().byWorker[worker]; err == nil || r != nil && !r.failed && !r.outage() {
+				if r := c.workers.last.Load().byWorker[worker]; err == nil || r != nil && !r.failed && !r.outage() {
 					all[i], err = translateAt(ctx, workers, worker, parts[i], committed[parts[i]].Offset)
 				}
 				if err != nil {

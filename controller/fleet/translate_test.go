@@ -47,7 +47,7 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	}
 
 	state := &coordination.State{Topics: map[string]coordination.Topic{"orders": topic}}
-	all := translator{view: &view{workers: pool, mapped: noTargetName}}.translateAll(t.Context(), state, clients, committed)
+	all := (&Controller{workers: pool}).translateAll(t.Context(), state, clients, committed)
 	require.Len(t, all, 7)
 	for p, one := range all {
 		require.EqualValues(t, p, one.Partition)

@@ -6,12 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -33,24 +31,7 @@ const (
 	maxStall = 2 * time.Minute
 )
 
-// view implements api.Mirror for the whole route. It collects the facts, and leaves the verdict to status.Evaluate.
-type view struct {
-	controller *controller.Controller
-	deps       Deps
-	mapped     func(topic string) string // returns a topic's name on the target, or "" if only the workers know it
-	workers    *workerPool
-	cutovers   *failover.Manager // may be nil
-	groups     *groupsync.Syncer // may be nil
-	inventory  func(now time.Time) status.Observation
-	created    time.Time
-
-	recovery  lag.Monitor
-	since     status.Tracker
-	leader    atomic.Pointer[leaderLookup]    // never nil
-	ignored   atomic.Pointer[[]status.Ignore] // never nil
-	draining  atomic.Bool
-	unsettled atomic.Bool // a status has had partitions that their workers had not started at the latest poll
-}
+// The methods in this file collect the facts about the whole route, and leave the verdict to status.Evaluate.
 
 // leaderLookup is the result of looking up the leader.
 type leaderLookup struct {
@@ -59,54 +40,46 @@ type leaderLookup struct {
 	seen  time.Time // when the route last had a leader; zero if this process has never seen one
 }
 
-func newView(c *controller.Controller, workers *workerPool, deps Deps, mapped func(string) string) *view {
-	v := &view{controller: c, deps: deps, mapped: mapped, workers: workers, created: time.Now()}
-	v.leader.Store(&leaderLookup{})
-	v.ignored.Store(new([]status.Ignore))
-	v.inventory = func(now time.Time) status.Observation { return status.Observed(now) }
-	return v
-}
-
 // watch looks up the leader, and polls the workers while this controller is the leader, until ctx ends.
-func (v *view) watch(ctx context.Context) {
+func (c *Controller) watch(ctx context.Context) {
 	backoff.Every(ctx, watchInterval, func() {
 		next := leaderLookup{found: true, seen: time.Now()}
-		_, notLeading := v.controller.Term()
+		_, notLeading := c.Term()
 		if notLeading != nil {
 			lookup, cancel := context.WithTimeout(ctx, leaderLookupTimeout)
 			defer cancel()
-			leader, err := v.controller.Leader(lookup)
+			leader, err := c.Leader(lookup)
 			if next.found, next.err = err == nil && leader.ID != "", err; !next.found {
-				next.seen = v.leader.Load().seen
+				next.seen = c.leader.Load().seen
 			}
 		}
-		v.leader.Store(&next)
-		if notLeading == nil && (v.unsettled.Swap(false) || time.Since(v.workers.last.Load().at) >= pollInterval-watchInterval/2) {
-			_ = v.workers.poll(ctx) // the reports show which workers do not respond
+		c.leader.Store(&next)
+		if notLeading == nil && (c.unsettled.Swap(false) || time.Since(c.workers.last.Load().at) >= pollInterval-watchInterval/2) {
+			_ = c.workers.poll(ctx) // the reports show which workers do not respond
 		}
 	})
 }
 
 // Status implements api.Mirror.
-func (v *view) Status() *status.Status {
-	known, now := v.workers.current(), time.Now()
+func (c *Controller) Status() *status.Status {
+	known, now := c.workers.current(), time.Now()
 	f := status.Facts{
-		Self: v.deps.ID, Process: status.Observed(now, v.processConditions()...), Reports: map[string]*status.Report{},
-		Source: reachability(v.deps.Source, now), Target: reachability(v.deps.Target, now),
+		Self: c.deps.ID, Process: status.Observed(now, c.processConditions()...), Reports: map[string]*status.Report{},
+		Source: reachability(c.deps.Source, now), Target: reachability(c.deps.Target, now),
 	}
-	if t, err := v.controller.Term(); err == nil {
-		v.addLeaderFacts(&f, t, known, now)
+	if t, err := c.Term(); err == nil {
+		c.addLeaderFacts(&f, t, known, now)
 	} else {
-		v.addOwnFacts(&f, known, now)
+		c.addOwnFacts(&f, known, now)
 	}
 	stamped, n := slices.Concat(f.Process.Conditions, f.Topics.Conditions), len(f.Process.Conditions)
-	v.since.Stamp(now, stamped, f.Expected)
+	c.since.Stamp(now, stamped, f.Expected)
 	f.Process.Conditions, f.Topics.Conditions = stamped[:n], stamped[n:]
 	s := status.Evaluate(&f, now)
-	if slices.ContainsFunc(s.Route.Conditions, func(c status.Condition) bool {
-		return c.Code == status.PartitionUnknown || c.Code == status.PartitionDraining || c.Code.Entry().State == status.StateStarting
+	if slices.ContainsFunc(s.Route.Conditions, func(one status.Condition) bool {
+		return one.Code == status.PartitionUnknown || one.Code == status.PartitionDraining || one.Code.Entry().State == status.StateStarting
 	}) {
-		v.unsettled.Store(true)
+		c.unsettled.Store(true)
 	}
 	return s
 }
@@ -120,23 +93,23 @@ func reachability(cluster *clients.Set, now time.Time) status.Observation {
 	return cluster.Status()
 }
 
-func (v *view) processConditions() (all []status.Condition) {
-	if v.draining.Load() {
+func (c *Controller) processConditions() (all []status.Condition) {
+	if c.draining.Load() {
 		all = append(all, status.Draining.OfRoute(""))
 	}
-	if v.deps.Routes != nil {
-		if err := v.deps.Routes.Problem(); err != nil {
+	if c.deps.Routes != nil {
+		if err := c.deps.Routes.Problem(); err != nil {
 			all = append(all, status.Condition{Code: status.RoutesUnknown, Scope: status.ScopeDeployment, Message: err.Error()})
 		}
 	}
-	leader := v.leader.Load()
+	leader := c.leader.Load()
 	problem := leader.err
-	if v.deps.Backend != nil {
-		problem = cmp.Or(v.deps.Backend.Problem(), problem)
+	if c.deps.Backend != nil {
+		problem = cmp.Or(c.deps.Backend.Problem(), problem)
 	}
-	_, notLeading := v.controller.Term()
+	_, notLeading := c.Term()
 	switch {
-	case notLeading != nil && leader.seen.IsZero() && time.Since(v.created) < joinGrace:
+	case notLeading != nil && leader.seen.IsZero() && time.Since(c.created) < joinGrace:
 		message := "waiting for a leader"
 		if problem != nil {
 			message += ": " + problem.Error()
@@ -151,28 +124,28 @@ func (v *view) processConditions() (all []status.Condition) {
 }
 
 // addOwnFacts adds what a process that is not the leader knows: the partitions of its own worker.
-func (v *view) addOwnFacts(f *status.Facts, known *reports, now time.Time) {
-	if seen := v.leader.Load().seen; seen.Before(now) {
+func (c *Controller) addOwnFacts(f *status.Facts, known *reports, now time.Time) {
+	if seen := c.leader.Load().seen; seen.Before(now) {
 		f.CompleteAt = seen
 	}
-	if v.workers.local == nil {
+	if c.workers.local == nil {
 		return
 	}
 	own := &known.byWorker[f.Self].Report
 	f.Reports[f.Self], f.Expected = own, own.Expected(f.Self)
 	for i := range f.Expected {
 		p := &f.Expected[i]
-		p.RecoveryPointSeconds = v.recoveryPointSeconds(known.progress(p.Source(), f.Self, now))
+		p.RecoveryPointSeconds = c.recoveryPointSeconds(known.progress(p.Source(), f.Self, now))
 	}
 }
 
 // addLeaderFacts adds the assignment, the reports of all live workers, and the results of the leader's jobs.
-func (v *view) addLeaderFacts(f *status.Facts, t *controller.Term, known *reports, now time.Time) {
+func (c *Controller) addLeaderFacts(f *status.Facts, t *controller.Term, known *reports, now time.Time) {
 	f.CompleteAt, f.Topics = now, t.TopicsObservation(now)
-	f.Inventory, f.Ignore = v.inventory(now), *v.ignored.Load()
+	f.Inventory, f.Ignore = c.observeInventory(now), *c.ignored.Load()
 	f.Groups = status.Observed(now) // without group sync, the inventory reports the groups
-	if v.groups != nil {
-		f.Groups = v.groups.Observation()
+	if c.groups != nil {
+		f.Groups = c.groups.Observation()
 	}
 	s := t.State()
 	for id, r := range known.byWorker {
@@ -190,11 +163,11 @@ func (v *view) addLeaderFacts(f *status.Facts, t *controller.Term, known *report
 	}
 	f.Expected = make([]status.Partition, 0, len(s.Partitions()))
 	for _, name := range s.TopicNames() {
-		topic, target := s.Topics[name], cmp.Or(v.mapped(name), known.targetName(name))
+		topic, target := s.Topics[name], cmp.Or(c.targetName(name), known.targetName(name))
 		for n := range topic.Partitions {
 			id := route.Partition{Topic: name, Partition: n}
 			p := assigned(s, id, known.of(topic.Owner(n), id) != nil)
-			p.TargetTopic, p.RecoveryPointSeconds = target, v.recoveryPointSeconds(known.progress(id, p.Worker, now))
+			p.TargetTopic, p.RecoveryPointSeconds = target, c.recoveryPointSeconds(known.progress(id, p.Worker, now))
 			sample, measured := t.Lags().Latest(id)
 			if measured && len(f.Source.Conditions) == 0 { // during an outage, the measurement is old
 				addMeasuredLag(sample, &p)
@@ -205,7 +178,7 @@ func (v *view) addLeaderFacts(f *status.Facts, t *controller.Term, known *report
 			f.Expected = append(f.Expected, p)
 		}
 	}
-	v.addCutovers(f, s.TopicNames())
+	c.addCutovers(f, s.TopicNames())
 }
 
 // assigned returns what the coordination state says about a partition. A pause is shown only when the owner no longer
@@ -262,14 +235,14 @@ func fromExternalView(expected *status.Partition, state string, stalled time.Dur
 
 // Excluded implements api.Mirror. It lists the topics that discovery skips, and the assigned topics that the workers do
 // not copy.
-func (v *view) Excluded() []status.Excluded {
+func (c *Controller) Excluded() []status.Excluded {
 	reasons := map[string]string{}
-	for _, r := range v.workers.current().byWorker {
+	for _, r := range c.workers.current().byWorker {
 		for _, e := range r.Excluded {
 			reasons[e.Topic] = e.Reason
 		}
 	}
-	if t, err := v.controller.Term(); err == nil {
+	if t, err := c.Term(); err == nil {
 		maps.Copy(reasons, t.Excluded())
 	}
 	out := make([]status.Excluded, 0, len(reasons))
@@ -280,24 +253,24 @@ func (v *view) Excluded() []status.Excluded {
 }
 
 // WaitCaughtUp implements api.Mirror.
-func (v *view) WaitCaughtUp(ctx context.Context, topic string, limit int64) (present int64, ok bool, err error) {
-	t, err := v.controller.Term()
+func (c *Controller) WaitCaughtUp(ctx context.Context, topic string, limit int64) (present int64, ok bool, err error) {
+	t, err := c.Term()
 	if err != nil {
 		return 0, false, err
 	}
-	if promoted, err := v.onlyPromoted(ctx, topic); promoted || err != nil {
+	if promoted, err := c.onlyPromoted(ctx, topic); promoted || err != nil {
 		return 0, err == nil, err // the status has the stranded records
 	}
 	if present, ok, err = t.CaughtUp(ctx, topic, limit); ok {
-		_ = v.workers.poll(ctx) // the reports show which workers do not respond
+		_ = c.workers.poll(ctx) // the reports show which workers do not respond
 		err = cmp.Or(ctx.Err(), t.MeasureLag(ctx))
 	}
 	return present, ok && err == nil, err
 }
 
 // ConfirmTarget implements api.Mirror. It asks the owners of the topic's partitions.
-func (v *view) ConfirmTarget(ctx context.Context, topic string) error {
-	t, err := v.controller.Term()
+func (c *Controller) ConfirmTarget(ctx context.Context, topic string) error {
+	t, err := c.Term()
 	if err != nil {
 		return err
 	}
@@ -309,17 +282,17 @@ func (v *view) ConfirmTarget(ctx context.Context, topic string) error {
 			}
 		}
 	}
-	return v.workers.confirmTargets(ctx, owners, topic)
+	return c.workers.confirmTargets(ctx, owners, topic)
 }
 
 // addCutovers adds the promoted partitions, which have no worker. assigned lists the other topics.
-func (v *view) addCutovers(f *status.Facts, assigned []string) {
-	if v.cutovers == nil {
+func (c *Controller) addCutovers(f *status.Facts, assigned []string) {
+	if c.cutovers == nil {
 		f.Process.Conditions = append(f.Process.Conditions, status.FailoverBlocked.OfRoute("the controller lacks the address of a cluster or of the checkpoint store"))
 		return
 	}
-	promoted, ofRoute := v.cutovers.Facts(assigned)
-	if v.deps.StateOnSource && len(assigned) > 0 {
+	promoted, ofRoute := c.cutovers.Facts(assigned)
+	if c.deps.StateOnSource && len(assigned) > 0 {
 		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))
 	}
 	f.Expected, f.Process.Conditions = append(f.Expected, promoted...), append(f.Process.Conditions, ofRoute...)
@@ -330,23 +303,23 @@ func (v *view) addCutovers(f *status.Facts, assigned []string) {
 
 // onlyPromoted reports whether a topic ("" means the whole route) has only promoted partitions. If it has any, their
 // stranded tails are measured again.
-func (v *view) onlyPromoted(ctx context.Context, topic string) (bool, error) {
-	if !v.hasPromoted(func(p failover.Promotion) bool { return topic == "" || p.Topic == topic }) {
+func (c *Controller) onlyPromoted(ctx context.Context, topic string) (bool, error) {
+	if !c.hasPromoted(func(p failover.Promotion) bool { return topic == "" || p.Topic == topic }) {
 		return false, nil
 	}
-	if err := v.cutovers.CheckOldSource(ctx); err != nil || topic != "" {
+	if err := c.cutovers.CheckOldSource(ctx); err != nil || topic != "" {
 		return true, err
 	}
-	return !slices.ContainsFunc(v.Status().Partitions, func(p status.Partition) bool {
+	return !slices.ContainsFunc(c.Status().Partitions, func(p status.Partition) bool {
 		return p.State != status.StatePromoted && p.State != status.StateRetired
 	}), nil
 }
 
 // hasPromoted reports whether one of the promoted topics matches. It does no I/O.
-func (v *view) hasPromoted(matches func(failover.Promotion) bool) bool {
-	if v.cutovers == nil {
+func (c *Controller) hasPromoted(matches func(failover.Promotion) bool) bool {
+	if c.cutovers == nil {
 		return false
 	}
-	all, _ := v.cutovers.Promotions()
+	all, _ := c.cutovers.Promotions()
 	return slices.ContainsFunc(all, matches)
 }

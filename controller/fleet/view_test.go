@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -23,7 +25,13 @@ import (
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
-func noTargetName(string) string { return "" }
+// withoutFeatures returns a controller that has no Kafka clusters and no checkpoint store.
+func withoutFeatures(inner *controller.Controller, pool *workerPool, id string) *Controller {
+	c := &Controller{Controller: inner, workers: pool, deps: Deps{ID: id}, created: time.Now()}
+	c.leader.Store(&leaderLookup{})
+	c.ignoreItems(&config.File{})
+	return c
+}
 
 // obedientWorker accepts every partition.
 type obedientWorker struct{}
@@ -41,7 +49,7 @@ func (obedientWorker) ServeCommands(ctx context.Context, _ coordination.Commands
 
 // viewRig is the view of a controller that has no Kafka clusters and no worker of its own.
 type viewRig struct {
-	*view
+	*Controller
 
 	t       *testing.T
 	backend coordinationtest.Nodes
@@ -59,7 +67,7 @@ func newViewRig(t *testing.T) viewRig {
 	require.NoError(t, err)
 	pool := poolOf(t, nil)
 	pool.remote.directory, pool.live = coordinator, (&Controller{Controller: c}).liveWorkers
-	return viewRig{newView(c, pool, Deps{ID: "c1"}, noTargetName), t, backend}
+	return viewRig{withoutFeatures(c, pool, "c1"), t, backend}
 }
 
 // run runs a function until stop is called or the test ends.
@@ -83,7 +91,7 @@ func (r viewRig) join(id, address string) (leave func()) {
 func (r viewRig) await(condition func(*coordination.State) bool) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool {
-		term, err := r.controller.Term()
+		term, err := r.Term()
 		return err == nil && condition(term.State())
 	}, time.Minute, 5*time.Millisecond)
 }
@@ -92,9 +100,9 @@ func (r viewRig) await(condition func(*coordination.State) bool) {
 func leadingRig(t *testing.T, address string) (r viewRig, leave func()) {
 	t.Helper()
 	r = newViewRig(t)
-	r.run(r.controller.Run)
+	r.run(r.Run)
 	leave = r.join("w1", address)
-	term, err := r.controller.Term()
+	term, err := r.Term()
 	require.NoError(t, err)
 	require.NoError(t, term.Add(t.Context(), "orders", 1))
 	r.await(func(s *coordination.State) bool { return s.Views["orders"][0]["w1"] == coordination.Online })
@@ -174,7 +182,9 @@ func TestTargetTopicIsShownBeforeTheOwnerReportsIt(t *testing.T) {
 	require.Empty(t, r.polled().Partitions[0].TargetTopic, "only the workers know the mapping")
 	r.join("w2", reporting(t, reportOf(copying(0))))
 	require.Equal(t, "copy", r.polled().Partitions[0].TargetTopic)
-	r.mapped = func(topic string) string { return "sjc1." + topic }
+	mapping, err := handler.New(handler.Config{Rename: "{source}.{topic}", PartitionMismatch: handler.Halt}, "sjc1", "dca1")
+	require.NoError(t, err)
+	r.deps.Handler = mapping
 	require.Equal(t, "sjc1.orders", r.Status().Partitions[0].TargetTopic)
 }
 
@@ -242,7 +252,7 @@ func BenchmarkLocalView(b *testing.B) {
 	}
 	pool := newWorkerPool(nil, nil, hclog.NewNullLogger())
 	pool.localID, pool.local = "w1", workerWith(report)
-	v := newView(&controller.Controller{}, pool, Deps{ID: "w1"}, noTargetName)
+	v := withoutFeatures(&controller.Controller{}, pool, "w1")
 	for b.Loop() {
 		v.Status()
 	}
