@@ -111,8 +111,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
 	cfg := f.ControllerConfig(deps.Handler)
 	cfg.ResetError = deps.ResetError
-	client := &http.Client{Transport: forRoute{f.RouteName().Key(), deps.Transport}}
-	c.workers = newWorkerPool(&httpWorkers{directory: deps.Coordinator, client: client}, c.liveWorkers, deps.Log.Named("workers"))
+	c.workers = newWorkerPool(deps.Coordinator, &http.Client{Transport: deps.Transport}, f.RouteName().Key(), c.liveWorkers, deps.Log.Named("workers"))
 	if deps.Worker != nil {
 		c.workers.localID, c.workers.local, cfg.LocalWorker = deps.ID, deps.Worker, deps.ID
 	}

@@ -66,7 +66,7 @@ func newViewRig(t *testing.T) viewRig {
 	})
 	require.NoError(t, err)
 	pool := poolOf(t, nil)
-	pool.remote.directory, pool.live = coordinator, (&Controller{Controller: c}).liveWorkers
+	pool.directory, pool.live = coordinator, (&Controller{Controller: c}).liveWorkers
 	return viewRig{withoutFeatures(c, pool, "c1"), t, backend}
 }
 
@@ -250,7 +250,7 @@ func BenchmarkLocalView(b *testing.B) {
 		p.Partition = n
 		report.Partitions = append(report.Partitions, p)
 	}
-	pool := newWorkerPool(nil, nil, hclog.NewNullLogger())
+	pool := newWorkerPool(nil, nil, "", nil, hclog.NewNullLogger())
 	pool.localID, pool.local = "w1", workerWith(report)
 	v := withoutFeatures(&controller.Controller{}, pool, "w1")
 	for b.Loop() {

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/api"
@@ -51,53 +51,11 @@ type directory interface {
 	Workers(ctx context.Context) (map[string]coordination.Endpoint, error)
 }
 
-// httpWorkers gives access to the workers of a route over HTTP. The HTTP client must have no timeout, because each
-// request sets its own timeout.
-type httpWorkers struct {
-	directory directory
-	client    *http.Client
-
-	mu       sync.Mutex
-	byWorker map[string]*httpClient // a client holds the latest report of its worker
-}
-
-func (h *httpWorkers) clients(ctx context.Context) (map[string]workerClient, error) {
-	endpoints, err := h.directory.Workers(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list the workers: %w", err)
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	clients, next := make(map[string]workerClient, len(endpoints)), make(map[string]*httpClient, len(endpoints))
-	for id, endpoint := range endpoints {
-		if next[id] = h.byWorker[id]; next[id] == nil || next[id].endpoint != endpoint {
-			next[id] = &httpClient{endpoint: endpoint, client: h.client}
-		}
-		clients[id] = next[id]
-	}
-	h.byWorker = next
-	return clients, nil
-}
-
-// forRoute adds the name of the route to each request, because a worker may run several routes.
-type forRoute struct {
-	name string
-	next http.RoundTripper
-}
-
-// RoundTrip implements http.RoundTripper.
-func (t forRoute) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	query := r.URL.Query()
-	query.Set(api.RouteParameter, t.name)
-	r.URL.RawQuery = query.Encode()
-	return t.next.RoundTrip(r)
-}
-
 // httpClient queries a worker's REST API.
 type httpClient struct {
 	endpoint coordination.Endpoint
 	client   *http.Client
+	route    string // each request names the route, because a worker may run several routes
 
 	// The worker sends its report again only if it has changed. workerPool.polling guards these two fields.
 	tag  string // the entity tag of last; empty before the first report
@@ -120,8 +78,7 @@ func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 
 // ConfirmTarget implements workerClient.
 func (c *httpClient) ConfirmTarget(ctx context.Context, topic string) error {
-	path := api.ConfirmTargetPath + "?" + url.Values{"topic": {topic}}.Encode()
-	_, err := c.send(ctx, workerRequest{method: http.MethodGet, path: path, timeout: workerTimeout}, nil)
+	_, err := c.send(ctx, workerRequest{method: http.MethodGet, path: api.ConfirmTargetPath, query: url.Values{"topic": {topic}}, timeout: workerTimeout}, nil)
 	return err
 }
 
@@ -134,7 +91,7 @@ func (c *httpClient) CommitCheckpoints(ctx context.Context) {
 func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
 	query := url.Values{"topic": {p.Topic}, "partition": {strconv.Itoa(int(p.Partition))}, "offset": {strconv.FormatInt(int64(offset), 10)}}
 	var list struct{ Items [1]api.Translation }
-	_, err := c.send(ctx, workerRequest{method: http.MethodGet, path: api.WorkerTranslatePath + "?" + query.Encode(), timeout: translateTimeout}, &list)
+	_, err := c.send(ctx, workerRequest{method: http.MethodGet, path: api.WorkerTranslatePath, query: query, timeout: translateTimeout}, &list)
 	if err == nil && list.Items[0].Topic != p.Topic {
 		err = fmt.Errorf("the worker's response has no translated offset for %s", p)
 	}
@@ -143,6 +100,7 @@ func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset ro
 
 type workerRequest struct {
 	method, path string
+	query        url.Values
 	timeout      time.Duration
 	unless       string // the entity tag of a response that the caller already has
 }
@@ -152,7 +110,9 @@ type workerRequest struct {
 func (c *httpClient) send(ctx context.Context, r workerRequest, into any) (tag string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, c.endpoint.Address+r.path, http.NoBody)
+	query := url.Values{api.RouteParameter: {c.route}}
+	maps.Copy(query, r.query)
+	req, err := http.NewRequestWithContext(ctx, r.method, c.endpoint.Address+r.path+"?"+query.Encode(), http.NoBody)
 	if err != nil {
 		return "", err
 	}

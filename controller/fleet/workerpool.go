@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,28 +30,46 @@ const (
 // workerPool holds the reports of the workers. It polls the workers of other processes over HTTP. It reads the worker of
 // its own process on demand, so the status of that worker is never stale and does not depend on the network.
 type workerPool struct {
-	remote  *httpWorkers
-	live    func() []string // the live workers according to the coordination state
-	localID string
-	local   api.LocalWorker // nil if the process has no worker
-	log     hclog.Logger
-	polling chan struct{}           // a lock that allows one poll at a time
-	last    atomic.Pointer[reports] // never nil
+	directory directory
+	client    *http.Client // has no timeout, because each request sets its own
+	route     string
+	live      func() []string // the live workers according to the coordination state
+	localID   string
+	local     api.LocalWorker // nil if the process has no worker
+	log       hclog.Logger
+	polling   chan struct{}           // a lock that allows one poll at a time
+	last      atomic.Pointer[reports] // never nil
+
+	mu     sync.Mutex
+	remote map[string]*httpClient // by worker; a client holds the latest report of its worker
 }
 
-func newWorkerPool(workers *httpWorkers, live func() []string, log hclog.Logger) *workerPool {
-	p := &workerPool{remote: workers, live: live, log: log, polling: make(chan struct{}, 1)}
+func newWorkerPool(workers directory, client *http.Client, routeName string, live func() []string, log hclog.Logger) *workerPool {
+	p := &workerPool{directory: workers, client: client, route: routeName, live: live, log: log, polling: make(chan struct{}, 1)}
 	p.last.Store(&reports{})
 	return p
 }
 
 // clients returns a client for each live worker that can be queried.
 func (p *workerPool) clients(ctx context.Context) (map[string]workerClient, error) {
-	clients, err := p.remote.clients(ctx)
-	if err == nil && p.local != nil {
+	endpoints, err := p.directory.Workers(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the workers: %w", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	clients, next := make(map[string]workerClient, len(endpoints)), make(map[string]*httpClient, len(endpoints))
+	for id, endpoint := range endpoints {
+		if next[id] = p.remote[id]; next[id] == nil || next[id].endpoint != endpoint {
+			next[id] = &httpClient{endpoint: endpoint, client: p.client, route: p.route}
+		}
+		clients[id] = next[id]
+	}
+	p.remote = next
+	if p.local != nil {
 		clients[p.localID] = localClient{p.local}
 	}
-	return clients, err
+	return clients, nil
 }
 
 // reports is the result of polling all workers once. It is immutable.

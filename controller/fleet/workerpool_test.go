@@ -38,7 +38,7 @@ func poolOf(t *testing.T, workers addresses) *workerPool {
 	t.Helper()
 	client := &http.Client{}
 	t.Cleanup(client.CloseIdleConnections)
-	return newWorkerPool(&httpWorkers{directory: workers, client: client}, func() []string { return nil }, hclog.NewNullLogger())
+	return newWorkerPool(workers, client, "", func() []string { return nil }, hclog.NewNullLogger())
 }
 
 func partitionsSeen(p *workerPool) (all []status.Partition) {
@@ -145,14 +145,14 @@ func TestRatesComeFromWorkerReports(t *testing.T) {
 	require.Equal(t, map[route.Partition]controller.Rate{
 		{Topic: "orders", Partition: 0}: {Bytes: 10, Messages: 1}, {Topic: "orders", Partition: 1}: {Bytes: 20, Messages: 2},
 	}, rates)
-	c.remote = poolOf(t, addresses{"w2": bad.URL}).remote
+	c.directory = addresses{"w2": bad.URL}
 	again, err := c.Rates(t.Context())
 	require.NoError(t, err, "a recent poll is reused")
 	require.Equal(t, rates, again)
 	c.last.Store(&reports{})
 	_, err = c.Rates(t.Context())
 	require.ErrorContains(t, err, "worker w2")
-	c.remote = poolOf(t, addresses{}).remote
+	c.directory = addresses{}
 	rates, err = c.Rates(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, rates)
@@ -194,7 +194,7 @@ func TestUnresponsiveWorkerIsSilentAndItsReportIsDropped(t *testing.T) {
 	require.Error(t, c.Poll(ended))
 	require.Len(t, c.Silent(), 1, "a canceled poll changes nothing")
 
-	c.remote = poolOf(t, addresses{"w2": w2.URL}).remote
+	c.directory = addresses{"w2": w2.URL}
 	require.NoError(t, c.Poll(t.Context()))
 	require.Empty(t, partitionsSeen(c), "stale reports are also dropped if no worker responds")
 	down.Store(false)
