@@ -35,7 +35,9 @@ type Deps struct {
 	Workload       Workload
 	Liveness       Liveness
 	Events         *events.Log
-	Jobs           []Job
+	// StartJobs starts the leader's jobs that other packages implement. It is called at the start of each term, with a
+	// context that ends with the term, and must not block. The term waits for jobs at its end. It may be nil.
+	StartJobs func(ctx context.Context, t *Term, jobs *sync.WaitGroup)
 	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
 	IgnoredPatterns func() []string
 	// TakenTopics returns, by source topic, another route that was given the topic by hand and copies it to the same
@@ -82,15 +84,6 @@ type Liveness interface {
 	// Degraded reports two results of the latest poll. The first is whether any worker could not reach the source or
 	// the target cluster. The second is whether all workers with partitions had that problem. It does no I/O.
 	Degraded() (some, all bool)
-}
-
-// Job is a periodic job of the leader that another package implements.
-type Job struct {
-	Name     string
-	Interval time.Duration // 0 disables the job
-	// Start is called at the start of each term, with a context that ends with the term. It must not block. The returned
-	// function is called immediately and then periodically. Its errors are logged and counted.
-	Start func(ctx context.Context) func(context.Context) error
 }
 
 // Controller takes part in leader election and manages the route while it is the leader.
@@ -207,7 +200,7 @@ func (t *Term) run(ctx context.Context) {
 	jobs.Go(func() { t.repairAll(ctx) })
 	start := func(name string, first, interval time.Duration, needed bool, do func(context.Context) error) {
 		if needed && interval > 0 {
-			jobs.Go(func() { t.every(ctx, name, first, interval, do) })
+			jobs.Go(func() { t.Every(ctx, name, first, interval, do) })
 		}
 	}
 	start("validation", t.cfg.ValidateInterval, t.cfg.ValidateInterval, true, t.validate)
@@ -215,8 +208,8 @@ func (t *Term) run(ctx context.Context) {
 	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
 	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)
-	for _, job := range t.deps.Jobs {
-		start(job.Name, 0, job.Interval, true, job.Start(ctx))
+	if t.deps.StartJobs != nil {
+		t.deps.StartJobs(ctx, t, &jobs)
 	}
 	jobs.Go(func() { t.runDiscovery(ctx) }) // after the other jobs have started, because Deps.Retired depends on one of them
 }
@@ -225,8 +218,8 @@ func (t *Term) run(ctx context.Context) {
 // the jobs from sending continuous requests to a slow ZooKeeper or Kafka cluster.
 const backoffFactor = 5
 
-// every runs a job periodically until ctx ends. A failed run is logged and counted, and does not stop the job.
-func (t *Term) every(ctx context.Context, name string, first, interval time.Duration, do func(context.Context) error) {
+// Every runs a job periodically until ctx ends. A failed run is logged and counted, and does not stop the job.
+func (t *Term) Every(ctx context.Context, name string, first, interval time.Duration, do func(context.Context) error) {
 	for delay := first; backoff.Sleep(ctx, delay); {
 		start := time.Now()
 		if err := do(ctx); err != nil && ctx.Err() == nil {

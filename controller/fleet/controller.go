@@ -128,8 +128,8 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		}
 	}
 	if deps.Store != nil && deps.Source != nil && deps.Target != nil {
-		inputs.Jobs = c.buildFeatures()
-		inputs.Retired = c.cutovers.Retired
+		c.buildFeatures()
+		inputs.StartJobs, inputs.Retired = c.startFeatures, c.cutovers.Retired
 	}
 	var err error
 	if c.Controller, err = controller.New(cfg, inputs); err != nil {
@@ -140,44 +140,37 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	return c, nil
 }
 
-// buildFeatures builds cutovers, group sync, config sync and the inventory, and returns their jobs.
-func (c *Controller) buildFeatures() []controller.Job {
-	// The cutover job comes first, because group sync needs its term. It runs for the whole term, so the interval has
-	// no effect.
-	jobs := []controller.Job{{Name: "cutover", Interval: time.Second, Start: func(ctx context.Context) func(context.Context) error {
-		return c.cutovers.Lead(ctx)
-	}}}
+// buildFeatures builds cutovers, group sync, config sync and the inventory.
+func (c *Controller) buildFeatures() {
 	if len(c.file.Route.Sync.Groups.Include) > 0 {
 		c.groups = c.newGroupSync()
-		jobs = append(jobs, forTerm("groups", c.groups.Run))
 	}
 	if !c.file.Compat.ClustersOnly {
 		c.configs = c.newConfigSync()
-		jobs = append(jobs, controller.Job{Name: "sync", Interval: c.configs.CheckInterval(), Start: c.unlessRetired(c.configs.Lead)})
 	}
 	c.inventory = c.newInventory()
 	c.cutovers = c.newCutovers()
-	return append(jobs, forTerm("inventory", c.inventory.Run))
 }
 
-// forTerm returns a job that runs for the whole term and keeps its own schedule, so its interval has no effect.
-func forTerm(name string, run func(context.Context)) controller.Job {
-	return controller.Job{Name: name, Interval: time.Second, Start: func(context.Context) func(context.Context) error {
-		return func(ctx context.Context) error { run(ctx); return ctx.Err() }
-	}}
-}
-
-// unlessRetired wraps the start of a periodic job. The job skips its runs while the route is retired.
-func (c *Controller) unlessRetired(start func(context.Context) func(context.Context) error) func(context.Context) func(context.Context) error {
-	return func(term context.Context) func(context.Context) error {
-		run := start(term)
-		return func(ctx context.Context) error {
-			if c.cutovers.Retired(ctx) {
-				return nil
-			}
-			return run(ctx)
-		}
+// startFeatures implements controller.Deps.StartJobs.
+func (c *Controller) startFeatures(ctx context.Context, t *controller.Term, jobs *sync.WaitGroup) {
+	runCutovers := c.cutovers.Lead(ctx)      // first, because the other jobs need its term
+	jobs.Go(func() { _ = runCutovers(ctx) }) // it returns only the error of ctx
+	jobs.Go(func() { c.inventory.Run(ctx) })
+	if c.groups != nil {
+		jobs.Go(func() { c.groups.Run(ctx) })
 	}
+	if c.configs == nil {
+		return
+	}
+	round := c.configs.Lead(ctx)
+	unlessRetired := func(ctx context.Context) error {
+		if c.cutovers.Retired(ctx) {
+			return nil
+		}
+		return round(ctx)
+	}
+	jobs.Go(func() { t.Every(ctx, "sync", 0, c.configs.CheckInterval(), unlessRetired) })
 }
 
 // Monitor polls the workers, measures the recovery point and commits to the progress group, until ctx ends. While
