@@ -75,8 +75,8 @@ func (t *Term) Save() Saved {
 		}
 		out.Topics = append(out.Topics, saved)
 	}
-	out.Excluded = append(out.Excluded, sortedKeys(s.Excluded)...)
-	for _, id := range sortedKeys(s.Workers) {
+	out.Excluded = append(out.Excluded, slices.Sorted(maps.Keys(s.Excluded))...)
+	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {
 		if s.Workers[id].Draining {
 			out.Draining = append(out.Draining, id)
 		}

@@ -111,7 +111,6 @@ func (c Config) Validate() error {
 		"rebalance.period":       c.Rebalance.Period,
 		"rebalance.min_interval": c.Rebalance.MinInterval,
 		"lag.interval":           c.Lag.Interval,
-		"lag.first":              c.Lag.First,
 		"lag.min_time":           c.Lag.MinTime,
 		"lag.valid":              c.Lag.Valid,
 		"stuck.after":            c.Stuck.After,

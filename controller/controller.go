@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -161,17 +159,16 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 // Term is one term of leadership. Its methods are safe for concurrent use. After the term has ended, writes fail with
 // control.ErrNotLeader or with an error from the backend.
 type Term struct {
-	cfg        Config
-	deps       Deps
-	metrics    *metrics
-	cluster    coordination.Cluster
-	start      time.Time
-	writeToken chan struct{} // a lock on the ideal states; the channel is empty while the lock is held
-	kick       chan struct{} // wakes the watch goroutine
-	lag        *lag.Table
-	loads      *loadTable
-	repairs    *repairs
-	lastRun    atomic.Int64 // time of the last load-based rebalance, in Unix nanoseconds
+	cfg     Config
+	deps    Deps
+	metrics *metrics
+	cluster coordination.Cluster
+	start   time.Time
+	writing chan struct{} // a lock on the ideal states
+	kick    chan struct{} // wakes the watch goroutine
+	lag     *lag.Table
+	loads   *loadTable
+	lastRun atomic.Int64 // time of the last load-based rebalance, in Unix nanoseconds
 
 	schedule  *schedule
 	discovery discoveryState
@@ -181,12 +178,11 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	now := time.Now()
 	t := &Term{
 		cfg: c.cfg, deps: c.deps, metrics: c.metrics, cluster: cluster, start: now,
-		writeToken: make(chan struct{}, 1), kick: make(chan struct{}, 1),
+		writing: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
-		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg), repairs: newRepairs(),
+		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg),
 		lag: lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.metrics.lagRecords, c.deps.Log),
 	}
-	t.writeToken <- struct{}{}
 	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
 	t.discovery.report.Store(&discoveryReport{})
 	return t
@@ -204,7 +200,7 @@ func (t *Term) run(ctx context.Context) {
 		}
 	}
 	start("validation", t.cfg.ValidateInterval, t.cfg.ValidateInterval, true, t.validate)
-	start("lag", t.cfg.Lag.First, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Checkpoints != nil, t.MeasureLag)
+	start("lag", 0, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Checkpoints != nil, t.MeasureLag)
 	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
 	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)
@@ -230,27 +226,18 @@ func (t *Term) Every(ctx context.Context, name string, first, interval time.Dura
 	}
 }
 
-// lockWrites waits for exclusive access to the ideal states. The caller must call release.
-func (t *Term) lockWrites(ctx context.Context) (release func(), err error) {
-	select {
-	case <-t.writeToken:
-		return func() { t.writeToken <- struct{}{} }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
 // maxConflictAttempts limits the attempts at a change that conflicts with another writer.
 const maxConflictAttempts = 5
 
 // change calls do with exclusive access to the ideal states. If do returns control.ErrConflict, change calls it again
 // with the new state, which by then includes the other writer's change.
-func (t *Term) change(ctx context.Context, do func(s *coordination.State) error) error {
-	release, err := t.lockWrites(ctx)
-	if err != nil {
-		return err
+func (t *Term) change(ctx context.Context, do func(s *coordination.State) error) (err error) {
+	select {
+	case t.writing <- struct{}{}:
+		defer func() { <-t.writing }()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	defer release()
 	defer t.deps.Pool.written(t)
 	for range maxConflictAttempts {
 		if err = do(t.cluster.State()); !errors.Is(err, control.ErrConflict) {
@@ -262,6 +249,3 @@ func (t *Term) change(ctx context.Context, do func(s *coordination.State) error)
 
 // wake makes the watch goroutine check the state again.
 func (t *Term) wake() { backoff.Wake(t.kick) }
-
-// sortedKeys returns the keys of a map in sorted order.
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -330,20 +330,16 @@ func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 		found = slices.DeleteFunc(found, func(topic coordination.Topic) bool { return s.Excluded[topic.Name] })
 		return t.create(ctx, s, found...)
 	})
-	var exists *control.ExistsError
-	if errors.As(err, &exists) && len(found) > 1 {
-		var errs []error
-		for _, topic := range found {
-			if err = t.adopt(ctx, []coordination.Topic{topic}); err != nil {
-				errs = append(errs, err)
-			}
+	switch _, exists := errors.AsType[*control.ExistsError](err); {
+	case exists && len(found) > 1:
+		errs := make([]error, len(found))
+		for i, topic := range found {
+			errs[i] = t.adopt(ctx, []coordination.Topic{topic})
 		}
 		return errors.Join(errs...)
-	}
-	if err != nil {
-		if errors.As(err, &exists) {
-			return nil
-		}
+	case exists:
+		return nil
+	case err != nil:
 		return fmt.Errorf("add %d discovered topics: %w", len(found), err)
 	}
 	for _, topic := range found {

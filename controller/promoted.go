@@ -89,9 +89,9 @@ func resumeAll(settings *control.Topic) {
 // ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. It is idempotent.
 func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error {
 	return t.change(ctx, func(s *coordination.State) error {
-		err := t.cluster.Exclude(ctx, false, sortedKeys(counts)...)
+		err := t.cluster.Exclude(ctx, false, slices.Sorted(maps.Keys(counts))...)
 		var topics []coordination.Topic
-		for _, name := range sortedKeys(counts) {
+		for _, name := range slices.Sorted(maps.Keys(counts)) {
 			if err == nil && !s.Settings[name].IsZero() {
 				err = t.cluster.Configure(ctx, name, resumeAll)
 			}

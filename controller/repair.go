@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -19,10 +18,7 @@ const (
 )
 
 // repairs counts the resets of each partition that is in the ERROR state.
-type repairs struct {
-	mu    sync.Mutex
-	tries map[route.Partition]*reset
-}
+type repairs map[route.Partition]*reset
 
 type reset struct {
 	worker string
@@ -30,29 +26,29 @@ type reset struct {
 	next   time.Time
 }
 
-func newRepairs() *repairs { return &repairs{tries: map[route.Partition]*reset{}} }
-
 // repairAll resets the partitions that live workers report as ERROR, with exponential backoff, until ctx ends.
 // Partitions normally leave the ERROR state without help, so the reset is a fallback. repairAll has its own goroutine
 // because each reset reads the worker's whole Helix message queue, and a failover must not wait for that.
 func (t *Term) repairAll(ctx context.Context) {
-	for ctx.Err() == nil {
+	for tries := (repairs{}); ctx.Err() == nil; {
 		changed := t.cluster.Changed()
-		backoff.SleepOrWake(ctx, t.repair(ctx, t.cluster.State()), changed)
+		backoff.SleepOrWake(ctx, t.repair(ctx, t.cluster.State(), tries), changed)
 	}
 }
 
 // repair resets the partitions in the ERROR state whose backoff has passed, and returns the time until the next check.
-func (t *Term) repair(ctx context.Context, s *coordination.State) time.Duration {
+func (t *Term) repair(ctx context.Context, s *coordination.State, tries repairs) time.Duration {
 	failed := map[route.Partition]string{}
 	for topic := range s.Topics {
-		for p, worker := range inState(s.Views[topic], topic, coordination.Failed) {
-			if s.Workers[worker].Live {
-				failed[p] = worker
+		for p, workers := range s.Views[topic] {
+			for worker, state := range workers {
+				if state == coordination.Failed && s.Workers[worker].Live {
+					failed[route.Partition{Topic: topic, Partition: p}] = worker
+				}
 			}
 		}
 	}
-	due, wait := t.repairs.due(failed, time.Now())
+	due, wait := tries.due(failed, time.Now())
 	type share struct{ worker, topic string }
 	shares := map[share][]int32{}
 	for _, p := range due {
@@ -86,23 +82,21 @@ func (t *Term) reset(ctx context.Context, worker, topic string, partitions []int
 }
 
 // due returns the partitions to reset now, and the time until the next reset.
-func (r *repairs) due(failed map[route.Partition]string, now time.Time) ([]route.Partition, time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for p, try := range r.tries {
+func (r repairs) due(failed map[route.Partition]string, now time.Time) ([]route.Partition, time.Duration) {
+	for p, try := range r {
 		// A partition leaves the ERROR state briefly after each reset. Keep its backoff until it has stayed healthy for
 		// a while.
 		if _, ok := failed[p]; !ok && now.Sub(try.next) > maxResetBackoff {
-			delete(r.tries, p)
+			delete(r, p)
 		}
 	}
 	wait := time.Hour
 	var out []route.Partition
 	for p, worker := range failed {
-		try := r.tries[p]
+		try := r[p]
 		if try == nil || try.worker != worker {
 			try = &reset{worker: worker, next: now.Add(minResetBackoff)}
-			r.tries[p] = try
+			r[p] = try
 		}
 		if !now.Before(try.next) {
 			out = append(out, p)
@@ -112,18 +106,4 @@ func (r *repairs) due(failed map[route.Partition]string, now time.Time) ([]route
 		wait = min(wait, try.next.Sub(now))
 	}
 	return out, wait
-}
-
-// inState returns the partitions that are in the given state in an external view, each with the worker that reports the
-// state.
-func inState(view coordination.Assignment, topic, state string) map[route.Partition]string {
-	out := map[route.Partition]string{}
-	for p, workers := range view {
-		for id, is := range workers {
-			if is == state {
-				out[route.Partition{Topic: topic, Partition: p}] = id
-			}
-		}
-	}
-	return out
 }

@@ -69,17 +69,8 @@ func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left [
 	c.members = members
 	// A new leader of a running route pauses balancing. It cannot know whether a rolling restart is in progress, and it
 	// has not measured any load yet.
-	c.followRolloutLocked(now, len(left) > 0 || first && hasOwners(s), len(joined) > 0)
+	c.followRolloutLocked(now, len(left) > 0 || first && len(ownersOf(s)) > 0, len(joined) > 0)
 	return joined, left
-}
-
-func hasOwners(s *coordination.State) bool {
-	for _, topic := range s.Topics {
-		if len(topic.Assigned) > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 func (c *schedule) followRolloutLocked(now time.Time, left, joined bool) {

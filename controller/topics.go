@@ -288,13 +288,7 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 		if topic.Owner(p.Partition) == worker {
 			return nil
 		}
-		state := coordination.Online
-		if topic.Blacklisted(p.Partition) {
-			state = coordination.Offline
-		}
-		topic = topic.Clone()
-		topic.Assigned[p.Partition] = map[string]string{worker: state}
-		return t.cluster.Write(ctx, []coordination.Topic{topic})
+		return t.cluster.Write(ctx, applied(s, []assign.Move{{Partition: p, To: worker}}))
 	})
 }
 
@@ -305,6 +299,6 @@ func (t *Term) hasSpilled(worker string, p route.Partition) bool {
 
 // isNotFound reports whether err is a *control.NotFoundError.
 func isNotFound(err error) bool {
-	var gone *control.NotFoundError
-	return errors.As(err, &gone)
+	_, is := errors.AsType[*control.NotFoundError](err)
+	return is
 }

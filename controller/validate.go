@@ -17,9 +17,8 @@ type Validation struct {
 }
 
 // Validate compares the current ideal states with the external views. It does no I/O.
-func (t *Term) Validate() Validation { return validation(t.cluster.State()) }
-
-func validation(s *coordination.State) Validation {
+func (t *Term) Validate() Validation {
+	s := t.cluster.State()
 	v := Validation{Topics: len(s.Topics), Ideal: map[string]int{}, External: map[string]int{}}
 	for name, topic := range s.Topics {
 		v.Partitions += int(topic.Partitions)

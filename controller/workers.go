@@ -48,14 +48,8 @@ func (t *Term) SetBalancing(ctx context.Context, on bool) error {
 	return nil
 }
 
-// SilentFor returns, in whole seconds, how long a worker has been unresponsive. It returns 0 for the first ten seconds,
-// because one late response is not worth reporting.
-func SilentFor(lastResponse time.Time) time.Duration {
-	if d := time.Since(lastResponse); d >= 10*time.Second {
-		return d.Truncate(time.Second)
-	}
-	return 0
-}
+// minSilence is how long a worker may be unresponsive before it is reported. One late response is not worth reporting.
+const minSilence = 10 * time.Second
 
 // Load is a worker with its partitions and their throughput.
 type Load struct {
@@ -63,7 +57,7 @@ type Load struct {
 
 	Partitions []route.Partition // sorted; includes blacklisted partitions
 	Spare      bool              // the worker is kept without partitions until another worker is lost
-	Silent     time.Duration     // for how long a live worker has not responded; see SilentFor
+	Silent     time.Duration     // for how long a live worker has not responded; 0 below minSilence
 	Rate       Rate              // total rate of the worker's measured partitions; zero while the worker does not respond
 }
 
@@ -101,8 +95,8 @@ func (t *Term) Loads() []Load {
 				active++
 			}
 		}
-		if at, is := silent[id]; is && w.Live {
-			l.Silent = SilentFor(at)
+		if at, is := silent[id]; is && w.Live && time.Since(at) >= minSilence {
+			l.Silent = time.Since(at).Truncate(time.Second)
 		}
 		for _, p := range l.Partitions {
 			if rate, ok := t.Rate(p); ok && l.Silent == 0 {

@@ -18,7 +18,6 @@ import (
 // Config configures how lag is measured and when a partition counts as lagging.
 type Config struct {
 	Interval time.Duration // 0 disables the measurement
-	First    time.Duration // delay between the election of a leader and its first lag measurement
 	// A partition is lagging if its lag exceeds both MinRecords and MinTime.
 	MinRecords int64
 	MinTime    time.Duration
