@@ -19,28 +19,16 @@ import (
 )
 
 // Admin runs admin commands. *controller.Term implements it and documents the methods. To add a command, add a method
-// to Term, add it to one of these interfaces, and register a handler in adminRoutes. Errors wrap the sentinel errors of
+// to Term, add it to this interface, and register a handler in adminRoutes. Errors wrap the sentinel errors of
 // package control.
 type Admin interface {
-	TopicAdmin
-	PartitionAdmin
-	WorkerAdmin
-	Save() controller.Saved
-	Restore(ctx context.Context, saved controller.Saved) error
-}
-
-// TopicAdmin changes which topics are mirrored.
-type TopicAdmin interface {
 	Topic(name string) (coordination.Topic, coordination.Assignment, error)
 	InSource(ctx context.Context, topic string) (partitions int32, err error)
 	Add(ctx context.Context, topic string, partitions int32) error
 	AddFromSource(ctx context.Context, topic string) (partitions int32, err error)
 	Expand(ctx context.Context, topic string, partitions int32) error
 	Delete(ctx context.Context, topic string) error
-}
 
-// PartitionAdmin pauses, throttles, resets and retries mirrored topics and partitions.
-type PartitionAdmin interface {
 	PauseRoute(ctx context.Context, on bool) error
 	PauseTopic(ctx context.Context, topic string, on bool) error
 	PausePartition(ctx context.Context, p route.Partition, on bool) error
@@ -48,14 +36,14 @@ type PartitionAdmin interface {
 	LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error
 	Reset(ctx context.Context, p route.Partition, to control.OffsetSpec) error
 	Retry(ctx context.Context, p route.Partition) error
-}
 
-// WorkerAdmin changes which worker mirrors which partition.
-type WorkerAdmin interface {
 	Loads() []controller.Load
 	Drain(ctx context.Context, worker string, on bool) error
 	Move(ctx context.Context, p route.Partition, worker string) error
 	Rebalance(ctx context.Context) (moved int, err error)
+
+	Save() controller.Saved
+	Restore(ctx context.Context, saved controller.Saved) error
 }
 
 // Leadership determines whether a controller serves a request itself or forwards it to the leader.
@@ -411,19 +399,13 @@ func readLimits(r *http.Request) (control.Limits, error) {
 		Records *float64 `json:"records_per_second"`
 		Bytes   *float64 `json:"bytes_per_second"`
 	}
-	var limits control.Limits
 	if err := decode(r, &body); err != nil {
-		return limits, err
+		return control.Limits{}, err
 	}
 	if body.Records == nil && body.Bytes == nil {
-		return limits, fmt.Errorf("%w: set records_per_second or bytes_per_second; 0 means unlimited", control.ErrInvalid)
+		return control.Limits{}, fmt.Errorf("%w: set records_per_second or bytes_per_second; 0 means unlimited", control.ErrInvalid)
 	}
-	if body.Records != nil {
-		limits.RecordsPerSecond = *body.Records
-	}
-	if body.Bytes != nil {
-		limits.BytesPerSecond = *body.Bytes
-	}
+	limits := control.Limits{RecordsPerSecond: *cmp.Or(body.Records, new(0.0)), BytesPerSecond: *cmp.Or(body.Bytes, new(0.0))}
 	return limits, limits.Validate()
 }
 

@@ -32,14 +32,27 @@ func newAdmission(cfg Config, deps Deps) *admission {
 // fetch response and decompressed batches in memory. That memory is then unavailable for mirroring.
 const maxScans = 2
 
-// run runs a request that reads Kafka logs. It first waits until fewer than maxScans such requests are running.
-func (s scans) run(ctx context.Context, read func() error) error {
-	select {
-	case s <- struct{}{}:
-	case <-ctx.Done():
-		return fmt.Errorf("timed out waiting for other requests that read Kafka logs; retry later: %w", ctx.Err())
+// scanPage is like pageOf, for a list that scan reads. It validates the query before the slow read.
+func scanPage[T any](w http.ResponseWriter, r *http.Request, limit scans, l lister[T], read func() ([]T, error)) (List[T], bool) {
+	if empty, ok := pageOf(w, r, l, nil); !ok {
+		return empty, false
 	}
-	defer func() { <-s }()
+	items, err := scan(r.Context(), limit, read)
+	if err != nil {
+		writeAdminError(w, err)
+		return List[T]{}, false
+	}
+	return pageOf(w, r, l, items)
+}
+
+// scan runs a request that reads Kafka logs. It first waits until fewer than maxScans such requests are running.
+func scan[T any](ctx context.Context, limit scans, read func() (T, error)) (none T, _ error) {
+	select {
+	case limit <- struct{}{}:
+	case <-ctx.Done():
+		return none, fmt.Errorf("timed out waiting for other requests that read Kafka logs; retry later: %w", ctx.Err())
+	}
+	defer func() { <-limit }()
 	return read()
 }
 

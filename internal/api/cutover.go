@@ -36,10 +36,9 @@ func (s *Server) cutover(call func(context.Context, http.ResponseWriter, *http.R
 				"checkpoint store", control.ErrUnsupported))
 			return
 		}
-		s.extendDeadline(w, cutoverTimeout)
-		ctx, cancel := context.WithTimeout(r.Context(), cutoverTimeout)
+		r, cancel := s.slow(w, r, cutoverTimeout)
 		defer cancel()
-		body, err := call(ctx, w, r)
+		body, err := call(r.Context(), w, r)
 		if refused, ok := errors.AsType[*failover.RefusedError](err); ok {
 			writeError(w, http.StatusConflict, string(refused.Blockers[0].Code), refused.Error())
 		} else if err != nil || body != nil {
@@ -112,10 +111,5 @@ func (s *Server) strandedRecords(ctx context.Context, _ http.ResponseWriter, r *
 			return nil, fmt.Errorf("%w: query parameter offset %q: must be one number that is not negative", control.ErrInvalid, q.Get("offset"))
 		}
 	}
-	var page failover.StrandedPage
-	err = s.admission.scans.run(ctx, func() (err error) {
-		page, err = s.deps.Cutovers.Stranded(ctx, p, route.Offset(from))
-		return err
-	})
-	return page, err
+	return scan(ctx, s.admission.scans, func() (failover.StrandedPage, error) { return s.deps.Cutovers.Stranded(ctx, p, route.Offset(from)) })
 }

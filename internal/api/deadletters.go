@@ -45,30 +45,21 @@ func deadLetterLister() lister[deadletter.Letter] {
 // listDeadLetters responds with one page of a topic's dead letters. It reads all of the topic's dead letters for every
 // page, which is acceptable because there are normally only a few.
 func (s *Server) listDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	s.extendDeadline(w, s.cfg.MaxWait)
-	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
+	r, cancel := s.slow(w, r, s.cfg.MaxWait)
 	defer cancel()
-	if _, ok := pageOf(w, r, deadLetterLister(), nil); !ok { // validate the query before the slow read from Kafka
-		return
+	read := func() ([]deadletter.Letter, error) {
+		return s.deps.DeadLetters.DeadLetters(r.Context(), r.PathValue("topic"))
 	}
-	var letters []deadletter.Letter
-	err := s.admission.scans.run(ctx, func() (err error) {
-		letters, err = s.deps.DeadLetters.DeadLetters(ctx, r.PathValue("topic"))
-		return err
-	})
-	if err != nil {
-		writeResult(w, http.StatusOK, nil, err)
-		return
+	if page, ok := scanPage(w, r, s.admission.scans, deadLetterLister(), read); ok {
+		respond(w, http.StatusOK, page)
 	}
-	respondList(w, r, deadLetterLister(), letters)
 }
 
 // retryDeadLetters blocks until the replay ends. If the client disconnects, the records already written remain on the
 // target.
 func (s *Server) retryDeadLetters(w http.ResponseWriter, r *http.Request, _ Admin) {
-	s.extendDeadline(w, s.cfg.MaxWait)
-	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
+	r, cancel := s.slow(w, r, s.cfg.MaxWait)
 	defer cancel()
-	letters, err := s.deps.DeadLetters.RetryDeadLetters(ctx, r.PathValue("topic"))
+	letters, err := s.deps.DeadLetters.RetryDeadLetters(r.Context(), r.PathValue("topic"))
 	writeResult(w, http.StatusOK, letters, err)
 }

@@ -42,27 +42,12 @@ type LogLevel struct {
 // audit log, including the entry for the request itself.
 func LogLevels() []string { return []string{"trace", "debug", "info", "warn", "error"} }
 
-// diagnostics serves the log level and the profiles. Both belong to the process, so requests are never forwarded.
-//
-// The package net/http/pprof is not used, because it also serves the command line, which can contain credentials.
-type diagnostics struct {
-	id    string
-	log   hclog.Logger // SetLevel applies to all loggers of the process
-	guard *guard
-	cfg   Config
+// getLogLevel is never forwarded, because the log level belongs to the process. The same holds for the profiles.
+func (s *Server) getLogLevel(w http.ResponseWriter, _ *http.Request) {
+	respond(w, http.StatusOK, LogLevel{ID: s.deps.Identity.Worker, Level: s.deps.Log.GetLevel().String()})
 }
 
-func (d diagnostics) register(mux *router) {
-	mux.HandleFunc("GET "+LogLevelPath, d.getLogLevel)
-	mux.HandleFunc("PUT "+LogLevelPath, d.setLogLevel)
-	mux.HandleFunc("GET "+ProfilePath+"{profile}", d.profile)
-}
-
-func (d diagnostics) getLogLevel(w http.ResponseWriter, _ *http.Request) {
-	respond(w, http.StatusOK, LogLevel{ID: d.id, Level: d.log.GetLevel().String()})
-}
-
-func (d diagnostics) setLogLevel(w http.ResponseWriter, r *http.Request) {
+func (s *Server) setLogLevel(w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Level string `json:"level"`
 	}
@@ -75,17 +60,19 @@ func (d diagnostics) setLogLevel(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
-	d.log.SetLevel(hclog.LevelFromString(body.Level))
-	d.getLogLevel(w, r)
+	s.deps.Log.SetLevel(hclog.LevelFromString(body.Level)) // applies to all loggers of the process
+	s.getLogLevel(w, r)
 }
 
 // profile needs the token although it is a read, because a profile costs CPU time.
-func (d diagnostics) profile(w http.ResponseWriter, r *http.Request) {
-	if !d.cfg.Pprof || d.guard.tokenFile == "" {
+//
+// The package net/http/pprof is not used, because it also serves the command line, which can contain credentials.
+func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
+	if !s.cfg.Pprof || s.guard.tokenFile == "" {
 		writeError(w, http.StatusNotFound, CodeProfilingDisabled, "profiling is disabled; set server.pprof and server.auth.token_file")
 		return
 	}
-	if !d.guard.authenticate(w, r) {
+	if !s.guard.authenticate(w, r) {
 		return
 	}
 	seconds, secondsErr := parseNumber(r.URL.Query(), "seconds", int64(defaultProfileTime/time.Second))
@@ -105,7 +92,7 @@ func (d diagnostics) profile(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		duration := time.Duration(seconds) * time.Second
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(duration + d.cfg.WriteTimeout)) // fails only in tests
+		s.extendDeadline(w, duration)
 		backoff.Sleep(r.Context(), duration)
 		pprof.StopCPUProfile()
 	case "heap", "allocs", "goroutine":

@@ -45,7 +45,7 @@ func (i *recordedPeer) headers() string {
 // standbyOf returns a standby controller that serves both REST APIs and whose leader is registered at address.
 func standbyOf(t *testing.T, address string, change func(*Config, *fakeMirror)) *Server {
 	t.Helper()
-	peers := NewPeerTransport("")
+	peers := NewPeerTransport("", "")
 	t.Cleanup(peers.CloseIdleConnections)
 	s := serverOf(t, "controller", standby{address}, change)
 	routeOf(s).deps.Peers = peers

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -66,7 +67,9 @@ func (s *Server) processRoutes() *router {
 	mux.HandleFunc("POST /api/v1/routes", s.addRoute)
 	mux.HandleFunc("DELETE /api/v1/routes/{name}", s.removeRoute)
 	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
-	diagnostics{id: s.deps.Identity.Worker, log: s.deps.Log, guard: s.guard, cfg: s.cfg}.register(mux)
+	mux.HandleFunc("GET "+LogLevelPath, s.getLogLevel)
+	mux.HandleFunc("PUT "+LogLevelPath, s.setLogLevel)
+	mux.HandleFunc("GET "+ProfilePath+"{profile}", s.profile)
 	mux.HandleFunc("GET /healthz", s.healthz)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	mux.HandleFunc("GET /startupz", s.startupz)
@@ -169,6 +172,13 @@ func (s *Server) extendDeadline(w http.ResponseWriter, wait time.Duration) {
 	// Setting the deadline fails for writers that do not support deadlines, such as test recorders. Those writers do
 	// not need a deadline, so the error is ignored.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + s.cfg.WriteTimeout))
+}
+
+// slow returns a long-running request whose context ends after limit, and extends its write deadline accordingly.
+func (s *Server) slow(w http.ResponseWriter, r *http.Request, limit time.Duration) (*http.Request, context.CancelFunc) {
+	s.extendDeadline(w, limit)
+	ctx, cancel := context.WithTimeout(r.Context(), limit)
+	return r.WithContext(ctx), cancel
 }
 
 func (s *Server) parseWait(q url.Values, key string, fallback time.Duration) (time.Duration, error) {

@@ -31,7 +31,7 @@ func TestOnlyAMemberAtItsOwnAddressIsVerified(t *testing.T) {
 		u, _ := parseOrigin(i.URL)
 		return u
 	}
-	peers := NewPeerTransport("")
+	peers := NewPeerTransport("", "")
 	defer peers.CloseIdleConnections()
 	var v PeerVerifier
 	require.NoError(t, v.Verify(t.Context(), peers, at(member), "s3cret", false))
@@ -85,7 +85,7 @@ func TestTokenIsNotForwardedFromTLSToPlainHTTP(t *testing.T) {
 
 func TestControllerSendsItsTokenOnlyToVerifiedWorkers(t *testing.T) {
 	t.Parallel()
-	peers := NewPeerTransport("")
+	peers := NewPeerTransport("", "")
 	defer peers.CloseIdleConnections()
 	get := func(cfg Config, address string) int {
 		resp, err := (&http.Client{Transport: WithToken(peers, cfg)}).Get(address + "/api/v1/partitions")

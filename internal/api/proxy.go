@@ -87,9 +87,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 		leaderless(w, r)
 		return
 	}
-	timeout := s.waitTime(r) + forwardTimeout
-	s.extendDeadline(w, timeout)
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	r, cancel := s.slow(w, r, s.waitTime(r)+forwardTimeout)
 	defer cancel()
 	proxy := &httputil.ReverseProxy{
 		Transport: s.deps.Peers,
@@ -102,14 +100,15 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 				query.Set(RouteParameter, name)
 				p.Out.URL.RawQuery = query.Encode()
 			}
-			p.Out.Header = forwardedRequestHeaders(p.Out.Header)
+			// Other headers can hold credentials, such as cookies or the headers of an authenticating proxy.
+			p.Out.Header = selectHeaders(p.Out.Header, "Accept", "Authorization", "Content-Type", "Last-Event-Id", "User-Agent")
 			p.Out.Header.Set(forwardedHeader, s.deps.Identity.Worker)
 			p.SetXForwarded() // for the leader's audit log
 		},
 		ModifyResponse: restrictResponse,
 		ErrorHandler:   failed,
 	}
-	if r = r.WithContext(ctx); s.authorize(w, r, leader, failed) {
+	if s.authorize(w, r, leader, failed) {
 		proxy.ServeHTTP(finalResponseWriter{w}, r)
 	}
 }
@@ -183,12 +182,6 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request, leader *url.U
 	writeError(w, http.StatusServiceUnavailable, "leader_unverified", "the request was not forwarded to the leader: "+err.Error()+
 		"; use the same release, token and TLS setting on all controllers, or send the request to the leader directly")
 	return false
-}
-
-// forwardedRequestHeaders returns the request headers that are forwarded to the leader. Other headers are dropped
-// because they can hold credentials, such as cookies or the headers of an authenticating proxy.
-func forwardedRequestHeaders(in http.Header) http.Header {
-	return selectHeaders(in, "Accept", "Authorization", "Content-Type", "Last-Event-Id", "User-Agent")
 }
 
 // restrictResponse makes a response from the leader safe to serve under this server's origin. The response cannot set

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -182,7 +183,10 @@ func (s *Server) serve(srv *http.Server, l net.Listener) error {
 	if s.cert == nil {
 		return srv.Serve(l)
 	}
-	srv.TLSConfig = s.cert.config()
+	srv.TLSConfig = &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.cert.current(), nil },
+	}
 	return srv.ServeTLS(l, "", "")
 }
 
@@ -299,52 +303,35 @@ type countingWriter struct {
 
 // WriteHeader records the first status and writes it.
 func (c *countingWriter) WriteHeader(code int) {
-	if c.code == 0 {
-		c.code = code
-	}
+	c.code = cmp.Or(c.code, code)
 	c.ResponseWriter.WriteHeader(code)
 }
 
 // Unwrap lets http.ResponseController reach the connection.
 func (c *countingWriter) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
-func (c *countingWriter) status() int {
-	if c.code == 0 {
-		return http.StatusOK
-	}
-	return c.code
-}
+func (c *countingWriter) status() int { return cmp.Or(c.code, http.StatusOK) }
 
 // PreferredType returns the supported media type that the Accept header ranks highest (RFC 9110 §12.5.1). The default
 // is JSON.
 func PreferredType(r *http.Request) string {
-	type choice struct {
-		kind string
-		q    float64
-	}
-	var choices []choice
+	preferred, highest := "application/json", 0.0
 	for part := range strings.SplitSeq(r.Header.Get("Accept"), ",") {
 		kind, rest, _ := strings.Cut(part, ";")
-		c := choice{kind: strings.ToLower(strings.TrimSpace(kind)), q: 1}
+		q := 1.0
 		for param := range strings.SplitSeq(rest, ";") {
-			if key, value, _ := strings.Cut(strings.TrimSpace(param), "="); key == "q" {
-				if q, err := strconv.ParseFloat(value, 64); err == nil {
-					c.q = q
-				}
+			key, value, _ := strings.Cut(strings.TrimSpace(param), "=")
+			if given, err := strconv.ParseFloat(value, 64); key == "q" && err == nil {
+				q = given
 			}
 		}
-		if c.q > 0 {
-			choices = append(choices, c)
+		switch kind = strings.ToLower(strings.TrimSpace(kind)); {
+		case !(q > highest): // the negated comparison is also true for NaN
+		case slices.Contains([]string{"text/html", "text/plain", "application/xml", "application/json"}, kind):
+			preferred, highest = kind, q
+		case kind == "*/*" || kind == "application/*":
+			preferred, highest = "application/json", q
 		}
 	}
-	slices.SortStableFunc(choices, func(a, b choice) int { return cmp.Compare(b.q, a.q) })
-	for _, c := range choices {
-		switch c.kind {
-		case "text/html", "text/plain", "application/xml", "application/json":
-			return c.kind
-		case "*/*", "application/*":
-			return "application/json"
-		}
-	}
-	return "application/json"
+	return preferred
 }

@@ -41,22 +41,17 @@ func changeLister() lister[metasync.Change] {
 
 // syncPlan reads both clusters for every request. An unreachable cluster is described in the response.
 func (s *Server) syncPlan(w http.ResponseWriter, r *http.Request, _ Admin) {
-	if _, ok := pageOf(w, r, changeLister(), nil); !ok { // validate the query before the slow read from Kafka
-		return
-	}
-	if s.deps.SyncPlanner == nil {
-		writeAdminError(w, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file", control.ErrUnsupported))
-		return
-	}
-	s.extendDeadline(w, SyncPlanTimeout)
-	ctx, cancel := context.WithTimeout(r.Context(), SyncPlanTimeout)
+	r, cancel := s.slow(w, r, SyncPlanTimeout)
 	defer cancel()
 	var plan metasync.Plan
-	if err := s.admission.scans.run(ctx, func() error { plan = s.deps.SyncPlanner.Plan(ctx); return nil }); err != nil {
-		writeAdminError(w, err)
-		return
+	read := func() ([]metasync.Change, error) {
+		if s.deps.SyncPlanner == nil {
+			return nil, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file", control.ErrUnsupported)
+		}
+		plan = s.deps.SyncPlanner.Plan(r.Context())
+		return plan.Changes, nil
 	}
-	if page, ok := pageOf(w, r, changeLister(), plan.Changes); ok {
+	if page, ok := scanPage(w, r, s.admission.scans, changeLister(), read); ok {
 		respond(w, http.StatusOK, SyncPlan{List: page, Configs: plan.Configs, ACLs: plan.ACLs})
 	}
 }

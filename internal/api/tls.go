@@ -76,13 +76,6 @@ func (c *certificate) reload() error {
 	return nil
 }
 
-func (c *certificate) config() *tls.Config {
-	return &tls.Config{
-		MinVersion:     tls.VersionTLS12,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.current(), nil },
-	}
-}
-
 // secondsLeft returns the time until the certificate expires. It is negative for an expired certificate.
 func (c *certificate) secondsLeft() float64 { return time.Until(c.current().Leaf.NotAfter).Seconds() }
 
@@ -96,11 +89,10 @@ const (
 // NewPeerTransport returns a transport for requests to the other processes of the cluster. It uses TLS for https
 // addresses. A peer's certificate must be signed by a CA in caFile, which is read for every new connection. If caFile
 // is empty, the system CAs are used. The caller must close idle connections on shutdown.
-func NewPeerTransport(caFile string) *http.Transport { return NewNamedPeerTransport(caFile, "") }
-
-// NewNamedPeerTransport is like NewPeerTransport, but verifies every certificate for the given DNS name. That is for
-// processes whose addresses are not known when their certificate is issued. An empty name means the host of the URL.
-func NewNamedPeerTransport(caFile, name string) *http.Transport {
+//
+// A name that is not empty replaces the host of the URL when a certificate is verified. That is for processes whose
+// addresses are not known when their certificate is issued.
+func NewPeerTransport(caFile, name string) *http.Transport {
 	dialer := &net.Dialer{Timeout: peerDialTimeout}
 	return &http.Transport{
 		DialContext: dialer.DialContext,

@@ -99,7 +99,7 @@ func TestPeerTransportReloadsCAFile(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(file, text, 0o600))
 	}
-	peers := NewPeerTransport(file)
+	peers := NewPeerTransport(file, "")
 	defer peers.CloseIdleConnections()
 	get := func() error {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/healthz", http.NoBody)
@@ -126,7 +126,7 @@ func TestPeerCertificateIsVerifiedForThePeerName(t *testing.T) {
 	ca := testkit.NewAuthority(t)
 	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
 	dial := func(name string) error {
-		conn, err := NewNamedPeerTransport(ca.File, name).DialTLSContext(t.Context(), "tcp", address)
+		conn, err := NewPeerTransport(ca.File, name).DialTLSContext(t.Context(), "tcp", address)
 		if err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func TestAStandbyReachesTheLeaderOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t)
 	address, _, _ := startTLSServer(t, ca, hclog.NewNullLogger())
-	peers := NewPeerTransport(ca.File)
+	peers := NewPeerTransport(ca.File, "")
 	defer peers.CloseIdleConnections()
 	h := newHarness(t)
 	s := newServer(t, DefaultConfig(), Deps{

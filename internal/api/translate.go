@@ -64,27 +64,16 @@ func (s *Server) translateWith(w http.ResponseWriter, r *http.Request, translato
 		writeError(w, http.StatusUnprocessableEntity, "invalid", err.Error())
 		return
 	}
-	if _, ok := pageOf(w, r, translationLister(), nil); !ok {
-		return
-	}
-	s.extendDeadline(w, s.cfg.MaxWait)
-	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.MaxWait)
+	r, cancel := s.slow(w, r, s.cfg.MaxWait)
 	defer cancel()
-	var all []Translation
-	err = limit.run(ctx, func() (err error) {
+	read := func() ([]Translation, error) {
 		if group != "" {
-			all, err = translator.TranslateGroup(ctx, group)
-			return err
+			return translator.TranslateGroup(r.Context(), group)
 		}
-		translation, err := translator.Translate(ctx, route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
-		all = []Translation{translation}
-		return err
-	})
-	if err != nil {
-		writeResult(w, http.StatusOK, nil, err)
-		return
+		one, err := translator.Translate(r.Context(), route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
+		return []Translation{one}, err
 	}
-	if page, ok := pageOf(w, r, translationLister(), all); ok {
+	if page, ok := scanPage(w, r, limit, translationLister(), read); ok {
 		page.Partial = group != "" && s.deps.Identity.Role == "worker" // a worker translates only its own partitions
 		respond(w, http.StatusOK, page)
 	}

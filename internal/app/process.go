@@ -83,7 +83,7 @@ type Process struct {
 func newProcess(f *config.File, prog Program) *Process {
 	p := &Process{
 		program: prog, initial: f, log: prog.Log, registry: prometheus.NewRegistry(), started: time.Now(),
-		peers: api.NewNamedPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName), resources: worker.NewResources(f),
+		peers: api.NewPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName), resources: worker.NewResources(f),
 	}
 	p.starting.Store(new("the process is starting"))
 	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -28,7 +28,7 @@ func launchSecure(t *testing.T, zookeeper, id string, ca *testkit.Authority, tok
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
-	peers := api.NewPeerTransport(ca.File)
+	peers := api.NewPeerTransport(ca.File, "")
 	t.Cleanup(peers.CloseIdleConnections)
 	p := &instance{
 		base: fmt.Sprintf("https://127.0.0.1:%d", ports[0]), log: &lockedBuffer{},

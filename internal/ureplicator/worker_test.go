@@ -259,7 +259,7 @@ func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {
 	require.NoError(t, s.ValidateServer())
 	p, stop := startWorker(t, s)
 	require.True(t, strings.HasPrefix(p.Address(), "https://127.0.0.1:"), p.Address())
-	peers := api.NewPeerTransport(ca.File)
+	peers := api.NewPeerTransport(ca.File, "")
 	defer peers.CloseIdleConnections()
 	code := func(method, path, token string) int {
 		r, err := http.NewRequestWithContext(t.Context(), method, p.Address()+path, http.NoBody)

@@ -284,7 +284,7 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 	if role == "controller" && lead == nil {
 		deps.Leadership = leader{c}
 	} else {
-		peers := api.NewPeerTransport("")
+		peers := api.NewPeerTransport("", "")
 		t.Cleanup(peers.CloseIdleConnections)
 		deps.Peers = peers
 	}
