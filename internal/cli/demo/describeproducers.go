@@ -1,19 +1,22 @@
 package demo
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/offsets"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -56,8 +59,8 @@ type scannedLogs struct {
 // scannedLog holds the state of each producer in a partition. The state covers the batches that were scanned so far.
 // The field "next" is the offset at which the next scan starts.
 type scannedLog struct {
-	topicID [16]byte
-	next    int64
+	topicID route.TopicID
+	next    route.Offset
 	last    map[int64]activeProducer
 }
 
@@ -68,7 +71,7 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse) //nolint:errcheck,forcetypeassert // the request determines the response type
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.ListenAddrs()...))
+	client, err := wire.NewClient(cluster.Config{Name: "demo", Bootstrap: s.cluster.ListenAddrs()}, hclog.NewNullLogger())
 	if err == nil {
 		defer client.Close()
 	}
@@ -78,13 +81,13 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 		for _, p := range t.Partitions {
 			part := kmsg.NewDescribeProducersResponseTopicPartition()
 			part.Partition = p
-			switch info := s.cluster.PartitionInfo(t.Topic, p); {
-			case info == nil:
+			switch {
+			case s.cluster.PartitionInfo(t.Topic, p) == nil:
 				part.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case err != nil:
 				part.ErrorCode = kerr.UnknownServerError.Code
 			default:
-				if part.ActiveProducers, err = s.producersLocked(ctx, client, t.Topic, info); err != nil {
+				if part.ActiveProducers, err = s.producersLocked(ctx, client, route.Partition{Topic: t.Topic, Partition: p}); err != nil {
 					part.ErrorCode = kerr.UnknownServerError.Code
 				}
 			}
@@ -98,75 +101,24 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 // producersLocked scans the new batches of a partition and returns its producers.
-func (s *scannedLogs) producersLocked(ctx context.Context, client *kgo.Client, topic string, info *kfake.PartitionInfo) ([]activeProducer, error) {
-	key := route.Partition{Topic: topic, Partition: info.Partition}
-	log := s.logs[key]
-	if id := s.cluster.TopicInfo(topic); log == nil || id == nil || log.topicID != id.TopicID {
-		log = &scannedLog{last: map[int64]activeProducer{}}
-		if id != nil {
-			log.topicID = id.TopicID
-		}
-		s.logs[key] = log
-	}
-	for log.next = max(log.next, info.LogStartOffset); log.next < info.HighWatermark; {
-		records, err := fetchRaw(ctx, client, key, info.Leader, log)
-		if err != nil {
-			return nil, err
-		}
-		before := log.next
-		if err = log.scan(records); err != nil {
-			return nil, fmt.Errorf("read %s: %w", key, err)
-		}
-		if log.next == before {
-			return nil, fmt.Errorf("read %s: no batch at offset %d", key, before)
-		}
-	}
-	var all []activeProducer
-	for _, id := range slices.Sorted(maps.Keys(log.last)) {
-		all = append(all, log.last[id])
-	}
-	return all, nil
-}
-
-func (l *scannedLog) scan(records []byte) error {
-	for {
-		b, rest, err := batch.Next(records)
-		switch {
-		case errors.Is(err, io.EOF), errors.Is(err, batch.ErrTruncated):
-			return nil
-		case err != nil:
-			return err
-		}
-		l.next, records = int64(b.NextOffset()), rest
-		if b.ProducerID() < 0 || b.Control() {
-			continue
-		}
-		p := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-		p.ProducerID, p.ProducerEpoch, p.LastTimestamp = b.ProducerID(), int32(b.ProducerEpoch()), b.MaxTimestamp()
-		p.LastSequence = int32((int64(b.BaseSequence()) + int64(b.LastOffsetDelta())) & math.MaxInt32)
-		p.CoordinatorEpoch, p.CurrentTxnStartOffset = -1, -1
-		l.last[p.ProducerID] = p
-	}
-}
-
-// fetchRaw returns undecoded record batches, starting at log.next.
-func fetchRaw(ctx context.Context, client *kgo.Client, at route.Partition, leader int32, log *scannedLog) ([]byte, error) {
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.SessionEpoch, req.ReplicaID = 16<<20, -1, -1
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = at.Topic, log.topicID // Fetch version 13 and later use the topic ID
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch = at.Partition, log.next, 16<<20, -1
-	t.Partitions = append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	raw, err := client.Broker(int(leader)).Request(ctx, req)
+func (s *scannedLogs) producersLocked(ctx context.Context, client *wire.Client, p route.Partition) ([]activeProducer, error) {
+	log, err := logscan.Open(ctx, client, p, false)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", at, err)
+		return nil, err
 	}
-	resp, ok := raw.(*kmsg.FetchResponse)
-	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("read %s: unexpected Fetch response", at)
+	scanned := s.logs[p]
+	if scanned == nil || scanned.topicID != log.TopicID {
+		scanned = &scannedLog{topicID: log.TopicID, last: map[int64]activeProducer{}}
+		s.logs[p] = scanned
 	}
-	partition := resp.Topics[0].Partitions[0]
-	return partition.RecordBatches, kerr.ErrorForCode(partition.ErrorCode)
+	err = log.Each(ctx, max(scanned.next, log.Start), log.End, func(b batch.Batch) (bool, error) {
+		if scanned.next = b.NextOffset(); b.ProducerID() >= 0 {
+			one := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
+			one.ProducerID, one.ProducerEpoch, one.LastTimestamp = b.ProducerID(), int32(b.ProducerEpoch()), b.MaxTimestamp()
+			one.LastSequence, one.CoordinatorEpoch, one.CurrentTxnStartOffset = offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()), -1, -1
+			scanned.last[one.ProducerID] = one
+		}
+		return true, nil
+	})
+	return slices.SortedFunc(maps.Values(scanned.last), func(a, b activeProducer) int { return cmp.Compare(a.ProducerID, b.ProducerID) }), err
 }
