@@ -211,6 +211,14 @@ func (v mutation) command(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
+// plainRequest returns the function mutation.do of a command that sends one request without a body. The command's only argument
+// replaces %s in the path.
+func plainRequest(method, path, done string) func(context.Context, *client.Client, []string) (string, error) {
+	return func(ctx context.Context, c *client.Client, args []string) (string, error) {
+		return args[0] + ": " + done, c.Send(ctx, method, fmt.Sprintf(path, url.PathEscape(args[0])), nil, nil)
+	}
+}
+
 // requireFlags extends an argument check with required flags. All errors are reported together.
 func requireFlags(args cobra.PositionalArgs, flags ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, positional []string) error {
@@ -244,12 +252,7 @@ type number struct {
 var _ pflag.Value = number{}
 
 // String implements pflag.Value.
-func (n number) String() string {
-	if n.value == nil {
-		return ""
-	}
-	return strconv.FormatInt(int64(*n.value), 10)
-}
+func (n number) String() string { return strconv.Itoa(int(*n.value)) }
 
 // Type names the value in help texts.
 func (number) Type() string { return "number" }

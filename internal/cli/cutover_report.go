@@ -63,14 +63,14 @@ func planSummary(t *table, p *failover.Plan) {
 	} else if p.Kind == failover.Promote && p.State != failover.Done {
 		missing = "Lag:" // a promote waits for these records
 	}
-	t.row("Cutover:", strings.TrimSpace(fmt.Sprintf("%s from %s to %s %s", p.Kind, from, to, parenthesized(p.ID))))
+	t.row("Cutover:", withDetail(fmt.Sprintf("%s from %s to %s", p.Kind, from, to), p.ID))
 	switch {
 	case p.State == failover.Done && !p.Finished.IsZero(): // a report that combines several plans has no times
 		t.row("State:", fmt.Sprintf("done at %s, after %s", p.Finished.Local().Format(time.DateTime), seconds(p.Finished.Sub(p.Started).Seconds())))
 	case len(p.Blockers) > 0: // the reason repeats the blockers
 		t.row("State:", string(p.State))
 	default:
-		t.row("State:", strings.TrimSpace(string(p.State)+" "+parenthesized(p.Reason)))
+		t.row("State:", withDetail(string(p.State), p.Reason))
 	}
 	if p.ReverseRoute != "" {
 		t.row("Reverse route:", p.ReverseRoute)
@@ -89,7 +89,7 @@ func planSteps(t *table, p *failover.Plan) {
 		if len(p.Blockers) > 0 { // the detail repeats the blockers
 			step.Detail = ""
 		}
-		t.row(strconv.Itoa(i+1), t.colorize(string(step.State)), strings.TrimSpace(step.Description+" "+parenthesized(step.Detail)))
+		t.row(strconv.Itoa(i+1), t.colorize(string(step.State)), withDetail(step.Description, step.Detail))
 	}
 }
 
@@ -165,7 +165,7 @@ func readinessRows(t *table, r *failover.Readiness, possible bool) {
 		t.row("")
 		t.row("KIND", "STATUS", "DIFFERENCE")
 		for _, d := range r.Differences {
-			t.row(d.Kind, d.Status, strings.TrimSpace(d.Description+" "+parenthesized(d.Reason)))
+			t.row(d.Kind, d.Status, withDetail(d.Description, d.Reason))
 		}
 	}
 }
@@ -226,11 +226,12 @@ func firstNames(names []string) string {
 	return fmt.Sprintf("%s and %s more", strings.Join(names[:shown], ", "), human.Count(len(names)-shown))
 }
 
-func parenthesized(text string) string {
-	if text == "" {
-		return ""
+// withDetail returns text followed by detail in parentheses, unless detail is empty.
+func withDetail(text, detail string) string {
+	if detail == "" {
+		return text
 	}
-	return "(" + text + ")"
+	return text + " (" + detail + ")"
 }
 
 // stepProgress prints one line for each finished step, and what the running step is waiting for.

@@ -54,7 +54,7 @@ func newSupportBundle(stdout io.Writer) *cobra.Command {
 				return "", err
 			}
 			if err = program.ReplaceFile(path, archive); err != nil {
-				return "", config.InvalidValue("--output", path, "cannot be written: "+causeOf(err).Error())
+				return "", writeError("--output", path, err)
 			}
 			return strings.Join(append([]string{path + ": support bundle written"}, collected.failures...), "\n  "), nil
 		},

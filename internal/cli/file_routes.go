@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,10 +114,7 @@ func specNames(specs []control.RouteSpec) string {
 	for i := range specs {
 		names[i] = specs[i].Name
 	}
-	if len(names) == 0 {
-		return "none"
-	}
-	return strings.Join(names, ", ")
+	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
 // routeName returns the name of the route of a configuration that routeSelector.routes has returned.

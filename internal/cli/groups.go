@@ -46,7 +46,7 @@ func newGroupsList(stdout, stderr io.Writer) *cobra.Command {
 				fmt.Fprintf(stderr, "warning: route %s: %s\n", c.Route, problem)
 				printing.Unlock()
 			}
-			return client.All[groupsync.Group](ctx, c, "/api/v1/groups", filterQuery(filter))
+			return client.All[groupsync.Group](ctx, c, "/api/v1/groups", url.Values{"filter": {filter}})
 		},
 		table: func(t *table, groups []routed[groupsync.Group]) {
 			t.row("ROUTE", "GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "LAST-SYNC", "REASON")
@@ -73,7 +73,7 @@ func newGroupsDescribe(stdout io.Writer) *cobra.Command {
 
 func groupRows(t *table, g *groupsync.Group) {
 	t.row("Group:", g.Group)
-	t.row("State:", groupState(g))
+	t.row("State:", withDetail(string(g.State), g.Reason))
 	t.row("")
 	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "LAST-SYNC", "REASON")
 	for i := range g.Partitions {
@@ -100,7 +100,7 @@ func newGroupsSync(stdout io.Writer) *cobra.Command {
 			if err := c.Waiting(time.Minute).Send(ctx, http.MethodPost, path, nil, &g); err != nil {
 				return "", err
 			}
-			result := fmt.Sprintf("%s: %s", g.Group, groupState(&g))
+			result := fmt.Sprintf("%s: %s", g.Group, withDetail(string(g.State), g.Reason))
 			if g.Problem != "" && !g.Problem.Expected() {
 				return "", errors.New(result)
 			}
@@ -110,14 +110,6 @@ func newGroupsSync(stdout io.Writer) *cobra.Command {
 }
 
 func groupPath(name string) string { return "/api/v1/groups/" + url.PathEscape(name) }
-
-// groupState returns the state of a group, with the reason if there is one.
-func groupState(g *groupsync.Group) string {
-	if g.Reason == "" {
-		return string(g.State)
-	}
-	return fmt.Sprintf("%s (%s)", g.State, g.Reason)
-}
 
 // sinceSync formats the time of a sync as an age.
 func sinceSync(at time.Time) string {

@@ -62,7 +62,7 @@ func newOffsetsShow(stdout io.Writer) *cobra.Command {
 		use: "show", short: "Show the committed offset and the source's log end offset of each partition",
 		flags: func(set *pflag.FlagSet) { set.StringVar(&topic, "topic", "", "show only the partitions of this topic") },
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]committedOffset, error) {
-			parts, err := partitionsOf(ctx, c, topic, url.Values{})
+			parts, err := partitionsOf(ctx, c, topic, "")
 			shown := make([]committedOffset, len(parts))
 			for i := range parts {
 				p := &parts[i]
@@ -114,7 +114,7 @@ func export(ctx context.Context, c *client.Client, topic string) (saved exportFi
 	if err = c.Get(ctx, "/api/v1/status", nil, &status); err != nil {
 		return saved, 0, err
 	}
-	parts, err := partitionsOf(ctx, c, topic, url.Values{})
+	parts, err := partitionsOf(ctx, c, topic, "")
 	if err != nil {
 		return saved, 0, err
 	}
@@ -140,7 +140,7 @@ func newOffsetsImport(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return "", err
 			}
-			parts, err := partitionsOf(ctx, c, "", url.Values{})
+			parts, err := partitionsOf(ctx, c, "", "")
 			if err != nil {
 				return "", err
 			}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +19,6 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
@@ -75,7 +75,7 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 		return string(content), nil
 	}
 	if err := program.ReplaceFile(f.String(), append(content, '\n')); err != nil {
-		return "", config.InvalidValue("--output", f.String(), "cannot be written: "+causeOf(err).Error())
+		return "", writeError("--output", f.String(), err)
 	}
 	return f.String() + ": " + summary, nil
 }
@@ -200,10 +200,7 @@ func states[K ~string](m map[K]int) string {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		parts = append(parts, fmt.Sprintf("%d %s", m[name], name))
 	}
-	if parts == nil {
-		return "none"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "none")
 }
 
 // causeOf strips the file names from a file system error.

@@ -43,7 +43,7 @@ func newPartitionsList(stdout io.Writer) *cobra.Command {
 			set.StringVar(&filter, "filter", "", "show only partitions whose name or state contains this text")
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]status.Partition, error) {
-			return partitionsOf(ctx, c, topic, filterQuery(filter))
+			return partitionsOf(ctx, c, topic, filter)
 		},
 		table: partitionRows,
 	}.command(stdout)
@@ -51,11 +51,8 @@ func newPartitionsList(stdout io.Writer) *cobra.Command {
 
 // partitionsOf returns the partitions of a topic, or all partitions if topic is empty. It returns an error if the topic
 // is not mirrored.
-func partitionsOf(ctx context.Context, c *client.Client, topic string, q url.Values) ([]status.Partition, error) {
-	if topic != "" {
-		q.Set("topic", topic)
-	}
-	parts, err := client.All[status.Partition](ctx, c, "/api/v1/partitions", q)
+func partitionsOf(ctx context.Context, c *client.Client, topic, filter string) ([]status.Partition, error) {
+	parts, err := client.All[status.Partition](ctx, c, "/api/v1/partitions", url.Values{"topic": {topic}, "filter": {filter}})
 	if err == nil && topic != "" && len(parts) == 0 { // distinguish an unknown topic from a filter that matches nothing
 		err = c.Get(ctx, topicPath(topic), nil, &api.Topic{})
 	}
@@ -68,9 +65,8 @@ func partitionRows(t *table, parts []routed[status.Partition]) {
 		"RECORD-RATE", "SPILLED", "PATH", "OFFSETS", "REASON")
 	for i := range parts {
 		p := &parts[i].item
-		source := route.Partition{Topic: p.Topic, Partition: p.Partition}
 		target := route.Partition{Topic: p.TargetTopic, Partition: p.TargetPartition}
-		t.row(parts[i].route, source.String(), target.String(), p.Worker, t.colorize(string(p.State)), countText(p.Acked), countText(p.Committed),
+		t.row(parts[i].route, p.Source().String(), target.String(), p.Worker, t.colorize(string(p.State)), countText(p.Acked), countText(p.Committed),
 			countText(p.SourceEnd), countText(p.LagRecords), recoveryPointText(p.RecoveryPointSeconds), rate(p.RecordsPerSecond),
 			formatBytes(p.SpilledBytes), p.Path, p.Offsets, cmp.Or(p.Reason, p.LastError, p.OffsetsReason))
 	}
@@ -82,7 +78,6 @@ func partitionRows(t *table, parts []routed[status.Partition]) {
 // partitionMutation is a command that changes the partition that --topic and --partition select.
 type partitionMutation struct {
 	use, short string
-	example    string
 	args       cobra.PositionalArgs     // argument checks in addition to those for --topic and --partition
 	flags      func(cmd *cobra.Command) // registers additional flags; may be nil
 	do         func(ctx context.Context, c *client.Client, p route.Partition) (done string, err error)
@@ -94,7 +89,7 @@ func (v partitionMutation) command(stdout io.Writer) *cobra.Command {
 		v.args = argsFromUsage
 	}
 	return mutation{
-		use: v.use, short: v.short, example: v.example, args: requireFlags(v.args, "topic", "partition"),
+		use: v.use, short: v.short, args: requireFlags(v.args, "topic", "partition"),
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
 			cmd.Flags().Var(number{&p.Partition, 0}, "partition", "`NUMBER` of the partition")
@@ -111,7 +106,7 @@ func (v partitionMutation) command(stdout io.Writer) *cobra.Command {
 
 // partitionPath returns the API path of an action on a partition.
 func partitionPath(p route.Partition, subpath string) string {
-	return topicPath(p.Topic, "partitions", strconv.FormatInt(int64(p.Partition), 10), subpath)
+	return fmt.Sprintf("%s/partitions/%d/%s", topicPath(p.Topic), p.Partition, subpath)
 }
 
 // partitionAction returns a command that posts an action on a partition, without a request body.
@@ -187,7 +182,7 @@ func newPartitionsReset(stdout io.Writer) *cobra.Command {
 
 // resetTopic resets every partition of a topic. A rejected reset does not stop the others.
 func resetTopic(ctx context.Context, c *client.Client, topic string, to resetTarget) (string, error) {
-	parts, err := partitionsOf(ctx, c, topic, url.Values{})
+	parts, err := partitionsOf(ctx, c, topic, "")
 	if err != nil {
 		return "", err
 	}
@@ -219,7 +214,7 @@ func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTar
 	if err = c.Get(ctx, eventsPath, newest, &before); err != nil {
 		return "", err
 	}
-	if err = c.Send(ctx, http.MethodPost, partitionPath(p, "reset"), map[string]any{"to": to.json()}, nil); err != nil {
+	if err = c.Send(ctx, http.MethodPost, partitionPath(p, "reset"), map[string]any{"to": to}, nil); err != nil {
 		return "", err
 	}
 	done = fmt.Sprintf("reset to %s requested; the worker applies it when both clusters are reachable; "+
@@ -263,14 +258,6 @@ func (p *resetTarget) Set(text string) error {
 	}
 	*p = resetTarget(text)
 	return err
-}
-
-// json returns the value for the request body, where an offset is a JSON number.
-func (p *resetTarget) json() any {
-	if offset, err := strconv.ParseInt(string(*p), 10, 64); err == nil {
-		return offset
-	}
-	return string(*p)
 }
 
 // limits is the rate limit of a topic or partition, in the API's format. 0 means no limit.

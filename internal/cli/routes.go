@@ -26,9 +26,20 @@ func routePath(name string) string { return routesPath + "/" + url.PathEscape(na
 
 func newRoutes(stdout io.Writer) *cobra.Command {
 	cmd := group("routes", "List, add, remove, pause and resume the routes of a deployment",
-		newRoutesList(stdout), newRoutesDescribe(stdout), newRoutesAdd(stdout), newRoutesRemove(stdout),
-		newRoutesPause(stdout, "pause", "Stop mirroring all topics of a route until it is resumed", "paused"),
-		newRoutesPause(stdout, "resume", "Resume a paused route", "resumed"))
+		newRoutesList(stdout), newRoutesDescribe(stdout), newRoutesAdd(stdout),
+		mutation{
+			use: "remove NAME", short: "Stop and remove a route that was added at run time (keeps its checkpoints)",
+			do: plainRequest(http.MethodDelete, "/api/v1/routes/%s", "removed; its checkpoints are kept"),
+		}.command(stdout),
+		mutation{
+			use: "pause NAME", short: "Stop mirroring all topics of a route until it is resumed",
+			do: plainRequest(http.MethodPost, "/api/v1/routes/%s/pause", "paused"),
+		}.command(stdout),
+		mutation{
+			use: "resume NAME", short: "Resume a paused route",
+			do: plainRequest(http.MethodPost, "/api/v1/routes/%s/resume", "resumed"),
+		}.command(stdout),
+	)
 	for _, child := range cmd.Commands() {
 		child.Flag("route").Hidden = true
 		child.PreRunE = func(child *cobra.Command, _ []string) error {
@@ -146,24 +157,6 @@ func newRoutesAdd(stdout io.Writer) *cobra.Command {
 				done += "; it mirrors nothing until you run `causeway topics add TOPIC --route " + spec.Name + "`"
 			}
 			return done, nil
-		},
-	}.command(stdout)
-}
-
-func newRoutesRemove(stdout io.Writer) *cobra.Command {
-	return mutation{
-		use: "remove NAME", short: "Stop and remove a route that was added at run time (keeps its checkpoints)",
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": removed; its checkpoints are kept", c.Send(ctx, http.MethodDelete, routePath(args[0]), nil, nil)
-		},
-	}.command(stdout)
-}
-
-func newRoutesPause(stdout io.Writer, verb, short, done string) *cobra.Command {
-	return mutation{
-		use: verb + " NAME", short: short,
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": " + done, c.Send(ctx, http.MethodPost, routePath(args[0])+"/"+verb, nil, nil)
 		},
 	}.command(stdout)
 }

@@ -113,11 +113,7 @@ func syncPlanTable(t *table, plan *metasync.Plan) {
 		t.row("STATUS", "ACTION", "ACL")
 	}
 	for _, c := range acls {
-		text := c.Name // the ACL is in the last column, which is never shortened
-		if c.Reason != "" {
-			text += " (" + c.Reason + ")"
-		}
-		t.row(string(c.Status), string(c.Action), text)
+		t.row(string(c.Status), string(c.Action), withDetail(c.Name, c.Reason)) // the last column is never shortened
 	}
 }
 

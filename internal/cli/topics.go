@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,10 +19,20 @@ import (
 
 func newTopics(stdout io.Writer) *cobra.Command {
 	return group("topics", "List and manage mirrored topics",
-		newTopicsList(stdout), newTopicsDescribe(stdout), newTopicsAdd(stdout), newTopicsRemove(stdout), newTopicsExpand(stdout),
+		newTopicsList(stdout), newTopicsDescribe(stdout), newTopicsAdd(stdout), newTopicsExpand(stdout),
 		newTopicsLimit(stdout),
-		topicAction("pause", "Pause mirroring of a topic", "paused").command(stdout),
-		topicAction("resume", "Resume mirroring of a paused topic", "resumed").command(stdout),
+		mutation{
+			use: "remove TOPIC", short: "Stop mirroring a topic until it is added again",
+			do: plainRequest(http.MethodDelete, "/api/v1/topics/%s", "removed; its checkpoints and the target topic are kept"),
+		}.command(stdout),
+		mutation{
+			use: "pause TOPIC", short: "Pause mirroring of a topic",
+			do: plainRequest(http.MethodPost, "/api/v1/topics/%s/pause", "paused"),
+		}.command(stdout),
+		mutation{
+			use: "resume TOPIC", short: "Resume mirroring of a paused topic",
+			do: plainRequest(http.MethodPost, "/api/v1/topics/%s/resume", "resumed"),
+		}.command(stdout),
 	)
 }
 
@@ -40,9 +49,9 @@ func newTopicsList(stdout io.Writer) *cobra.Command {
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]any, error) {
 			if excluded {
-				return asAny(client.All[status.Excluded](ctx, c, "/api/v1/excluded-topics", filterQuery(filter)))
+				return asAny(client.All[status.Excluded](ctx, c, "/api/v1/excluded-topics", url.Values{"filter": {filter}}))
 			}
-			return asAny(client.All[api.Topic](ctx, c, "/api/v1/topics", filterQuery(filter)))
+			return asAny(client.All[api.Topic](ctx, c, "/api/v1/topics", url.Values{"filter": {filter}}))
 		},
 		table: func(t *table, topics []routed[any]) { topicRows(t, topics, excluded) },
 	}.command(stdout)
@@ -80,7 +89,7 @@ func newTopicsDescribe(stdout io.Writer) *cobra.Command {
 		use: "describe TOPIC", short: "Show one topic and its partitions",
 		get: func(ctx context.Context, c *client.Client, args []string) ([]api.Topic, error) {
 			// Only lists state whether they are partial, so the topic is put together from two lists.
-			parts, err := partitionsOf(ctx, c, args[0], url.Values{})
+			parts, err := partitionsOf(ctx, c, args[0], "")
 			if err != nil {
 				return nil, err
 			}
@@ -104,21 +113,8 @@ func newTopicsDescribe(stdout io.Writer) *cobra.Command {
 	}.command(stdout)
 }
 
-func filterQuery(filter string) url.Values {
-	if filter == "" {
-		return url.Values{}
-	}
-	return url.Values{"filter": {filter}}
-}
-
-// topicPath returns the API path of a topic, or of a resource under it.
-func topicPath(topic string, subpath ...string) string {
-	parts := []string{"/api/v1/topics", url.PathEscape(topic)}
-	for _, part := range subpath {
-		parts = append(parts, url.PathEscape(part))
-	}
-	return strings.Join(parts, "/")
-}
+// topicPath returns the API path of a topic.
+func topicPath(topic string) string { return "/api/v1/topics/" + url.PathEscape(topic) }
 
 // topicPartitions is the request and response body for adding or expanding a topic.
 type topicPartitions struct {
@@ -141,16 +137,6 @@ func newTopicsAdd(stdout io.Writer) *cobra.Command {
 	}.command(stdout)
 }
 
-func newTopicsRemove(stdout io.Writer) *cobra.Command {
-	return mutation{
-		use: "remove TOPIC", short: "Stop mirroring a topic until it is added again",
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			err := c.Send(ctx, http.MethodDelete, topicPath(args[0]), nil, nil)
-			return args[0] + ": removed; its checkpoints and the target topic are kept", err
-		},
-	}.command(stdout)
-}
-
 func newTopicsExpand(stdout io.Writer) *cobra.Command {
 	var partitions int32
 	return mutation{
@@ -159,20 +145,10 @@ func newTopicsExpand(stdout io.Writer) *cobra.Command {
 			cmd.Flags().Var(number{&partitions, 1}, "partitions", "new total of `N` partitions; cannot be less than the current number")
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			err := c.Send(ctx, http.MethodPost, topicPath(args[0], "expand"), topicPartitions{Partitions: partitions}, nil)
+			err := c.Send(ctx, http.MethodPost, topicPath(args[0])+"/expand", topicPartitions{Partitions: partitions}, nil)
 			return args[0] + ": " + human.Plural(partitions, "partition"), err
 		},
 	}.command(stdout)
-}
-
-// topicAction returns a command that posts an action on a topic, without a request body.
-func topicAction(action, short, done string) mutation {
-	return mutation{
-		use: action + " TOPIC", short: short,
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": " + done, c.Send(ctx, http.MethodPost, topicPath(args[0], action), nil, nil)
-		},
-	}
 }
 
 func newTopicsLimit(stdout io.Writer) *cobra.Command {
@@ -182,7 +158,7 @@ func newTopicsLimit(stdout io.Writer) *cobra.Command {
 		example: "  causeway topics limit orders --records-per-second 5000 --bytes-per-second 10MiB",
 		flags:   l.flag,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": " + l.String(), c.Send(ctx, http.MethodPut, topicPath(args[0], "limits"), l, nil)
+			return args[0] + ": " + l.String(), c.Send(ctx, http.MethodPut, topicPath(args[0])+"/limits", l, nil)
 		},
 	}.command(stdout)
 }

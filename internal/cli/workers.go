@@ -19,7 +19,12 @@ import (
 
 func newWorkers(stdout io.Writer) *cobra.Command {
 	return group("workers", "List, drain and enable the workers of a deployment",
-		newWorkersList(stdout), newWorkersDrain(stdout), newWorkersEnable(stdout))
+		newWorkersList(stdout), newWorkersDrain(stdout),
+		mutation{
+			use: "enable ID", short: "Allow a drained worker to receive partitions again",
+			do: plainRequest(http.MethodPost, "/api/v1/workers/%s/enable", "enabled; it can receive partitions again"),
+		}.command(stdout),
+	)
 }
 
 func newWorkersList(stdout io.Writer) *cobra.Command {
@@ -74,7 +79,7 @@ func newWorkersDrain(stdout io.Writer) *cobra.Command {
 	return mutation{
 		use: "drain ID", short: "Move the partitions of all routes off a worker and assign no new ones to it",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			if err := c.Send(ctx, http.MethodPost, workerPath(args[0], "drain"), nil, nil); err != nil {
+			if err := c.Send(ctx, http.MethodPost, "/api/v1/workers/"+url.PathEscape(args[0])+"/drain", nil, nil); err != nil {
 				return "", err
 			}
 			return args[0] + ": draining; " + drainOutcome(ctx, c, args[0]), nil
@@ -95,17 +100,4 @@ func drainOutcome(ctx context.Context, c *client.Client, drained string) string 
 		return "it keeps its partitions until another worker is available"
 	}
 	return "its partitions are moving to other workers"
-}
-
-func newWorkersEnable(stdout io.Writer) *cobra.Command {
-	return mutation{
-		use: "enable ID", short: "Allow a drained worker to receive partitions again",
-		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			return args[0] + ": enabled; it can receive partitions again", c.Send(ctx, http.MethodPost, workerPath(args[0], "enable"), nil, nil)
-		},
-	}.command(stdout)
-}
-
-func workerPath(id, subpath string) string {
-	return "/api/v1/workers/" + url.PathEscape(id) + "/" + subpath
 }
