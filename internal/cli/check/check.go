@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -71,4 +73,16 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		p.checkGroups(ctx, source, target)
 	}
 	return &p.Report, nil
+}
+
+// concurrently calls f for each item, at most maxConcurrentRequests at a time. It returns the results in the order of the items.
+func concurrently[T, R any](items []T, f func(T) R) []R {
+	results := make([]R, len(items))
+	var calls errgroup.Group
+	calls.SetLimit(maxConcurrentRequests)
+	for i, item := range items {
+		calls.Go(func() error { results[i] = f(item); return nil })
+	}
+	_ = calls.Wait() // the calls return no error
+	return results
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -29,10 +28,10 @@ import (
 )
 
 const (
-	maxConcurrentDials = 8                   // applies to bootstrap addresses and to brokers
-	requestTimeout     = 10 * time.Second    // per address or broker
-	certificateWarning = 14 * 24 * time.Hour // warn this long before a certificate expires
-	zstdVersion        = 7                   // the first Produce version that supports zstd (KIP-110)
+	maxConcurrentRequests = 8                   // see concurrently
+	requestTimeout        = 10 * time.Second    // per address or broker
+	certificateWarning    = 14 * 24 * time.Hour // warn this long before a certificate expires
+	zstdVersion           = 7                   // the first Produce version that supports zstd (KIP-110)
 )
 
 // clusterInfo describes the source or the target cluster. The cluster is queried with the same clients that a running
@@ -61,19 +60,8 @@ func (s *clusterInfo) key(name string) string { return "route." + s.role + "." +
 // connect connects to each bootstrap address, and then to the advertised address of each broker.
 func (s *clusterInfo) connect(ctx context.Context, r *Report) {
 	s.checkOwnCertificate(r)
-	found := make([]result, len(s.Config.Bootstrap))
-	var group errgroup.Group
-	group.SetLimit(maxConcurrentDials)
-	for i, address := range s.Config.Bootstrap {
-		group.Go(func() error {
-			found[i] = s.tryAddress(ctx, address)
-			return nil
-		})
-	}
-	_ = group.Wait() // the goroutines never return an error
-	for _, p := range found {
-		s.reachable = s.reachable || p.Severity != Error
-	}
+	found := concurrently(s.Config.Bootstrap, func(address string) result { return s.tryAddress(ctx, address) })
+	s.reachable = slices.ContainsFunc(found, func(p result) bool { return p.Severity != Error })
 	for _, p := range found {
 		if s.reachable && p.Severity == Error {
 			p.Severity = Warning // the cluster is still reachable through the other addresses
@@ -186,43 +174,35 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 		return
 	}
 	s.id, s.brokers, s.operations = metadata.ClusterID, len(metadata.Brokers), metadata.Operations
-	var (
-		mu    sync.Mutex // guards found and s.versions
-		found = map[int32]result{}
-		group errgroup.Group
-	)
-	group.SetLimit(maxConcurrentDials)
-	for _, b := range metadata.Brokers {
-		group.Go(func() error {
-			limited, cancel := context.WithTimeout(ctx, requestTimeout)
-			defer cancel()
-			conn, dialErr := s.Control.Dial(limited, b.ID)
-			mu.Lock()
-			defer mu.Unlock()
-			if dialErr != nil {
-				at := result{Key: s.role + " broker " + decimal(b.ID), Value: b.Addr}
-				at = s.failure(at, fmt.Errorf("unreachable at its advertised address: %w", dialErr))
-				at.Reason = "unreachable at its advertised address: " + at.Reason
-				at.Fix += "; or correct its advertised.listeners"
-				found[b.ID] = at
-				return nil
-			}
-			s.recordVersions(conn)
-			conn.Close()
-			return nil
-		})
+	var mu sync.Mutex // guards s.versions
+	ids := slices.Sorted(maps.Keys(metadata.Brokers))
+	errs := concurrently(ids, func(id int32) error {
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		conn, err := s.Control.Dial(limited, id)
+		if err != nil {
+			return fmt.Errorf("unreachable at its advertised address: %w", err)
+		}
+		defer conn.Close()
+		mu.Lock()
+		defer mu.Unlock()
+		s.recordVersions(conn)
+		return nil
+	})
+	for i, err := range errs {
+		if err != nil {
+			at := s.failure(result{Key: s.role + " broker " + decimal(ids[i]), Value: metadata.Brokers[ids[i]].Addr}, err)
+			at.Reason = "unreachable at its advertised address: " + at.Reason
+			at.Fix += "; or correct its advertised.listeners"
+			r.add(at)
+		}
 	}
-	_ = group.Wait() // the goroutines never return an error
-	for _, id := range slices.Sorted(maps.Keys(found)) {
-		r.add(found[id])
-	}
-	if len(found) == 0 {
+	if errors.Join(errs...) == nil {
 		r.add(result{OK, s.role + " brokers", strconv.Itoa(s.brokers), "all are reachable at their advertised addresses", ""})
 	}
 	s.checkVersions(r)
 	s.configs, s.configsErr = s.Admin.BrokerConfig(ctx)
-	first := slices.Min(slices.Collect(maps.Keys(metadata.Brokers)))
-	host, _, _ := net.SplitHostPort(metadata.Brokers[first].Addr) // package wire has joined the host and the port
+	host, _, _ := net.SplitHostPort(metadata.Brokers[ids[0]].Addr) // package wire has joined the host and the port
 	s.checkBuffer(ctx, r, host)
 }
 
@@ -248,10 +228,7 @@ func (s *clusterInfo) checkVersions(r *Report) {
 		r.add(result{Error, "source Fetch version", "unsupported", "a broker is older than Kafka 0.10.2, the oldest supported source", fix})
 	}
 	s.checkTopicIDs(r)
-	if s.role != "target" {
-		return
-	}
-	if s.versions[kmsg.Produce] < 0 {
+	if s.role == "target" && s.versions[kmsg.Produce] < 0 {
 		r.add(result{Error, "target Produce version", "unsupported", "a broker is older than Kafka 0.11, the oldest supported target", fix})
 	}
 }

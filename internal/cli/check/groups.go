@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -72,20 +71,13 @@ func (p *checker) addDeniedGroups(c *clusterInfo, operation string, names []stri
 // unreadableGroups returns the groups on which the principal lacks Read, which committing offsets requires. It sends a
 // heartbeat of a member that does not exist. That changes nothing and needs the same ACL, and any broker checks it.
 func (s *clusterInfo) unreadableGroups(ctx context.Context, names []string) (unreadable []string) {
-	denied := make([]bool, len(names))
-	var requests errgroup.Group
-	requests.SetLimit(maxConcurrentDials)
-	for i, name := range names {
-		requests.Go(func() error {
-			req := kmsg.NewPtrHeartbeatRequest()
-			req.Group, req.MemberID = name, "causeway-check"
-			r, _ := s.Control.Request(ctx, -1, req) // other checks report an unreachable cluster
-			resp, ok := r.(*kmsg.HeartbeatResponse)
-			denied[i] = ok && resp.ErrorCode == kerr.GroupAuthorizationFailed.Code
-			return nil
-		})
-	}
-	_ = requests.Wait() // the requests return no errors
+	denied := concurrently(names, func(name string) bool {
+		req := kmsg.NewPtrHeartbeatRequest()
+		req.Group, req.MemberID = name, "causeway-check"
+		r, _ := s.Control.Request(ctx, -1, req) // other checks report an unreachable cluster
+		resp, ok := r.(*kmsg.HeartbeatResponse)
+		return ok && resp.ErrorCode == kerr.GroupAuthorizationFailed.Code
+	})
 	for i, name := range names {
 		if denied[i] {
 			unreadable = append(unreadable, name)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -25,9 +24,8 @@ const (
 	// fillersPerSecond is the padding rate that the estimate assumes. One core of a broker validates about twice as many.
 	fillersPerSecond = 5_000_000
 	// sampledOffsets is how many offsets at the end of a partition are searched for transactional batches.
-	sampledOffsets    = 100
-	concurrentSamples = 8
-	useTranslation    = "consumers of these topics need translated offsets (see docs/preserve-offsets.md)"
+	sampledOffsets = 100
+	useTranslation = "consumers of these topics need translated offsets (see docs/preserve-offsets.md)"
 )
 
 // logRanges holds the offsets that decide whether a partition is padded.
@@ -73,10 +71,7 @@ func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, p
 	if err != nil {
 		return logs, err
 	}
-	var sources, targets []*topicInfo
-	for _, t := range pairs {
-		sources, targets = append(sources, &t.source), append(targets, &t.target)
-	}
+	sources, targets := sides(pairs)
 	if logs.starts, err = source.listOffsets(ctx, sources, at, false); err != nil {
 		return logs, err
 	}
@@ -166,27 +161,19 @@ func (p *checker) checkDeleteRecords(target *clusterInfo, t *topicPair) bool {
 // findTransactional reports for each topic whether its longest partition ends with transactional batches. A topic that
 // cannot be read counts as not transactional, because other checks report that.
 func findTransactional(ctx context.Context, source *clusterInfo, pairs []*topicPair, ends map[route.Partition]wire.ListedOffset) []bool {
-	found := make([]bool, len(pairs))
-	var group errgroup.Group
-	group.SetLimit(concurrentSamples)
-	for i, t := range pairs {
+	return concurrently(pairs, func(t *topicPair) (found bool) {
 		if len(t.source.leaders) == 0 {
-			continue
+			return false
 		}
 		longest := slices.MaxFunc(slices.Collect(maps.Keys(t.source.leaders)), func(a, b route.Partition) int { return int(ends[a].Offset - ends[b].Offset) })
-		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-			defer cancel()
-			log, err := logscan.Open(ctx, source.Control, longest, false)
-			if err != nil {
-				return err
-			}
-			return log.Each(ctx, log.End-sampledOffsets, log.End, func(b batch.Batch) (bool, error) {
-				found[i] = b.Transactional()
-				return !found[i], nil
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		if log, err := logscan.Open(ctx, source.Control, longest, false); err == nil {
+			_ = log.Each(ctx, log.End-sampledOffsets, log.End, func(b batch.Batch) (bool, error) {
+				found = b.Transactional()
+				return !found, nil
 			})
-		})
-	}
-	_ = group.Wait() // see the doc comment
-	return found
+		}
+		return found
+	})
 }

@@ -56,6 +56,14 @@ type topicPair struct {
 	merged         []*topicPair // all pairs with the same target topic, including this one
 }
 
+// sides returns the source topics and the target topics of the pairs.
+func sides(pairs []*topicPair) (sources, targets []*topicInfo) {
+	for _, t := range pairs {
+		sources, targets = append(sources, &t.source), append(targets, &t.target)
+	}
+	return sources, targets
+}
+
 // checkTopics checks each selected source topic against its existing or future target topic.
 func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) {
 	const key = "route.topics.include (--topics)"
@@ -119,10 +127,7 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	if _, err := os.Stat(s.Offsets.Dir); !p.file.OnDisk() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
 		return
 	}
-	var topics []*topicInfo
-	for _, t := range pairs {
-		topics = append(topics, &t.target)
-	}
+	_, topics := sides(pairs)
 	ends, _ := target.listOffsets(ctx, topics, wire.AtEnd, false) // partitions that did not respond are skipped
 	filled := map[string]bool{}
 	for part, end := range ends {
@@ -503,10 +508,7 @@ func (p *checker) checkTransactions(ctx context.Context, source *clusterInfo, pa
 	if p.file.Route.Isolation != connector.ReadCommitted {
 		return
 	}
-	var topics []*topicInfo
-	for _, t := range pairs {
-		topics = append(topics, &t.source)
-	}
+	topics, _ := sides(pairs)
 	held, err := logscan.AwaitTransactions(ctx, func(ctx context.Context, stable bool) (map[route.Partition]int64, error) {
 		listed, err := source.listOffsets(ctx, topics, wire.AtEnd, stable)
 		offsets := map[route.Partition]int64{}
