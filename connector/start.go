@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -25,12 +26,7 @@ import (
 )
 
 // requestStart wakes startLoop. It does not block.
-func (c *Connector) requestStart() {
-	select {
-	case c.startRequests <- struct{}{}:
-	default:
-	}
-}
+func (c *Connector) requestStart() { backoff.Wake(c.startRequests) }
 
 // startLoop starts the assigned partitions that are not running, and retries with backoff. It returns an error if the
 // store fails.

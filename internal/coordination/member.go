@@ -60,7 +60,7 @@ func (m *member) Run(ctx context.Context, h Handler) error {
 	var work sync.WaitGroup
 	work.Go(func() {
 		for h.ServeCommands(session, m) != nil && backoff.Sleep(session, retryDelay) {
-			signal(m.commandsChanged)
+			backoff.Wake(m.commandsChanged)
 		}
 	})
 	work.Go(func() { m.report(session) })
@@ -85,7 +85,7 @@ func (m *member) follow(ctx context.Context, h Handler, work *sync.WaitGroup) er
 			for _, t := range m.partitions.plan(s) {
 				work.Go(func() { m.apply(ctx, h, t) })
 			}
-			signal(m.commandsChanged)
+			backoff.Wake(m.commandsChanged)
 		}
 		select {
 		case <-changed:
@@ -230,12 +230,4 @@ func (m *member) updateCommand(ctx context.Context, p route.Partition, version i
 		change(stored)
 		return stored, nil
 	})
-}
-
-// signal wakes the receiver of a channel with a buffer of one, without blocking.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

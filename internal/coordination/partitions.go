@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -69,7 +70,7 @@ func (ps *partitions) plan(s *snapshot) (plan []transition) {
 			if own.claim = nil; start {
 				own.claim = &claim{partition: p}
 			}
-			signal(ps.unreported)
+			backoff.Wake(ps.unreported)
 		}
 		if to != "" && (own.claim == nil || own.claim.confirmed) && ps.running < maxTransitions {
 			own.busy, own.reset = true, false
@@ -112,8 +113,8 @@ func (ps *partitions) finish(t transition, err error) {
 	default:
 		ps.states[t.partition] = &partition{state: t.to}
 	}
-	signal(ps.finished)
-	signal(ps.unreported)
+	backoff.Wake(ps.finished)
+	backoff.Wake(ps.unreported)
 }
 
 // views returns the states to report, as topic → state → partitions, and the unconfirmed claims among them.
@@ -151,7 +152,7 @@ func (ps *partitions) confirm(claims []*claim, s *snapshot) {
 	for _, c := range claims {
 		if own := ps.states[c.partition]; own != nil && ps.next(s, c.partition, own) == Online {
 			c.confirmed = true
-			signal(ps.finished)
+			backoff.Wake(ps.finished)
 		}
 	}
 }
@@ -163,7 +164,7 @@ func (ps *partitions) reset(topic string, partitions []int32) {
 	for _, n := range partitions {
 		if own := ps.states[route.Partition{Topic: topic, Partition: n}]; own != nil && own.state == Failed {
 			own.reset = true
-			signal(ps.finished)
+			backoff.Wake(ps.finished)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -101,7 +102,7 @@ func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (w
 			check.deadline = now.Add(c.cfg.Wait)
 		}
 		check.requested = max(check.requested, step)
-		signal(c.queued)
+		backoff.Wake(c.queued)
 		if left := check.deadline.Sub(now); left > 0 || c.cfg.Drop {
 			waiting, shortest = append(waiting, topic), min(shortest, left)
 		}
@@ -110,13 +111,6 @@ func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (w
 		time.AfterFunc(shortest, c.deps.Wake)
 	}
 	return waiting
-}
-
-func signal(ch chan<- struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
 }
 
 // Exempt returns the checkpoints of the partitions that may start before their topic's loop check has finished. The
@@ -159,7 +153,7 @@ func (c *Checker) Announce(ctx context.Context, topic string, ids []int64, newID
 		return status.ConfigurationInvalid.Halt(err)
 	}
 	if newIDs {
-		signal(c.newIDs)
+		backoff.Wake(c.newIDs)
 	}
 	return err
 }

@@ -55,10 +55,7 @@ func (s *Filter) Ask(ids []int64, done func()) {
 	}
 	s.callbacks = append(s.callbacks, done)
 	s.mu.Unlock()
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(s.wake)
 }
 
 // pendingIDs returns a copy of the IDs that are waiting for a lookup.

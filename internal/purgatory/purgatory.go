@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // Outcome describes how an operation ended.
@@ -117,7 +119,7 @@ func (p *Purgatory[K]) Signal(key K) {
 	if l := p.watchLists[key]; l != nil && !l.fired {
 		l.fired = true
 		p.fired = append(p.fired, key)
-		p.wakeLocked()
+		backoff.Wake(p.wake)
 	}
 }
 
@@ -146,7 +148,7 @@ func (p *Purgatory[K]) Close() {
 	p.mu.Lock()
 	p.closed = true
 	all := append([]*entry[K](nil), p.timers...)
-	p.wakeLocked()
+	backoff.Wake(p.wake)
 	p.mu.Unlock()
 	for _, e := range all {
 		p.end(e, Expired)
@@ -234,7 +236,7 @@ func (p *Purgatory[K]) addLocked(e *entry[K], keys []K) {
 		p.running = true
 		p.background.Go(p.run)
 	} else if first {
-		p.wakeLocked()
+		backoff.Wake(p.wake)
 	}
 }
 
@@ -251,14 +253,7 @@ func (p *Purgatory[K]) removeLocked(e *entry[K]) {
 	e.watches = nil
 	p.timers.remove(e)
 	if p.pending.Add(-1) == 0 {
-		p.wakeLocked() // lets the background goroutine exit
-	}
-}
-
-func (p *Purgatory[K]) wakeLocked() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
+		backoff.Wake(p.wake) // lets the background goroutine exit
 	}
 }
 

@@ -179,10 +179,7 @@ func (m *Manager) enqueue(p *Partition) {
 	case queued, runningAgain:
 	}
 	m.mu.Unlock()
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(m.wake)
 }
 
 func (m *Manager) list() []*Partition {

@@ -48,10 +48,7 @@ func newHandler(model *statemodel.Model, data dataPath, log hclog.Logger) *clust
 func (h *clusterHandler) Transition(ctx context.Context, p route.Partition, from, to string) error {
 	err := h.Model.Transition(ctx, p, statemodel.State(from), statemodel.State(to))
 	if to == coordination.Online {
-		select {
-		case h.started <- struct{}{}:
-		default:
-		}
+		backoff.Wake(h.started)
 	}
 	return err
 }

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kv"
 )
 
@@ -260,10 +261,7 @@ func (s *Store) Watch(prefix string) kv.Watch {
 func (w *watch) noteLocked(key string) {
 	if rest, ok := strings.CutPrefix(key, w.prefix); ok {
 		w.changed[rest] = w.store.entries[key].Value
-		select {
-		case w.ready <- struct{}{}:
-		default:
-		}
+		backoff.Wake(w.ready)
 	}
 }
 

@@ -167,10 +167,7 @@ func (l *Log) Watch(prefix string) kv.Watch {
 
 func (w *watch) notifyLocked() {
 	if len(w.changed) > 0 {
-		select {
-		case w.ready <- struct{}{}:
-		default:
-		}
+		backoff.Wake(w.ready)
 	}
 }
 

@@ -248,7 +248,7 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 	for {
 		var notify Notify
 		if !watched {
-			notify = func(Event) { trySignal(changed) }
+			notify = func(Event) { backoff.Wake(changed) }
 		}
 		guard, won, err := c.campaign(ctx, s, notify)
 		if won {

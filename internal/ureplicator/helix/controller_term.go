@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // Term is one period of leadership of a controller. Its methods return the cluster state from memory, as of the last
@@ -231,10 +233,7 @@ func (t *Term) apply(results []readResult) []znodeRef {
 	for _, r := range results {
 		more = append(more, t.applyResult(r)...)
 	}
-	select {
-	case t.changed <- struct{}{}:
-	default:
-	}
+	backoff.Wake(t.changed)
 	return more
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
@@ -168,7 +169,7 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 	connections := t.session.ConnectionCount()
 	for timedOut, last := false, startedAt; ; {
 		changed := make(chan struct{}, 1)
-		data, stat, err := t.readLiveInstance(ctx, func(Event) { trySignal(changed) })
+		data, stat, err := t.readLiveInstance(ctx, func(Event) { backoff.Wake(changed) })
 		if errors.Is(err, ErrNotFound) || err == nil && stat.Owner == t.session.ID() {
 			return nil
 		}

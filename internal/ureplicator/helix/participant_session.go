@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // errNameLost means that the session is alive but no longer owns the live instance znode. This happens only if the
@@ -116,19 +118,11 @@ func (p Partition) compare(o Partition) int {
 	return strings.Compare(p.Name, o.Name)
 }
 
-// trySignal sends on a channel without blocking. It does nothing if a signal is already pending.
-func trySignal(signal chan<- struct{}) {
-	select {
-	case signal <- struct{}{}:
-	default:
-	}
-}
-
 // messageLoop watches the message queue and the live instance znode, and retries partitions that are in ERROR.
 func (t *participantSession) messageLoop(ctx context.Context) error {
 	queue, live := make(chan struct{}, 1), make(chan struct{}, 1)
-	trySignal(queue)
-	trySignal(live)
+	backoff.Wake(queue)
+	backoff.Wake(live)
 	ticker := time.NewTicker(rescanInterval)
 	defer ticker.Stop()
 	retry := time.NewTimer(neverDue)
@@ -139,13 +133,13 @@ func (t *participantSession) messageLoop(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-live:
-			err = t.watchLiveInstance(ctx, func(Event) { trySignal(live) })
+			err = t.watchLiveInstance(ctx, func(Event) { backoff.Wake(live) })
 		case <-queue:
-			err = t.scan(ctx, func(Event) { trySignal(queue) })
+			err = t.scan(ctx, func(Event) { backoff.Wake(queue) })
 			if errors.Is(err, ErrNotFound) {
 				t.log.Warn("message queue znode was deleted; recreating it", "error", err)
 				err = t.createDirs(ctx, t.cluster.instanceDirs(t.instance))
-				trySignal(queue)
+				backoff.Wake(queue)
 			}
 		case <-t.fails:
 			retry.Reset(t.retry(ctx, time.Now()))

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
@@ -131,7 +132,7 @@ func (t *participantSession) finishJob(j *job, c *stateChange) {
 // finishLocked passes a message result to reportLoop.
 func (t *participantSession) finishLocked(o messageResult) {
 	t.finished = append(t.finished, o)
-	trySignal(t.ready)
+	backoff.Wake(t.ready)
 }
 
 // trackFailureLocked updates the retry state of a partition. Reaching OFFLINE does not reset the failure count, because
@@ -151,7 +152,7 @@ func (t *participantSession) trackFailureLocked(p Partition, c *stateChange) {
 		}
 		f.retryAt = c.ended.Add(t.p.cfg.retryBackoff(f.times))
 		f.times++
-		trySignal(t.fails)
+		backoff.Wake(t.fails)
 	case Offline:
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 )
 
 // znodeRef identifies something to read and watch: the record in a znode or, if dir is true, its list of children.
@@ -70,10 +72,7 @@ func (f *watcher) mark(refs ...znodeRef) {
 		f.marked[p] = struct{}{}
 	}
 	f.mu.Unlock()
-	select {
-	case f.woken <- struct{}{}:
-	default:
-	}
+	backoff.Wake(f.woken)
 }
 
 func (f *watcher) take() []znodeRef {

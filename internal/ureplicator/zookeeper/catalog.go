@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
@@ -68,19 +69,12 @@ func (c *Catalog) watch(s *helix.Session) zkconn.Notify {
 	defer c.mu.Unlock()
 	if c.watched != s {
 		c.watched = s
-		c.watching.Go(func() { <-s.Done(); c.signal() })
+		c.watching.Go(func() { <-s.Done(); backoff.Wake(c.changed) })
 	}
 	if s.Watches(c.path) > 0 {
 		return nil
 	}
-	return func(zkconn.Event) { c.signal() }
-}
-
-func (c *Catalog) signal() {
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	return func(zkconn.Event) { backoff.Wake(c.changed) }
 }
 
 func documentOf(record *helix.Record) []byte {

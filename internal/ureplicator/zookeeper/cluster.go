@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -138,12 +139,7 @@ func (c *cluster) holdExpiry() <-chan time.Time {
 }
 
 // wake is the watch callback for the znodes that cluster reads itself.
-func (c *cluster) wake(helix.Event) {
-	select {
-	case c.woken <- struct{}{}:
-	default:
-	}
-}
+func (c *cluster) wake(helix.Event) { backoff.Wake(c.woken) }
 
 func (c *cluster) configPath() string {
 	return c.cluster.Root() + "/CONFIGS/CLUSTER/" + string(c.cluster)
