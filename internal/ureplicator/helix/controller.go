@@ -211,7 +211,7 @@ func watchSilence(ctx context.Context, s *Session) error {
 func (c *Controller) watchLeader(ctx context.Context, s *Session) error {
 	for {
 		changed := make(chan struct{}, 1)
-		_, stat, err := s.Get(ctx, c.cfg.Cluster.leader(), func(Event) { changed <- struct{}{} })
+		_, stat, err := s.Get(ctx, c.cfg.Cluster.leader(), func() { changed <- struct{}{} })
 		switch {
 		case errors.Is(err, ErrNotFound), err == nil && stat.Owner != s.ID():
 			return errNotLeader
@@ -248,7 +248,7 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 	for {
 		var notify Notify
 		if !watched {
-			notify = func(Event) { backoff.Wake(changed) }
+			notify = func() { backoff.Wake(changed) }
 		}
 		guard, won, err := c.campaign(ctx, s, notify)
 		if won {

@@ -169,7 +169,7 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 	connections := t.session.ConnectionCount()
 	for timedOut, last := false, startedAt; ; {
 		changed := make(chan struct{}, 1)
-		data, stat, err := t.readLiveInstance(ctx, func(Event) { backoff.Wake(changed) })
+		data, stat, err := t.readLiveInstance(ctx, func() { backoff.Wake(changed) })
 		if errors.Is(err, ErrNotFound) || err == nil && stat.Owner == t.session.ID() {
 			return nil
 		}

@@ -133,9 +133,9 @@ func (t *participantSession) messageLoop(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-live:
-			err = t.watchLiveInstance(ctx, func(Event) { backoff.Wake(live) })
+			err = t.watchLiveInstance(ctx, func() { backoff.Wake(live) })
 		case <-queue:
-			err = t.scan(ctx, func(Event) { backoff.Wake(queue) })
+			err = t.scan(ctx, func() { backoff.Wake(queue) })
 			if errors.Is(err, ErrNotFound) {
 				t.log.Warn("message queue znode was deleted; recreating it", "error", err)
 				err = t.createDirs(ctx, t.cluster.instanceDirs(t.instance))

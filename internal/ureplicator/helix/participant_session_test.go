@@ -81,7 +81,7 @@ func TestExpiredSessionResetsAndRejoins(t *testing.T) {
 		return nil
 	})
 	gone := make(chan struct{})
-	_, _, err := r.session().Get(t.Context(), r.cfg.Cluster.liveInstance("a_1"), func(Event) { close(gone) })
+	_, _, err := r.session().Get(t.Context(), r.cfg.Cluster.liveInstance("a_1"), func() { close(gone) })
 	require.NoError(t, err)
 	r.proxy.Blackhole()
 	await(t, "the session to expire", gone)

@@ -103,9 +103,7 @@ func (s *Session) update(ctx context.Context, u updateTarget, write func(context
 type (
 	// Stat is the metadata of a znode.
 	Stat = zkconn.Stat
-	// Event is a change that a watch reports.
-	Event = zkconn.Event
-	// Notify receives the Event of a watch.
+	// Notify is the callback of a watch.
 	Notify = zkconn.Notify
 	// Op is one operation of a multi-operation transaction.
 	Op = zkconn.Op

@@ -144,7 +144,7 @@ func (f *watcher) addKnown(p znodeRef) {
 
 // read reads a znode and sets a watch on it if required.
 func (f *watcher) read(ctx context.Context, p znodeRef) (readResult, error) {
-	notify := Notify(func(Event) { f.mark(p) })
+	notify := Notify(func() { f.mark(p) })
 	if f.unwatched(p) {
 		notify = nil
 	}

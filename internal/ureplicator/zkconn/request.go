@@ -281,28 +281,11 @@ func (*Session) Each(ctx context.Context, n int, do func(ctx context.Context, i 
 	return group.Wait()
 }
 
-// EventKind is what happened to a watched znode.
-type EventKind int8
-
-// Kinds of events.
-const (
-	NodeCreated EventKind = iota + 1
-	NodeDeleted
-	NodeChanged
-	ChildrenChanged
-)
-
-// Event is a change of a watched znode.
-type Event struct {
-	Kind EventKind
-	Path string
-}
-
 // Notify is the callback of a watch. A call means that the znode may have changed. Notify is called at most once per
 // watch; to see the next change, read the znode again with a new watch. It runs on the client library's goroutine and
 // must not block. It is called before any read returns the changed data. Every watch fires after a reconnect. No watch
 // fires when the session ends; see Session.Done.
-type Notify func(Event)
+type Notify func()
 
 // watchKey identifies a watch on a znode or on its list of children.
 type watchKey struct {
@@ -349,19 +332,15 @@ func (s *Session) watchKeys() []watchKey {
 
 // notify fires the watches that match an event.
 func (s *Session) notify(e zk.Event) {
-	event := Event{Path: strings.TrimPrefix(e.Path, s.chroot)}
-	keys := []watchKey{{event.Path, false}}
+	path := strings.TrimPrefix(e.Path, s.chroot)
+	var keys []watchKey
 	switch e.Type {
-	case zk.EventNodeCreated:
-		event.Kind = NodeCreated
-	case zk.EventNodeDataChanged:
-		event.Kind = NodeChanged
+	case zk.EventNodeCreated, zk.EventNodeDataChanged:
+		keys = []watchKey{{path, false}}
 	case zk.EventNodeChildrenChanged:
-		event.Kind = ChildrenChanged
-		keys[0].children = true
+		keys = []watchKey{{path, true}}
 	case zk.EventNodeDeleted:
-		event.Kind = NodeDeleted
-		keys = append(keys, watchKey{event.Path, true})
+		keys = []watchKey{{path, false}, {path, true}}
 	default:
 		return
 	}
@@ -373,6 +352,6 @@ func (s *Session) notify(e zk.Event) {
 	}
 	s.mu.Unlock()
 	for _, w := range fired {
-		w.notify(event)
+		w.notify()
 	}
 }

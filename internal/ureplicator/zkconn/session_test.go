@@ -34,19 +34,19 @@ func TestSessionReadsAndWritesBelowItsChroot(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "x", string(data))
 
-	events := make(chan Event, 4)
-	_, stat, err := s.Get(ctx, "/a/b/c", func(e Event) { events <- e })
+	events := make(chan string, 4)
+	_, stat, err := s.Get(ctx, "/a/b/c", func() { events <- "/a/b/c" })
 	require.NoError(t, err)
-	_, err = s.Children(ctx, "/a/b", func(e Event) { events <- e })
+	_, err = s.Children(ctx, "/a/b", func() { events <- "/a/b" })
 	require.NoError(t, err)
 	_, err = s.Set(ctx, "/a/b/c", []byte("y"), stat.Version+1)
 	require.ErrorIs(t, err, ErrBadVersion)
 	_, err = s.Set(ctx, "/a/b/c", []byte("y"), stat.Version)
 	require.NoError(t, err)
-	require.Equal(t, Event{NodeChanged, "/a/b/c"}, <-events)
+	require.Equal(t, "/a/b/c", <-events)
 	require.ErrorIs(t, s.Delete(ctx, "/a/b", AnyVersion), ErrNotEmpty)
 	require.NoError(t, s.DeleteTree(ctx, "/a"))
-	require.Equal(t, Event{ChildrenChanged, "/a/b"}, <-events)
+	require.Equal(t, "/a/b", <-events)
 	_, _, err = s.Get(ctx, "/a", nil)
 	require.ErrorIs(t, err, ErrNotFound)
 	require.Empty(t, s.watches)
@@ -78,8 +78,8 @@ func TestSessionSurvivesShortConnectionLoss(t *testing.T) {
 	s := open(t, r.proxied())
 	ctx, root := t.Context(), r.root
 	require.NoError(t, s.CreateEphemeral(ctx, root+"/e", nil))
-	events := make(chan Event, 1)
-	_, err := s.Children(ctx, root, func(e Event) { events <- e })
+	events := make(chan string, 1)
+	_, err := s.Children(ctx, root, func() { events <- root })
 	require.NoError(t, err)
 	for range 3 {
 		r.proxy.Cut()
@@ -88,7 +88,7 @@ func TestSessionSurvivesShortConnectionLoss(t *testing.T) {
 		require.Equal(t, s.ID(), stat.Owner)
 	}
 	require.NoError(t, r.direct.Create(ctx, root+"/new", nil))
-	require.Equal(t, Event{ChildrenChanged, root}, <-events, "the watch fires after a reconnect")
+	require.Equal(t, root, <-events, "the watch fires after a reconnect")
 	require.NoError(t, s.Err())
 	eventually(t, func() error {
 		if s.Silence() > s.Timeout()/3 {
@@ -111,9 +111,9 @@ func TestWatchesReportChangesMadeWhileDisconnected(t *testing.T) {
 	require.NoError(t, r.direct.CreateAll(t.Context(), node+"/child", nil))
 	for round := range 3 {
 		var data, children atomic.Bool
-		_, _, err := s.Get(t.Context(), node, func(Event) { data.Store(true) })
+		_, _, err := s.Get(t.Context(), node, func() { data.Store(true) })
 		require.NoError(t, err)
-		_, err = s.Children(t.Context(), node, func(Event) { children.Store(true) })
+		_, err = s.Children(t.Context(), node, func() { children.Store(true) })
 		require.NoError(t, err)
 		r.proxy.Refuse()
 		_, err = r.direct.Set(t.Context(), node, []byte{byte(round)}, AnyVersion)
@@ -143,7 +143,7 @@ func TestWatchesDoNotAccumulateAcrossReconnects(t *testing.T) {
 	const rounds = 5
 	for round := range rounds {
 		fired := make(chan struct{})
-		_, _, err := s.Get(t.Context(), r.root, func(Event) { close(fired) })
+		_, _, err := s.Get(t.Context(), r.root, func() { close(fired) })
 		require.NoError(t, err)
 		if round < rounds-1 {
 			r.proxy.Cut()
@@ -168,7 +168,7 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	ctx, root := t.Context(), r.root
 	gone := make(chan struct{})
 	require.NoError(t, s.CreateEphemeral(ctx, root+"/e", nil))
-	_, _, err := r.direct.Get(ctx, root+"/e", func(Event) { close(gone) })
+	_, _, err := r.direct.Get(ctx, root+"/e", func() { close(gone) })
 	require.NoError(t, err)
 	r.proxy.Blackhole()
 	eventually(t, func() error {

@@ -74,7 +74,7 @@ func (c *Catalog) watch(s *helix.Session) zkconn.Notify {
 	if s.Watches(c.path) > 0 {
 		return nil
 	}
-	return func(zkconn.Event) { backoff.Wake(c.changed) }
+	return func() { backoff.Wake(c.changed) }
 }
 
 func documentOf(record *helix.Record) []byte {

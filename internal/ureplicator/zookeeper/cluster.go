@@ -139,7 +139,7 @@ func (c *cluster) holdExpiry() <-chan time.Time {
 }
 
 // wake is the watch callback for the znodes that cluster reads itself.
-func (c *cluster) wake(helix.Event) { backoff.Wake(c.woken) }
+func (c *cluster) wake() { backoff.Wake(c.woken) }
 
 func (c *cluster) configPath() string {
 	return c.cluster.Root() + "/CONFIGS/CLUSTER/" + string(c.cluster)
@@ -169,7 +169,7 @@ func (c *cluster) readBalancing(ctx context.Context) error {
 func (c *cluster) watchForCreation(ctx context.Context, path string) error {
 	found, _, err := c.term.Session().Exists(ctx, path, c.wake)
 	if found { // the znode was created after the failed read
-		c.wake(helix.Event{})
+		c.wake()
 	}
 	return err
 }
@@ -531,7 +531,7 @@ func (c *cluster) Drain(ctx context.Context, worker string, on bool) error {
 		return translate(err)
 	}
 	c.publish(func() { c.tagged[worker] = ownTag{on, time.Now()} })
-	c.wake(helix.Event{}) // wake the goroutine follow, so that it starts the expiry timer for this tag change
+	c.wake() // wake the goroutine follow, so that it starts the expiry timer for this tag change
 	return nil
 }
 

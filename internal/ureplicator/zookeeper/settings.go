@@ -124,7 +124,7 @@ func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command c
 	session := c.term.Session()
 	for {
 		changed := make(chan struct{})
-		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, p)...), func(helix.Event) { close(changed) })
+		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, p)...), func() { close(changed) })
 		if errors.Is(err, helix.ErrNotFound) {
 			break
 		}
