@@ -15,5 +15,5 @@
 // Concurrency: one background goroutine handles timeouts and signals. It runs only while operations are waiting, and
 // Close waits for it.
 //
-// This package imports only the standard library and the metrics library.
+// This package imports only the standard library, the metrics library and backoff.
 package purgatory
