@@ -81,11 +81,9 @@ func (q *OutputQueue) Serve() (finish func(timeout time.Duration)) {
 		q.closed = true
 		q.more.Signal()
 		q.mu.Unlock()
-		timer := time.NewTimer(timeout)
-		defer timer.Stop()
 		select {
 		case <-done:
-		case <-timer.C:
+		case <-time.After(timeout):
 		}
 	}
 }

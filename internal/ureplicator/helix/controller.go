@@ -195,12 +195,8 @@ const silenceChecks = 20
 // watchSilence returns errSilent when ZooKeeper has not responded for SilenceLimit, so that the leader stops before its
 // session can expire. The time is measured from when the last successful request was sent.
 func watchSilence(ctx context.Context, s *Session) error {
-	ticker := time.NewTicker(s.SilenceLimit() / silenceChecks)
-	defer ticker.Stop()
 	for s.Silence() < s.SilenceLimit() {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, s.SilenceLimit()/silenceChecks) {
 			return nil
 		}
 	}
@@ -264,16 +260,13 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 		} else {
 			watched = true
 		}
-		timer := time.NewTimer(wait)
 		select {
 		case <-changed:
 			watched = false
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-ctx.Done():
-			timer.Stop()
 			return Guard{}, context.Cause(ctx)
 		}
-		timer.Stop()
 	}
 }
 

@@ -169,18 +169,16 @@ func (t *Term) run(ctx context.Context) error {
 		if err := t.act(ctx); err != nil {
 			return err
 		}
-		later := time.NewTimer(t.idleTimeout())
 		select {
 		case <-t.watcher.woken:
-			t.debounce(ctx)
-		case <-later.C:
+			backoff.Sleep(ctx, t.c.cfg.Debounce) // process related changes together
+		case <-time.After(t.idleTimeout()):
 		case <-tick.C:
 			if err := t.dispatch.sweep(ctx); err != nil {
 				return err
 			}
 		case <-ctx.Done():
 		}
-		later.Stop()
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -196,16 +194,6 @@ func (t *Term) idleTimeout() time.Duration {
 		return neverDue
 	}
 	return t.views.wait()
-}
-
-// debounce waits for the Debounce interval, so that related changes are processed together.
-func (t *Term) debounce(ctx context.Context) {
-	timer := time.NewTimer(t.c.cfg.Debounce)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }
 
 // act sends transition messages and writes external views for the resources that have changed.

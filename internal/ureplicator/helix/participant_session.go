@@ -168,14 +168,7 @@ func (t *participantSession) watchLiveInstance(ctx context.Context, notify Notif
 // can be reassigned. It resumes the handler if the session turns out to be alive.
 func (t *participantSession) watchSilence(ctx context.Context) error {
 	limit := t.session.SilenceLimit()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-timer.C:
-		}
+	for wait := limit; backoff.Sleep(ctx, wait); {
 		silence := t.session.Silence()
 		switch {
 		case silence >= limit && !t.p.suspended:
@@ -190,12 +183,12 @@ func (t *participantSession) watchSilence(ctx context.Context) error {
 			}
 			t.p.resume()
 		}
+		wait = max(limit-silence, time.Millisecond)
 		if t.p.suspended {
-			timer.Reset(limit / checksPerLimit)
-		} else {
-			timer.Reset(max(limit-silence, time.Millisecond))
+			wait = limit / checksPerLimit
 		}
 	}
+	return ctx.Err()
 }
 
 // scan reads and processes the new messages in the queue.

@@ -203,19 +203,14 @@ func (t *participantSession) report(resource string) *report {
 // reportLoop writes the results of finished messages to ZooKeeper in batches. For each resource, one transaction writes
 // the current state and deletes the finished messages. The controller therefore sees both changes at the same time.
 func (t *participantSession) reportLoop(ctx context.Context) error {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-t.ready:
 		}
-		timer.Reset(t.p.cfg.CommitDelay)
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, t.p.cfg.CommitDelay) {
 			return ctx.Err()
-		case <-timer.C:
 		}
 		t.mu.Lock()
 		finished := t.finished

@@ -113,12 +113,7 @@ func (c *cluster) follow(ctx context.Context) {
 			}
 		}
 		c.refresh()
-		timer := time.NewTimer(refreshInterval)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-		timer.Stop()
+		backoff.Sleep(ctx, refreshInterval)
 	}
 }
 
