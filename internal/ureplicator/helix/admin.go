@@ -82,6 +82,20 @@ func (a *Admin) create(ctx context.Context, path string, data []byte) error {
 	}
 }
 
+// ensure creates a znode with a record, or without data if r is nil. It leaves an existing znode unchanged.
+func (a *Admin) ensure(ctx context.Context, path string, r *Record) (err error) {
+	var data []byte
+	if r != nil {
+		if data, err = r.Encode(); err != nil {
+			return err
+		}
+	}
+	if err = a.create(ctx, path, data); errors.Is(err, ErrExists) {
+		return nil
+	}
+	return err
+}
+
 // update works like Session.Update, but adds the version check that fences a former leader.
 func (a *Admin) update(ctx context.Context, u updateTarget, change func(*Record) error) error {
 	return a.session.update(ctx, u, a.transact, change)
@@ -93,20 +107,11 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 	if err := checkName("cluster", string(a.cluster)); err != nil {
 		return err
 	}
-	empty, err := NewRecord(string(a.cluster)).Encode()
-	if err != nil {
-		return err
-	}
 	history := NewRecord(keyHistory)
 	history.List[string(a.cluster)] = []string{}
-	historyData, err := history.Encode()
-	if err != nil {
-		return err
-	}
-	nodes := append([]string{a.cluster.Root()}, a.cluster.required()...)
-	for _, path := range nodes {
-		data := map[string][]byte{a.cluster.configCluster(): empty, a.cluster.controllerHistory(): historyData}[path]
-		err := a.create(ctx, path, data)
+	records := map[string]*Record{a.cluster.configCluster(): NewRecord(string(a.cluster)), a.cluster.controllerHistory(): history}
+	for _, path := range append([]string{a.cluster.Root()}, a.cluster.required()...) {
+		err := a.ensure(ctx, path, records[path])
 		if path == a.cluster.Root() { // For the other znodes, ErrDenied means that the credentials are wrong.
 			err = a.session.ExistsIfDenied(ctx, path, err)
 		}
@@ -114,11 +119,8 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 			return fmt.Errorf("create cluster %s: %w", a.cluster, err)
 		}
 	}
-	if err := a.addStateModel(ctx); err != nil {
+	if err := a.ensure(ctx, a.cluster.stateModel(OnlineOffline), stateModelRecord()); err != nil || len(config) == 0 {
 		return err
-	}
-	if len(config) == 0 {
-		return nil
 	}
 	return a.SetConfig(ctx, config)
 }
@@ -160,18 +162,6 @@ func (s *Session) checkSetUp(ctx context.Context, subject string, paths []string
 	return missing
 }
 
-// addStateModel creates the OnlineOffline state model definition if it does not exist.
-func (a *Admin) addStateModel(ctx context.Context) error {
-	data, err := stateModelRecord().Encode()
-	if err != nil {
-		return err
-	}
-	if err := a.create(ctx, a.cluster.stateModel(OnlineOffline), data); err != nil && !errors.Is(err, ErrExists) {
-		return err
-	}
-	return nil
-}
-
 // remove deletes znodes, including any children (Helix itself never creates children under these znodes). It uses one
 // transaction unless there are too many znodes. A znode that does not exist is not an error.
 func (a *Admin) remove(ctx context.Context, paths ...string) error {
@@ -208,10 +198,7 @@ func (a *Admin) SetMarker(ctx context.Context, path string, on bool) error {
 	if !on {
 		return a.remove(ctx, path)
 	}
-	if err := a.create(ctx, path, nil); !errors.Is(err, ErrExists) {
-		return err
-	}
-	return nil
+	return a.ensure(ctx, path, nil)
 }
 
 // Instance is the config of a Helix instance.
@@ -302,11 +289,7 @@ func (a *Admin) AddResource(ctx context.Context, is *IdealState) error {
 	if err != nil {
 		return err
 	}
-	config, err := NewRecord(r).Encode()
-	if err != nil {
-		return err
-	}
-	if err := a.create(ctx, a.cluster.configResource(r), config); err != nil && !errors.Is(err, ErrExists) {
+	if err := a.ensure(ctx, a.cluster.configResource(r), NewRecord(r)); err != nil {
 		return fmt.Errorf("add resource %s: %w", r, err)
 	}
 	if err := a.create(ctx, a.cluster.idealState(r), data); err != nil {
