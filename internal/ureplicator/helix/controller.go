@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"strconv"
 	"sync"
@@ -322,13 +321,9 @@ func (c *Controller) electionRecords(s *Session, epoch int64) (set, create []byt
 	if set, err = e.Encode(); err != nil {
 		return nil, nil, err
 	}
-	host, err := os.Hostname()
-	if err != nil {
-		host = "localhost"
-	}
 	l := NewRecord(c.cfg.Name)
 	l.Simple[keySessionID], l.Simple[keyHelixVersion] = s.ID(), PublishedVersion
-	l.Simple[keyLiveInstance] = fmt.Sprintf("%d@%s", os.Getpid(), host)
+	l.Simple[keyLiveInstance] = processName()
 	create, err = l.Encode()
 	return set, create, err
 }
@@ -381,8 +376,8 @@ func (t *Term) install(ctx context.Context) error {
 	cluster := string(t.c.cfg.Cluster)
 	err := t.admin.update(ctx, updateTarget{path: t.c.cfg.Cluster.controllerHistory(), id: keyHistory}, func(r *Record) error {
 		entry := fmt.Sprintf("{DATE=%s, CONTROLLER=%s, TIME=%d}", now.Format(historyDate), name, now.UnixMilli())
-		r.List[cluster] = newest(append(r.List[cluster], name))
-		r.List[keyHistory] = newest(append(r.List[keyHistory], entry))
+		r.List[cluster] = newest(append(r.List[cluster], name), maxHistory)
+		r.List[keyHistory] = newest(append(r.List[keyHistory], entry), maxHistory)
 		return nil
 	})
 	if err != nil && !errors.Is(err, ErrMalformed) { // the history is only informational
@@ -403,4 +398,5 @@ func (t *Term) install(ctx context.Context) error {
 	return err
 }
 
-func newest(list []string) []string { return list[max(0, len(list)-maxHistory):] }
+// newest returns the last n entries of a history.
+func newest(list []string, n int) []string { return list[max(0, len(list)-n):] }

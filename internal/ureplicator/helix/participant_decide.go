@@ -42,18 +42,7 @@ type decision struct {
 }
 
 // isValidTransition reports whether the OnlineOffline model, including ERROR and DROPPED, allows a transition.
-func isValidTransition(from, to State) bool {
-	switch from {
-	case Offline:
-		return to == Online || to == Dropped
-	case Online:
-		return to == Offline
-	case Error:
-		return to == Offline || to == Dropped
-	case Dropped:
-	}
-	return false
-}
+func isValidTransition(from, to State) bool { return to != "" && nextState(from, to) == to }
 
 // decide returns the action to take for a message. Where Helix versions differ, it follows the newer ones. If the
 // from-state of a message does not match the partition's state, the participant deletes the message. It also writes its

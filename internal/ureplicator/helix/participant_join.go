@@ -267,23 +267,13 @@ func (t *participantSession) carryOver(ctx context.Context) ([]Op, error) {
 }
 
 func (t *participantSession) carryOverSession(ctx context.Context, former string) error {
-	names, err := t.session.Children(ctx, t.cluster.sessionStates(t.instance, former), nil)
+	dir := t.cluster.sessionStates(t.instance, former)
+	names, err := t.session.Children(ctx, dir, nil)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
-	records := make([]*Record, len(names))
-	err = t.session.Each(ctx, len(names), func(ctx context.Context, i int) error {
-		path := t.cluster.currentState(t.instance, former, names[i])
-		record, _, err := t.session.GetRecord(ctx, path, nil)
-		switch {
-		case err == nil:
-			records[i] = record
-		case isUnreadable(err):
-			t.log.Warn("skipping a malformed Helix current-state record from an earlier session", "path", path, "error", err)
-		case !errors.Is(err, ErrNotFound):
-			return err
-		}
-		return nil
+	records, err := t.session.getRecords(ctx, dir, names, func(path string, err error) {
+		t.log.Warn("skipping a malformed Helix current-state record from an earlier session", "path", path, "error", err)
 	})
 	if err != nil {
 		return err
@@ -322,9 +312,7 @@ func (t *participantSession) recordHistory(ctx context.Context, now time.Time, o
 			if list := r.List[keyHistory]; !slices.Contains(list, entry) {
 				r.List[keyHistory] = append(list, entry)
 			}
-			if extra := len(r.List[keyHistory]) - historyLength; extra > 0 {
-				r.List[keyHistory] = r.List[keyHistory][extra:]
-			}
+			r.List[keyHistory] = newest(r.List[keyHistory], historyLength)
 		}
 		return nil
 	})

@@ -198,25 +198,19 @@ func (t *participantSession) scan(ctx context.Context, notify Notify) error {
 		return err
 	}
 	fresh := t.newMessages(names)
-	found := make([]*Message, len(fresh))
-	err = t.session.Each(ctx, len(fresh), func(ctx context.Context, i int) error {
-		path := t.cluster.message(t.instance, fresh[i])
-		record, _, err := t.session.GetRecord(ctx, path, nil)
-		switch {
-		case err == nil:
-			found[i] = parseMessage(fresh[i], record)
-		case isUnreadable(err):
-			t.p.metrics.messages.WithLabelValues(leave.String()).Inc()
-			t.log.Warn("skipping malformed Helix message", "path", path, "error", err)
-		case !errors.Is(err, ErrNotFound):
-			return err
-		}
-		return nil
+	records, err := t.session.getRecords(ctx, t.cluster.messages(t.instance), fresh, func(path string, err error) {
+		t.p.metrics.messages.WithLabelValues(leave.String()).Inc()
+		t.log.Warn("skipping malformed Helix message", "path", path, "error", err)
 	})
 	if err != nil {
 		return err
 	}
-	found = slices.DeleteFunc(found, func(m *Message) bool { return m == nil })
+	var found []*Message
+	for i, record := range records {
+		if record != nil {
+			found = append(found, parseMessage(fresh[i], record))
+		}
+	}
 	slices.SortStableFunc(found, func(a, b *Message) int { return a.Created.Compare(b.Created) })
 	return t.process(ctx, found)
 }

@@ -43,6 +43,22 @@ func (s *Session) GetRecord(ctx context.Context, path string, notify Notify) (*R
 	return record, stat, nil
 }
 
+// getRecords reads records of a directory concurrently, and returns them in the order of the names. The result is nil
+// for a znode that was deleted or is unreadable. skipped is called, concurrently, for each unreadable znode.
+func (s *Session) getRecords(ctx context.Context, dir string, names []string, skipped func(path string, err error)) ([]*Record, error) {
+	records := make([]*Record, len(names))
+	err := s.Each(ctx, len(names), func(ctx context.Context, i int) (err error) {
+		path := dir + "/" + names[i]
+		if records[i], _, err = s.GetRecord(ctx, path, nil); isUnreadable(err) {
+			skipped(path, err)
+		} else if !errors.Is(err, ErrNotFound) {
+			return err
+		}
+		return nil
+	})
+	return records, err
+}
+
 // Update changes a record by compare-and-set. change receives the stored record, or an empty one with the given ID. It is
 // called again after a conflict or a lost response, so it must be idempotent. A missing record is created with its
 // ancestors, and an unchanged one is not written. If change fails, Update writes nothing and returns that error.
