@@ -45,8 +45,8 @@ func (a *Admin) transact(ctx context.Context, ops ...Op) error {
 		return a.session.Multi(ctx, ops...)
 	}
 	err := a.session.Multi(ctx, append([]Op{zkconn.CheckOp(a.guard.Path, a.guard.Version)}, ops...)...)
-	var failed *MultiError
-	if !errors.As(err, &failed) {
+	failed, ok := errors.AsType[*MultiError](err)
+	if !ok {
 		return err
 	}
 	if failed.Index == 0 {

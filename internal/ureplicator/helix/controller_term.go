@@ -71,15 +71,9 @@ func (i LiveInstance) Live() bool { return i.Session != "" }
 func (t *Term) Instances() []LiveInstance {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	names := map[string]bool{}
-	for name := range t.snap.configs {
-		names[name] = true
-	}
-	for name := range t.snap.live {
-		names[name] = true
-	}
+	names := sortedUnion(t.snap.configs, t.snap.live)
 	all := make([]LiveInstance, 0, len(names))
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for _, name := range names {
 		i := LiveInstance{Instance: newInstance(name)}
 		if config := t.snap.configs[name]; config != nil {
 			i.Instance = config.Instance

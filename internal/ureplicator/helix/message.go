@@ -83,11 +83,8 @@ func parseMessage(name string, r *Record) *Message {
 		ID: name, Type: strings.ToUpper(r.Simple[keyMsgType]), Status: strings.ToLower(r.Simple[keyMsgState]),
 		Source: r.Simple[keySource], SourceSession: r.Simple[keySourceSession], Target: r.Simple[keyTarget],
 		TargetSession: r.Simple[keyTargetSession], Resource: r.Simple[keyResource], StateModel: r.Simple[keyStateModel],
-		Factory: r.Simple[keyFactory], From: State(strings.ToUpper(r.Simple[keyFrom])), To: State(strings.ToUpper(r.Simple[keyTo])),
+		Factory: factoryOf(r), From: State(strings.ToUpper(r.Simple[keyFrom])), To: State(strings.ToUpper(r.Simple[keyTo])),
 		Batch: r.flag(keyBatchMode) && len(r.List[keyPartition]) > 0, Timeout: millis(r.Simple[keyTimeout]), Expiry: millis(r.Simple[keyExpiryPeriod]),
-	}
-	if m.Factory == "" {
-		m.Factory = DefaultFactory
 	}
 	if created, err := strconv.ParseInt(r.Simple[keyCreated], 10, 64); err == nil {
 		m.Created = time.UnixMilli(created)

@@ -80,14 +80,8 @@ func (c ParticipantConfig) Validate() error {
 
 // retryBackoff returns how long a partition stays in ERROR, given its number of previous consecutive failures.
 func (c ParticipantConfig) retryBackoff(before int) time.Duration {
-	retry := c.RetryMin
-	for range before {
-		if retry >= c.RetryMax/2 {
-			return c.RetryMax
-		}
-		retry *= 2
-	}
-	return retry
+	const maxDoublings = 20 // avoids an overflow
+	return min(c.RetryMin<<min(before, maxDoublings), c.RetryMax)
 }
 
 // ParticipantDeps holds the dependencies of a Participant.
@@ -148,8 +142,7 @@ func (p *Participant) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // cancellation is a normal shutdown
 		}
-		var taken *InstanceInUseError
-		if errors.As(err, &taken) || !joined && !wasMember && errors.Is(err, ErrNotSetUp) {
+		if _, taken := errors.AsType[*InstanceInUseError](err); taken || !joined && !wasMember && errors.Is(err, ErrNotSetUp) {
 			return err
 		}
 		if wasMember {

@@ -116,8 +116,7 @@ func (t *participantSession) registerAtomically(ctx context.Context, liveOp Op, 
 	if err == nil {
 		return true, false, nil
 	}
-	var failed *MultiError
-	if errors.As(err, &failed) && failed.Index < len(ops) {
+	if failed, ok := errors.AsType[*MultiError](err); ok && failed.Index < len(ops) {
 		return false, true, nil
 	}
 	if !errors.Is(err, ErrLost) && !errors.Is(err, ErrExists) {

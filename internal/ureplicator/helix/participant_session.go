@@ -1,6 +1,7 @@
 package helix
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -112,10 +113,7 @@ func (t *participantSession) partitionsToReset() []Partition {
 }
 
 func (p Partition) compare(o Partition) int {
-	if c := strings.Compare(p.Resource, o.Resource); c != 0 {
-		return c
-	}
-	return strings.Compare(p.Name, o.Name)
+	return cmp.Or(cmp.Compare(p.Resource, o.Resource), cmp.Compare(p.Name, o.Name))
 }
 
 // messageLoop watches the message queue and the live instance znode, and retries partitions that are in ERROR.
@@ -282,13 +280,8 @@ func (t *participantSession) logDecision(m *Message, d decision) {
 func (t *participantSession) participantStateLocked(now time.Time) participantState {
 	return participantState{
 		instance: t.instance, session: t.session.ID(), now: now,
-		state: func(p Partition) State {
-			if state := t.states[p]; state != "" {
-				return state
-			}
-			return Offline
-		},
-		busy: func(p Partition) bool { return t.jobs[p] != nil },
+		state: func(p Partition) State { return cmp.Or(t.states[p], Offline) },
+		busy:  func(p Partition) bool { return t.jobs[p] != nil },
 	}
 }
 

@@ -2,6 +2,7 @@ package helix
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -284,10 +285,7 @@ func (s *IdealState) Partitions() int {
 // Usable reports whether the ideal state uses CUSTOMIZED mode and the OnlineOffline state model. The controller ignores
 // all other resources, including those with a blank record.
 func (s *IdealState) Usable() bool {
-	mode := s.Record.Simple[keyRebalanceMode]
-	if mode == "" {
-		mode = s.Record.Simple[keyIdealStateMode]
-	}
+	mode := cmp.Or(s.Record.Simple[keyRebalanceMode], s.Record.Simple[keyIdealStateMode])
 	return strings.EqualFold(mode, modeCustomized) && s.Record.Simple[keyStateModelRef] == OnlineOffline
 }
 
@@ -304,10 +302,12 @@ func (s *IdealState) Assign(partition, instance string, state State) {
 	s.Record.Map[partition] = map[string]string{instance: string(state)}
 }
 
+// factoryOf reads the state model factory of a message, an ideal state or a current state.
+func factoryOf(r *Record) string { return cmp.Or(r.Simple[keyFactory], DefaultFactory) }
+
 // enabled reads the HELIX_ENABLED field of an ideal state or an instance config.
 func enabled(r *Record) bool {
-	v, ok := r.Simple[keyEnabled]
-	return !ok || v == "" || r.flag(keyEnabled)
+	return r.Simple[keyEnabled] == "" || r.flag(keyEnabled)
 }
 
 // stateModelRecord returns the OnlineOffline definition. It is the same one that Java controllers write at startup.

@@ -113,10 +113,7 @@ type idealNode struct {
 func newIdeal(r *Record, version int32) *idealNode {
 	n := &idealNode{
 		record: r, version: version, usable: (&IdealState{Record: r}).Usable(),
-		disabled: !enabled(r), batch: r.flag(keyBatchMode), viewDisabled: r.flag(keyExternalViewOff), factory: r.Simple[keyFactory],
-	}
-	if n.factory == "" {
-		n.factory = DefaultFactory
+		disabled: !enabled(r), batch: r.flag(keyBatchMode), viewDisabled: r.flag(keyExternalViewOff), factory: factoryOf(r),
 	}
 	replicas := r.Simple[keyReplicas]
 	if n.anyLive = replicas == "ANY_LIVEINSTANCE"; n.anyLive {
@@ -145,11 +142,7 @@ func newReportedStates(r *Record, session string) *reportedStates {
 	if r.Simple[keySessionID] != session || r.Simple[keyStateModel] != OnlineOffline {
 		return nil
 	}
-	h := &reportedStates{states: partitionStates(r), factory: r.Simple[keyFactory], batch: r.flag(keyBatchMode)}
-	if h.factory == "" {
-		h.factory = DefaultFactory
-	}
-	return h
+	return &reportedStates{states: partitionStates(r), factory: factoryOf(r), batch: r.flag(keyBatchMode)}
 }
 
 func (s *snapshot) markDirty(resource string) { s.dirty[resource] = struct{}{} }
@@ -179,15 +172,13 @@ func (s *snapshot) markInstanceDirty(instance string) {
 }
 
 // resources returns the sorted names of the resources that have an ideal state or a current state on a live instance.
-func (s *snapshot) resources() []string {
-	all := map[string]struct{}{}
-	for resource := range s.ideals {
-		all[resource] = struct{}{}
-	}
-	for resource := range s.reported {
-		all[resource] = struct{}{}
-	}
-	return slices.Sorted(maps.Keys(all))
+func (s *snapshot) resources() []string { return sortedUnion(s.ideals, s.reported) }
+
+// sortedUnion returns the keys that are in either map, in sorted order.
+func sortedUnion[A, B any](a map[string]A, b map[string]B) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // setLive stores a live instance, or removes it if n is nil. It discards the states and messages of the instance's

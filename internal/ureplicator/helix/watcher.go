@@ -78,10 +78,7 @@ func (f *watcher) mark(refs ...znodeRef) {
 func (f *watcher) take() []znodeRef {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	refs := make([]znodeRef, 0, len(f.marked))
-	for p := range f.marked {
-		refs = append(refs, p)
-	}
+	refs := slices.Collect(maps.Keys(f.marked))
 	clear(f.marked)
 	return refs
 }

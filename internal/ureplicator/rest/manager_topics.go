@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -126,10 +127,7 @@ func (m *Manager) postTopic(w http.ResponseWriter, req request) {
 }
 
 func (m *Manager) putTopic(w http.ResponseWriter, req request) {
-	topic, p, count := req.arg(0), req.pipeline(), req.param("partitions")
-	if topic == "" {
-		topic = "null"
-	}
+	topic, p, count := cmp.Or(req.arg(0), "null"), req.pipeline(), req.param("partitions")
 	subject := fmt.Sprintf("the topic %s in pipeline %s to %s partitions", topic, p, count)
 	switch err := m.expand(req, topic, count); {
 	case err == nil:

@@ -99,8 +99,7 @@ func (s *Session) Multi(ctx context.Context, ops ...Op) error {
 		}
 		return err
 	})
-	var op *OpError
-	if errors.As(err, &op) && IsResponse(err) && failed >= 0 && failed < len(ops) {
+	if op, ok := errors.AsType[*OpError](err); ok && IsResponse(err) && failed >= 0 && failed < len(ops) {
 		return &OpError{Op: "transact", Path: ops[failed].Path, Err: &MultiError{Index: failed, Err: op.Err}}
 	}
 	return err

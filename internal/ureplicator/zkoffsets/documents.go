@@ -55,7 +55,7 @@ func (s *Store) saveRoute(ctx context.Context, r offsets.Route) (bool, error) {
 	}
 	err = s.session.Multi(ctx, replace(version, s.paths.causeway(), text))
 	if isConflict(err) {
-		s.parents.forget()
+		s.parents.Clear()
 		return false, nil
 	}
 	return err == nil, err
@@ -103,7 +103,7 @@ func (s *Store) SwapDocument(ctx context.Context, name string, old, next []byte)
 			return err
 		}
 		if err = s.session.Multi(ctx, replace(n.version, s.paths.documents()+"/"+name, next)); isConflict(err) {
-			s.parents.forget() // a parent znode may have been deleted
+			s.parents.Clear() // a parent znode may have been deleted
 			return offsets.ErrConflict
 		}
 		return err

@@ -28,7 +28,7 @@ func (s *Store) SaveEvent(ctx context.Context, event []byte) error {
 		}
 		path, err := s.session.CreateSequential(ctx, s.paths.events()+"/"+eventPrefix, event)
 		if isConflict(err) {
-			s.parents.forget() // a parent znode was deleted
+			s.parents.Clear() // a parent znode was deleted
 		}
 		if err != nil {
 			return err

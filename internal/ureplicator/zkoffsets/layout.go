@@ -70,8 +70,7 @@ func parseOffset(path string, text []byte) (route.Offset, error) {
 		err = errors.New("offset must not be negative")
 	}
 	if err != nil {
-		var number *strconv.NumError
-		if errors.As(err, &number) {
+		if number, ok := errors.AsType[*strconv.NumError](err); ok {
 			err = fmt.Errorf("not a decimal offset: %w", number.Err)
 		}
 		return 0, corrupt(path, text, err)

@@ -59,7 +59,7 @@ func TestNodesAreSecuredUnderAReadOnlyParent(t *testing.T) {
 	conn, acl, consumers := newExternalClient(t, s.root).conn, zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right"), s.root+"/consumers"
 	require.NoError(t, conn.AddAuth("digest", []byte("mirror:right")))
 	require.NoError(t, s.retry(t.Context(), "prepare", func(ctx context.Context) error { return s.makeParents(ctx, consumers) }))
-	s.parents.forget()
+	s.parents.Clear()
 	_, err := conn.SetACL(s.root, zookeeper.WorldACL(zookeeper.PermRead), -1)
 	require.NoError(t, err)
 

@@ -28,7 +28,7 @@ type Store struct {
 	root    string // the address's chroot; empty if it has none
 	paths   layout
 	cache   cache
-	parents parents
+	parents sync.Map // its keys are the paths of the parent znodes that are known to exist
 	// trimmed ensures that the full list of event znodes is read only once per process. The list is needed the first
 	// time that old events are deleted.
 	trimmed sync.Once

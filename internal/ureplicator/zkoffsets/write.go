@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -235,7 +234,7 @@ func (s *Store) transact(ctx context.Context, extra []zkconn.Op, batch []write) 
 	if !isConflict(err) {
 		return fmt.Errorf("write checkpoints of %s and %d other partitions: %w", batch[0].next.Partition, len(batch)-1, err)
 	}
-	s.parents.forget() // a parent znode may have been deleted
+	s.parents.Clear() // a parent znode may have been deleted
 	return nil
 }
 
@@ -300,33 +299,6 @@ func isConflict(err error) bool {
 	return errors.Is(err, zkconn.ErrBadVersion) || errors.Is(err, zkconn.ErrNotFound) || errors.Is(err, zkconn.ErrExists)
 }
 
-// parents caches the parent znodes that are known to exist.
-type parents struct {
-	mu    sync.Mutex
-	known map[string]bool // guarded by mu
-}
-
-func (p *parents) has(path string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.known[path]
-}
-
-func (p *parents) add(path string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.known == nil {
-		p.known = map[string]bool{}
-	}
-	p.known[path] = true
-}
-
-func (p *parents) forget() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.known = nil
-}
-
 // makeParents creates empty znodes and their ancestors if they do not exist. It never creates the chroot.
 func (s *Store) makeParents(ctx context.Context, paths ...string) error {
 	for _, path := range paths {
@@ -338,7 +310,7 @@ func (s *Store) makeParents(ctx context.Context, paths ...string) error {
 }
 
 func (s *Store) makeParent(ctx context.Context, path string) error {
-	if path == s.root || s.parents.has(path) {
+	if _, exists := s.parents.Load(path); exists || path == s.root {
 		return nil
 	}
 	if err := s.makeParent(ctx, path[:strings.LastIndexByte(path, '/')]); err != nil {
@@ -351,6 +323,6 @@ func (s *Store) makeParent(ctx context.Context, path string) error {
 	if err != nil && !errors.Is(err, zkconn.ErrExists) {
 		return err
 	}
-	s.parents.add(path)
+	s.parents.Store(path, true)
 	return nil
 }

@@ -89,8 +89,7 @@ func (m *Member) waiting(err error) {
 // logs a warning only once a minute.
 func (m *Member) notSetUp(err error) {
 	reason := err.Error()
-	var missing *helix.MissingError
-	if errors.As(err, &missing) && missing.AllMissing && missing.Subject == "cluster "+string(m.cfg.Cluster) {
+	if missing, ok := errors.AsType[*helix.MissingError](err); ok && missing.AllMissing && missing.Subject == "cluster "+string(m.cfg.Cluster) {
 		reason = fmt.Sprintf("%s is not set up in zookeeper %s: no controller has started yet", missing.Subject, m.cfg.ZooKeeper)
 		if missing.Root != "" {
 			reason = missing.Error() + ": no controller has started yet, or the path is wrong"
