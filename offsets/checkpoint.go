@@ -14,9 +14,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// formatVersion is the version of the stored checkpoints, route states and tables. Adding, removing or redefining a field
-// requires a new version, because a reader that misinterprets a checkpoint would duplicate or lose records.
-const formatVersion = 1
+// FormatVersion is the version of the stored checkpoints, route states, tables and topic records. Adding, removing or
+// redefining a field requires a new version, because a reader that misinterprets a checkpoint would duplicate or lose
+// records.
+const FormatVersion = 1
 
 // Checkpoint is the stored mirroring progress of one source partition. All forwarded records before SourceOffset have
 // been acknowledged by the target with acks=all.
@@ -83,7 +84,7 @@ type checkpointFields Checkpoint
 // MarshalJSON encodes the checkpoint in the versioned format.
 func (c Checkpoint) MarshalJSON() ([]byte, error) {
 	c.AckedAt = c.AckedAt.UTC()
-	return json.Marshal(storedCheckpoint{formatVersion, c.Partition.Topic, c.Partition.Partition, checkpointFields(c)})
+	return json.Marshal(storedCheckpoint{FormatVersion, c.Partition.Topic, c.Partition.Partition, checkpointFields(c)})
 }
 
 // UnmarshalJSON decodes the versioned format strictly. An unknown version, an unknown or missing field, or an invalid
@@ -163,7 +164,7 @@ func (c Checkpoint) Equal(d Checkpoint) bool {
 // decodeStrict decodes one JSON object into a struct. The object's keys must match the fields of the struct exactly,
 // except that fields with the option omitzero may be absent.
 func decodeStrict[T any](text []byte, into *T) error {
-	present, err := checkVersion(text) // an unknown version explains any other error, so it is reported first
+	present, err := CheckVersion(text) // an unknown version explains any other error, so it is reported first
 	if err != nil {
 		return err
 	}
@@ -172,8 +173,8 @@ func decodeStrict[T any](text []byte, into *T) error {
 	return cmp.Or(d.Decode(into), missing(reflect.TypeFor[T](), present))
 }
 
-// checkVersion splits a JSON object into its fields, and returns a *VersionError unless "v" is formatVersion.
-func checkVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
+// CheckVersion splits a JSON object into its fields, and returns a *VersionError unless "v" is FormatVersion.
+func CheckVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
 	if err = json.Unmarshal(text, &fields); err != nil {
 		return nil, err
 	}
@@ -181,8 +182,8 @@ func checkVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
 		return nil, errors.New("the version field \"v\" is missing")
 	}
 	var version int
-	if err = json.Unmarshal(*fields["v"], &version); err == nil && version != formatVersion {
-		err = &VersionError{Got: version, Known: formatVersion}
+	if err = json.Unmarshal(*fields["v"], &version); err == nil && version != FormatVersion {
+		err = &VersionError{Got: version, Known: FormatVersion}
 	}
 	return fields, err
 }

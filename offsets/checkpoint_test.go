@@ -21,7 +21,7 @@ func example() Checkpoint {
 	}
 }
 
-// This is the stored format in files and in ZooKeeper. Changing it requires a new formatVersion.
+// This is the stored format in files and in ZooKeeper. Changing it requires a new FormatVersion.
 const exampleText = `{"v":1,"topic":"orders","partition":3,"source_offset":1200,"target_offset":1190,"sequence":1180,"producer_id":4001,` +
 	`"producer_epoch":2,"source_topic_id":"AQAAAAAAAAAAAAAAAAAAAA","target_topic_id":"AgAAAAAAAAAAAAAAAAAAAA","leader_epoch":7,` +
 	`"fingerprint":"1:ab","writer":"w1","opened":true,"clean":true,"acked_at":"2026-01-02T03:04:05.000000006Z"}`

@@ -58,7 +58,7 @@ func (r Route) MarshalJSON() ([]byte, error) {
 	if len(r.Looping) == 0 {
 		r.Looping = nil
 	}
-	return json.Marshal(storedRoute{formatVersion, routeFields(r)})
+	return json.Marshal(storedRoute{FormatVersion, routeFields(r)})
 }
 
 // UnmarshalJSON decodes the versioned format as strictly as [Checkpoint.UnmarshalJSON].

@@ -126,7 +126,7 @@ func (t Table[V]) updateShard(ctx context.Context, n uint32, keys []string, chan
 			delete(rows, key)
 		}
 	}
-	next, err := json.Marshal(shard[V]{V: formatVersion, Rows: rows})
+	next, err := json.Marshal(shard[V]{V: FormatVersion, Rows: rows})
 	switch {
 	case err != nil:
 		return fmt.Errorf("encode document %s: %w", t.document(n), err)
@@ -148,7 +148,7 @@ func (t Table[V]) read(ctx context.Context, n uint32) (text []byte, rows map[str
 	if text == nil {
 		return nil, s.Rows, nil
 	}
-	if _, err = checkVersion(text); err == nil {
+	if _, err = CheckVersion(text); err == nil {
 		err = json.Unmarshal(text, &s)
 	}
 	if err == nil && s.Rows == nil {

@@ -5,16 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
-
-// topicVersion is the format version of the topic record. Checkpoints and routes have their own versions.
-const topicVersion = 1
 
 // maxErrorValueBytes is how much of an invalid value is included in an error.
 const maxErrorValueBytes = 100
@@ -94,25 +90,13 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 	if len(text) == 0 {
 		return r, nil
 	}
-	var version struct {
-		V *int `json:"v"`
-	}
-	if err := json.Unmarshal(text, &version); err != nil {
+	if _, err := offsets.CheckVersion(text); err != nil {
 		return r, corrupt(path, text, err)
-	}
-	if version.V == nil {
-		return r, corrupt(path, text, errors.New("the version field \"v\" is missing"))
-	}
-	if *version.V != topicVersion {
-		return r, corrupt(path, text, &offsets.VersionError{Got: *version.V, Known: topicVersion})
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&r); err != nil {
 		return r, corrupt(path, text, err)
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return r, corrupt(path, text, errors.New("unexpected data after the JSON object"))
 	}
 	if r.Partitions == nil {
 		return r, corrupt(path, text, errors.New("missing field partitions"))
@@ -125,7 +109,7 @@ func parseTopic(path string, text []byte) (topicRecord, error) {
 func (r topicRecord) with(id route.TopicID, partitions []int32) topicRecord {
 	all := slices.Concat(r.Partitions, partitions)
 	slices.Sort(all)
-	return topicRecord{V: topicVersion, SourceTopicID: id, Partitions: slices.Compact(all)}
+	return topicRecord{V: offsets.FormatVersion, SourceTopicID: id, Partitions: slices.Compact(all)}
 }
 
 func (r topicRecord) has(partition int32) bool {
