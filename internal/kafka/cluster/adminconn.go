@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -217,7 +216,7 @@ func (c *explainingConn) explainLocked(err error) error {
 		return c.err
 	}
 	err = c.cfg.ExplainDisconnect(c.stage, err)
-	if _, disconnected := errors.AsType[*DisconnectError](err); !disconnected {
+	if !wraps[*DisconnectError](err) {
 		return err
 	}
 	c.err = &BrokerError{Address: c.address, Err: err}

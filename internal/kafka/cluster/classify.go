@@ -53,36 +53,35 @@ func Classify(err error) Class {
 	if err == nil {
 		return Other
 	}
-	var configErr *ConfigError
-	if errors.As(err, &configErr) {
+	if wraps[*ConfigError](err) {
 		return Invalid
 	}
 	if code, ok := protocolCode(err); ok {
 		return classOfCode(code)
 	}
-	var authentication *AuthenticationError
-	var credential *auth.Error
-	if isTLS(err) || errors.As(err, &authentication) || errors.As(err, &credential) {
+	switch {
+	case isTLS(err), wraps[*AuthenticationError](err), wraps[*auth.Error](err):
 		return Authentication
-	}
-	var configuration sarama.ConfigurationError
-	if errors.As(err, &configuration) {
+	case wraps[sarama.ConfigurationError](err):
 		return Invalid
-	}
-	if isNetwork(err) {
+	case isNetwork(err):
 		return Unreachable
 	}
 	return Other
 }
 
+// wraps reports whether err is or wraps an error of type E.
+func wraps[E error](err error) bool {
+	_, found := errors.AsType[E](err)
+	return found
+}
+
 // protocolCode finds the Kafka error code in an error from sarama or from the data path's client.
 func protocolCode(err error) (int16, bool) {
-	var saramaErr sarama.KError
-	if errors.As(err, &saramaErr) {
+	if saramaErr, ok := errors.AsType[sarama.KError](err); ok {
 		return int16(saramaErr), true
 	}
-	var wireErr *kerr.Error
-	if errors.As(err, &wireErr) {
+	if wireErr, ok := errors.AsType[*kerr.Error](err); ok {
 		return wireErr.Code, true
 	}
 	// sarama wraps some codes in a way that only errors.Is can match.
@@ -125,16 +124,11 @@ func classOfCode(code int16) Class {
 // isTLS reports whether the client or the broker rejected the TLS handshake, as opposed to a network failure during the
 // handshake.
 func isTLS(err error) bool {
-	var (
-		verification *tls.CertificateVerificationError
-		authority    x509.UnknownAuthorityError
-		host         x509.HostnameError
-		invalid      x509.CertificateInvalidError
-		opErr        *net.OpError
-		record       tls.RecordHeaderError
-	)
-	return errors.As(err, &verification) || errors.As(err, &authority) || errors.As(err, &host) || errors.As(err, &invalid) ||
-		errors.As(err, &record) || errors.As(err, &opErr) && (opErr.Op == "remote error" || opErr.Op == "local error") // TLS alerts
+	if alert, ok := errors.AsType[*net.OpError](err); ok && (alert.Op == "remote error" || alert.Op == "local error") {
+		return true
+	}
+	return wraps[*tls.CertificateVerificationError](err) || wraps[tls.RecordHeaderError](err) ||
+		wraps[x509.UnknownAuthorityError](err) || wraps[x509.HostnameError](err) || wraps[x509.CertificateInvalidError](err)
 }
 
 // isNetwork reports whether err is a network error: a refused, reset or closed connection, a timeout or a DNS failure.
@@ -147,8 +141,7 @@ func isNetwork(err error) bool {
 			return true
 		}
 	}
-	var timeout net.Error
-	return errors.As(err, &timeout)
+	return wraps[net.Error](err)
 }
 
 // unknownTopicID is UNKNOWN_TOPIC_ID (KIP-516), which sarama has no name for.

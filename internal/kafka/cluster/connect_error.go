@@ -162,7 +162,7 @@ func (e *DisconnectError) Unwrap() error { return e.Err }
 // ExplainDisconnect returns a *DisconnectError if err shows that the peer closed the connection. It returns any other
 // err unchanged, such as a timeout or a close by this process.
 func (c Config) ExplainDisconnect(stage Stage, err error) error {
-	if _, explained := errors.AsType[*DisconnectError](err); explained {
+	if wraps[*DisconnectError](err) {
 		return err
 	}
 	alert, ok := errors.AsType[*net.OpError](err)
@@ -175,7 +175,7 @@ func (c Config) ExplainDisconnect(stage Stage, err error) error {
 		cause = CauseClientCertificateRejected
 	case certificateAlert:
 		cause = CauseClientCertificateRequired
-	case isNotTLS(err):
+	case wraps[tls.RecordHeaderError](err): // the peer responded to the handshake with something other than a TLS record
 		cause = CauseListenerWithoutTLS
 	case !closed:
 		return err
@@ -190,12 +190,6 @@ func (c Config) ExplainDisconnect(stage Stage, err error) error {
 		cause = CauseSASLRequired
 	}
 	return &DisconnectError{Cause: cause, Err: err}
-}
-
-// isNotTLS reports whether the peer responded to the TLS handshake with something other than a TLS record.
-func isNotTLS(err error) bool {
-	_, is := errors.AsType[tls.RecordHeaderError](err)
-	return is
 }
 
 // FirstBytesCause examines the first bytes received on a connection, which should start an ApiVersions response. It

@@ -113,8 +113,8 @@ func javaNames() map[string]string {
 // withUserKey changes the key in a ConfigError to the Java property name, if the configuration came from a properties
 // file.
 func (c Config) withUserKey(err error) error {
-	var configErr *ConfigError
-	if !c.java || !errors.As(err, &configErr) {
+	configErr, ok := errors.AsType[*ConfigError](err)
+	if !c.java || !ok {
 		return err
 	}
 	if name, ok := javaNames()[configErr.Key]; ok {
