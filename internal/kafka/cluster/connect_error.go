@@ -101,46 +101,27 @@ const (
 	StageEstablished
 )
 
-// DisconnectCause is the likely reason why a peer closed a connection.
-type DisconnectCause int8
+// DisconnectCause is the likely reason why a peer closed a connection, and the settings to check.
+type DisconnectCause string
 
 // The causes.
 const (
-	CauseUnknown DisconnectCause = iota
-	CauseListenerWithoutTLS
-	CauseTLSRequired
-	CauseClientCertificateRequired
-	CauseClientCertificateRejected
-	CauseSASLRequired
-	CauseNotKafka
-	CauseNoResponse
+	CauseUnknown            DisconnectCause = "the broker closed the connection; a broker restart, a network failure or an idle timeout is the likely cause"
+	CauseListenerWithoutTLS DisconnectCause = "the TLS handshake failed; the listener probably does not use TLS (remove the tls settings or use the TLS " +
+		"port), or the broker is restarting"
+	CauseTLSRequired               DisconnectCause = "the listener uses TLS, but TLS is not enabled for this cluster (set tls.enabled or use the plaintext port)"
+	CauseClientCertificateRequired DisconnectCause = "the broker closed the TLS connection; the listener probably requires a client certificate (set " +
+		"tls.cert_file and tls.key_file)"
+	CauseClientCertificateRejected DisconnectCause = "the broker rejected the client certificate (check its expiry and the broker's truststore)"
+	CauseSASLRequired              DisconnectCause = "the broker closed the connection at the first request that needs authentication; the listener probably " +
+		"requires SASL (set sasl.mechanism)"
+	CauseNotKafka   DisconnectCause = "the response is not a Kafka response; the port probably belongs to another service (check the address)"
+	CauseNoResponse DisconnectCause = "the peer closed the connection before its first response; the broker is restarting, the listener " +
+		"requires TLS, the port is not a Kafka listener, or the broker is older than Kafka 0.10, which is unsupported"
 )
 
-// String describes the cause and names the settings to check.
-func (c DisconnectCause) String() string {
-	switch c {
-	case CauseListenerWithoutTLS:
-		return "the TLS handshake failed; the listener probably does not use TLS (remove the tls settings or use the TLS " +
-			"port), or the broker is restarting"
-	case CauseTLSRequired:
-		return "the listener uses TLS, but TLS is not enabled for this cluster (set tls.enabled or use the plaintext port)"
-	case CauseClientCertificateRequired:
-		return "the broker closed the TLS connection; the listener probably requires a client certificate (set " +
-			"tls.cert_file and tls.key_file)"
-	case CauseClientCertificateRejected:
-		return "the broker rejected the client certificate (check its expiry and the broker's truststore)"
-	case CauseSASLRequired:
-		return "the broker closed the connection at the first request that needs authentication; the listener probably " +
-			"requires SASL (set sasl.mechanism)"
-	case CauseNotKafka:
-		return "the response is not a Kafka response; the port probably belongs to another service (check the address)"
-	case CauseNoResponse:
-		return "the peer closed the connection before its first response; the broker is restarting, the listener " +
-			"requires TLS, the port is not a Kafka listener, or the broker is older than Kafka 0.10, which is unsupported"
-	case CauseUnknown:
-	}
-	return "the broker closed the connection; a broker restart, a network failure or an idle timeout is the likely cause"
-}
+// String returns the description of the cause.
+func (c DisconnectCause) String() string { return string(c) }
 
 // DisconnectError reports that the peer closed the connection or used an unexpected protocol.
 type DisconnectError struct {
