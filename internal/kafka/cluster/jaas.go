@@ -17,6 +17,15 @@ type loginModule struct {
 // option is one name="value" pair of a login module.
 type option struct{ name, value string }
 
+// assign stores the value in the field that has the option's name. It returns false if there is no such field.
+func (o option) assign(fields map[string]*string) bool {
+	field, known := fields[o.name]
+	if known {
+		*field = o.value
+	}
+	return known
+}
+
 // jaasToken is a word, a quoted string, an equals sign or a semicolon.
 type jaasToken struct {
 	text   string
@@ -154,15 +163,7 @@ func (l *loginModule) apply(s *SASL) error {
 
 // readPlain applies a PLAIN option. It returns false if the option is not supported.
 func readPlain(s *SASL, o option) bool {
-	switch o.name {
-	case "username":
-		s.Username = o.value
-	case "password":
-		s.Password = Secret(o.value)
-	default:
-		return false
-	}
-	return true
+	return o.assign(map[string]*string{"username": &s.Username, "password": (*string)(&s.Password)})
 }
 
 // readScram applies a SCRAM option. It returns false if the option is not supported.
@@ -183,21 +184,22 @@ func readOAuth(s *SASL, o option) bool {
 		s.Extensions[name] = o.value
 		return true
 	}
-	switch o.name {
-	case "token":
-		s.Token = Secret(o.value)
-	case "clientId":
-		s.ClientID = o.value
-	case "clientSecret":
-		s.ClientSecret = Secret(o.value)
-	case "scope":
-		s.Scope = o.value
-	case "tenantId":
-		s.TenantID = o.value
-	default:
-		return readStrimzi(s, o) || readUnsecured(s, o)
-	}
-	return true
+	return readUnsecured(s, o) || o.assign(map[string]*string{
+		"token":        (*string)(&s.Token),
+		"clientId":     &s.ClientID,
+		"clientSecret": (*string)(&s.ClientSecret),
+		"scope":        &s.Scope,
+		"tenantId":     &s.TenantID,
+
+		// The options of Strimzi's OAuth client.
+		"oauth.token.endpoint.uri":        &s.TokenEndpoint,
+		"oauth.client.id":                 &s.ClientID,
+		"oauth.client.secret":             (*string)(&s.ClientSecret),
+		"oauth.client.assertion.location": &s.Assertion.File,
+		"oauth.scope":                     &s.Scope,
+		"oauth.access.token":              (*string)(&s.Token),
+		"oauth.access.token.location":     &s.TokenFile,
+	})
 }
 
 // readUnsecured applies an option of Java's unsecured OAUTHBEARER login, which uses unsigned tokens.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -142,43 +143,12 @@ func readKerberos(s *SASL, o option) bool {
 
 // readAWS applies an option of the aws-msk-iam-auth library. It returns false if the option is not supported.
 func readAWS(s *SASL, o option) bool {
-	switch o.name {
-	case "awsProfileName":
-		s.Profile = o.value
-	case "awsRoleArn":
-		s.RoleARN = o.value
-	case "awsRoleSessionName":
-		s.RoleSessionName = o.value
-	case "awsRoleExternalId":
-		s.ExternalID = Secret(o.value)
-	case "awsStsRegion":
-		s.STSRegion = o.value
-	case "awsDebugCreds", "awsMaxRetries", "awsMaxBackOffTimeMs": // these options only tune the Java library
-	default:
-		return false
-	}
-	return true
-}
-
-// readStrimzi applies an option of Strimzi's OAuth client. It returns false if the option is not supported.
-func readStrimzi(s *SASL, o option) bool {
-	switch o.name {
-	case "oauth.token.endpoint.uri":
-		s.TokenEndpoint = o.value
-	case "oauth.client.id":
-		s.ClientID = o.value
-	case "oauth.client.secret":
-		s.ClientSecret = Secret(o.value)
-	case "oauth.client.assertion.location":
-		s.Assertion.File = o.value
-	case "oauth.scope":
-		s.Scope = o.value
-	case "oauth.access.token":
-		s.Token = Secret(o.value)
-	case "oauth.access.token.location":
-		s.TokenFile = o.value
-	default:
-		return false
-	}
-	return true
+	javaOnly := []string{"awsDebugCreds", "awsMaxRetries", "awsMaxBackOffTimeMs"} // these options only tune the Java library
+	return slices.Contains(javaOnly, o.name) || o.assign(map[string]*string{
+		"awsProfileName":     &s.Profile,
+		"awsRoleArn":         &s.RoleARN,
+		"awsRoleSessionName": &s.RoleSessionName,
+		"awsRoleExternalId":  (*string)(&s.ExternalID),
+		"awsStsRegion":       &s.STSRegion,
+	})
 }
