@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/rand"
@@ -160,9 +161,7 @@ func (a Assertion) Sign(now time.Time) (string, error) {
 	default:
 		return "", errors.New("the private key is neither an RSA key nor an EC key")
 	}
-	if a.Algorithm != "" {
-		algorithm = a.Algorithm
-	}
+	algorithm = cmp.Or(a.Algorithm, algorithm)
 	method := jwt.GetSigningMethod(algorithm)
 	if method == nil {
 		return "", fmt.Errorf("the algorithm %s is not supported", algorithm)

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -103,8 +104,5 @@ func (c *issuerClient) failure(operation string, err error, fix string) *Error {
 	if c.rejection == nil {
 		return &Error{IssuerUnavailable, operation + ": " + describe(err), "check the issuer's address and certificate, and the network"}
 	}
-	if c.rejection.Fix != "" {
-		fix = c.rejection.Fix
-	}
-	return &Error{c.rejection.Problem, operation + ": " + c.rejection.Reason, fix}
+	return &Error{c.rejection.Problem, operation + ": " + c.rejection.Reason, cmp.Or(c.rejection.Fix, fix)}
 }

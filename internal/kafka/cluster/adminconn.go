@@ -14,9 +14,9 @@ import (
 
 // sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
 type sessionDialer struct {
-	cfg         Config
-	withContext func(func(context.Context) error) error // runs a function with a context that abort cancels
-	mechanism   Mechanism                               // nil without SASL; set before the first Dial
+	cfg       Config
+	ctx       context.Context //nolint:containedctx // sarama passes no context to its dialer; abort cancels this one
+	mechanism Mechanism       // nil without SASL; set before the first Dial
 
 	mu      sync.Mutex // guards the fields below
 	open    map[*sessionConn]struct{}
@@ -30,25 +30,18 @@ type sessionDialer struct {
 
 // newSessionDialer returns a dialer that inherits the values of ctx, but not its cancellation.
 func newSessionDialer(ctx context.Context, cfg Config) *sessionDialer {
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	return &sessionDialer{
-		cfg: cfg, open: map[*sessionConn]struct{}{}, cancel: cancel,
-		withContext: func(run func(context.Context) error) error { return run(life) },
-	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	return &sessionDialer{cfg: cfg, ctx: ctx, open: map[*sessionConn]struct{}{}, cancel: cancel}
 }
 
 // Dial opens a connection for sarama.
 func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
-	var conn net.Conn
-	err := l.withContext(func(ctx context.Context) (err error) {
-		conn, err = l.cfg.Dial(ctx, address)
-		return err
-	})
+	conn, err := l.cfg.Dial(l.ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	tracked := &sessionConn{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l}
-	if err := l.withContext(func(ctx context.Context) error { return l.logIn(ctx, tracked, address) }); err != nil {
+	if err := l.logIn(l.ctx, tracked, address); err != nil {
 		_ = conn.Close()
 		return nil, err
 	}

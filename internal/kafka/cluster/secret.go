@@ -10,9 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-// mask replaces a secret wherever a configuration is printed.
-const mask = redact.Mask
-
 // Secret is a string that must not be disclosed. Printing or marshalling it produces a mask. An empty Secret prints as
 // an empty string, so that the output shows whether it is set. Use Reveal to get the value.
 type Secret string
@@ -25,7 +22,7 @@ func (s Secret) String() string {
 	if s == "" {
 		return ""
 	}
-	return mask
+	return redact.Mask
 }
 
 // Format prints the mask for every verb, including %#v and %x.

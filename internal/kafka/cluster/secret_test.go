@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
 // No way of printing a configuration reveals its secrets.
@@ -42,7 +44,7 @@ func TestSecretsAreMasked(t *testing.T) {
 		require.NotContains(t, text, fmt.Sprintf("%x", hidden), how)
 	}
 	require.Contains(t, shown["yaml"], "alice")
-	require.Contains(t, shown["yaml"], mask)
+	require.Contains(t, shown["yaml"], redact.Mask)
 	require.Equal(t, hidden, cfg.SASL.Password.Reveal())
 }
 

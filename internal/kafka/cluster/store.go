@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -213,15 +214,12 @@ func (o *loadedStore) keysJKS(keyPassword string) ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	if keyPassword == "" {
-		keyPassword = o.password
-	}
 	var keys []tls.Certificate
 	for _, alias := range store.Aliases() {
 		if !store.IsPrivateKeyEntry(alias) {
 			continue
 		}
-		entry, err := store.GetPrivateKeyEntry(alias, []byte(keyPassword))
+		entry, err := store.GetPrivateKeyEntry(alias, []byte(cmp.Or(keyPassword, o.password)))
 		if err != nil {
 			return nil, &ConfigError{Key: "tls.key_password", Reason: "cannot decrypt the key " + alias + " in the keystore"}
 		}

@@ -94,10 +94,7 @@ func eventHubsScope(bootstrap []string) string {
 
 // token creates an unsigned token with the given issue time.
 func (u Unsecured) token(now time.Time) (string, error) {
-	lifetime := u.Lifetime
-	if lifetime <= 0 {
-		lifetime = defaultUnsecuredLifetime
-	}
+	lifetime := cmp.Or(u.Lifetime, defaultUnsecuredLifetime)
 	claims := map[string]any{}
 	maps.Copy(claims, u.Claims)
 	claims["iat"] = float64(now.UnixMilli()) / 1000
