@@ -104,13 +104,17 @@ func Positive(key string, d conf.Duration) error {
 // StripFlagNames removes flag names such as " (--listen)" from each error that is joined in err. It is for programs
 // that do not have those flags.
 func StripFlagNames(err error) error {
-	return mapErrors(err, func(e error) error { return &unflaggedError{e} })
+	return mapErrors(err, func(e error) error { return &rewordedError{flagName.ReplaceAllString(e.Error(), ""), e} })
 }
 
-type unflaggedError struct{ err error }
+// rewordedError is an error with a different message.
+type rewordedError struct {
+	message string
+	err     error
+}
 
-func (e *unflaggedError) Error() string { return flagName.ReplaceAllString(e.err.Error(), "") }
-func (e *unflaggedError) Unwrap() error { return e.err }
+func (e *rewordedError) Error() string { return e.message }
+func (e *rewordedError) Unwrap() error { return e.err }
 
 // PrefixEach adds a prefix to each error that is joined in err.
 func PrefixEach(err error, prefix string) error {

@@ -237,16 +237,8 @@ func (r *NamedRoute) asWritten(err error) error {
 
 // renameKeys replaces the prefix "route." in each joined error, and removes the flag names.
 func renameKeys(err error, prefix string) error {
-	return mapErrors(StripFlagNames(err), func(e error) error { return &renamedError{e, prefix} })
+	return mapErrors(StripFlagNames(err), func(e error) error { return &rewordedError{prefix + strings.TrimPrefix(e.Error(), "route."), e} })
 }
-
-type renamedError struct {
-	err    error
-	prefix string
-}
-
-func (e *renamedError) Error() string { return e.prefix + strings.TrimPrefix(e.err.Error(), "route.") }
-func (e *renamedError) Unwrap() error { return e.err }
 
 // ValidateRoute validates the clusters, and the topics and policies of every route.
 func (f *File) ValidateRoute() error {

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 // Result is a converted configuration.
@@ -34,7 +36,7 @@ type file struct {
 // Convert converts the properties of MirrorMaker 2. It returns an error if they define no replication flow.
 func Convert(properties map[string]string) (Result, error) {
 	s := &source{properties: properties, used: map[string]bool{}}
-	aliases := splitList(s.first("", "clusters").value)
+	aliases := cluster.SplitList(s.first("", "clusters").value)
 	if len(aliases) == 0 {
 		return Result{}, errors.New("the property clusters is missing; the file must be the mm2.properties of connect-mirror-maker.sh, " +
 			"not the configuration of a single connector")

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -174,7 +175,7 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 	}
 
 	from, to := f.get(f.from, "source.cluster.alias").value, f.get(f.to, "target.cluster.alias").value
-	switch class := f.get("DefaultReplicationPolicy", "replication.policy.class"); simpleName(class.value) {
+	switch class := f.get("DefaultReplicationPolicy", "replication.policy.class"); cluster.SimpleName(class.value) {
 	case "DefaultReplicationPolicy":
 		if separator != "" { // a name with the target's alias as a prefix, also after other prefixes, has come from the target
 			exclude = append(exclude, `(.*`+quoted+`)?`+regexp.QuoteMeta(to)+quoted+`.+`)
@@ -236,7 +237,7 @@ func (f flow) checkClasses() {
 		{"value.converter", "ByteArrayConverter"},
 		{"header.converter", "ByteArrayConverter"},
 	} {
-		if class := f.get(known[1], known[0]); simpleName(class.value) != known[1] {
+		if class := f.get(known[1], known[0]); cluster.SimpleName(class.value) != known[1] {
 			f.note(Unconverted, class.key, "Java classes cannot be loaded; the route behaves as with "+known[1])
 		}
 	}

@@ -84,7 +84,7 @@ func (s *source) provider(value string) (class, location, key string) {
 	if m == nil {
 		return "", "", ""
 	}
-	return simpleName(strings.TrimSpace(s.properties["config.providers."+m[1]+".class"])), m[2], m[3]
+	return cluster.SimpleName(strings.TrimSpace(s.properties["config.providers."+m[1]+".class"])), m[2], m[3]
 }
 
 // text returns a string, or a reference to an environment variable if the string is secret or is not in the file.

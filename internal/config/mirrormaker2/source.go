@@ -105,16 +105,3 @@ func (s *source) noteUnused(disabled func(key string) bool) {
 		}
 	}
 }
-
-// splitList splits a property of Kafka's type LIST.
-func splitList(value string) (items []string) {
-	for item := range strings.SplitSeq(value, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
-}
-
-// simpleName returns the name of a Java class without its package.
-func simpleName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }

@@ -127,7 +127,7 @@ func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
 
 // apply copies the login module's options into s. The module must match the SASL mechanism.
 func (l *loginModule) apply(s *SASL) error {
-	class := simpleName(l.module)
+	class := SimpleName(l.module)
 	var matches bool
 	var read func(*SASL, option) bool
 	switch class {

@@ -105,7 +105,7 @@ func (r *javaReader) rejectKey(key string) {
 // javaKeys maps each supported key to the function that applies it.
 func javaKeys() map[string]func(r *javaReader, key, value string) {
 	keys := map[string]func(r *javaReader, key, value string){
-		"bootstrap.servers": func(r *javaReader, _, v string) { r.cfg.Bootstrap = splitList(v) },
+		"bootstrap.servers": func(r *javaReader, _, v string) { r.cfg.Bootstrap = SplitList(v) },
 		"client.id":         func(r *javaReader, _, v string) { r.cfg.ClientID = v },
 		"client.rack":       func(r *javaReader, _, v string) { r.cfg.ClientRack = v },
 		"security.protocol": (*javaReader).protocol,
@@ -138,8 +138,8 @@ func javaKeys() map[string]func(r *javaReader, key, value string) {
 // secret returns the untrimmed value, because a password may end with a space.
 func (r *javaReader) secret(key string) Secret { return Secret(r.given[key]) }
 
-// splitList splits a comma-separated list, trims the items and drops empty ones.
-func splitList(value string) []string {
+// SplitList splits a comma-separated list, trims the items and drops empty ones.
+func SplitList(value string) []string {
 	var out []string
 	for item := range strings.SplitSeq(value, ",") {
 		if item = strings.TrimSpace(item); item != "" {
@@ -190,7 +190,7 @@ func tlsVersion(name string) (uint16, bool) {
 // enabledProtocols reads ssl.enabled.protocols, the allowed TLS versions.
 func (r *javaReader) enabledProtocols(key, value string) {
 	var versions []uint16
-	for _, name := range splitList(value) {
+	for _, name := range SplitList(value) {
 		version, known := tlsVersion(name)
 		if !known {
 			r.addError(key, name, "is not a supported TLS version", "use TLSv1.2 and TLSv1.3")

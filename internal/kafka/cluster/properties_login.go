@@ -47,12 +47,12 @@ func (r *javaReader) seconds(key, value string) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// simpleName returns the name of a Java class without its package. Packages differ between releases and shaded jars.
-func simpleName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
+// SimpleName returns the name of a Java class without its package. Packages differ between releases and shaded jars.
+func SimpleName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
 
 // retriever reads sasl.oauthbearer.jwt.retriever.class.
 func (r *javaReader) retriever(key, class string) {
-	switch simpleName(class) {
+	switch SimpleName(class) {
 	case "DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever": // the other keys select the same behavior
 	case "JwtBearerJwtRetriever":
 		r.cfg.SASL.Assertion.BearerGrant = true
@@ -63,7 +63,7 @@ func (r *javaReader) retriever(key, class string) {
 
 // printableClass returns the name of a class for an error message, or "" if the value has no package and may be a secret.
 func printableClass(class string) string {
-	if simpleName(class) == class {
+	if SimpleName(class) == class {
 		return ""
 	}
 	return class
@@ -77,7 +77,7 @@ const (
 
 // callbackHandler reads a callback handler class. This package implements the behavior of the well-known classes.
 func (r *javaReader) callbackHandler(key, class string) {
-	switch simpleName(class) {
+	switch SimpleName(class) {
 	case "":
 	case "OAuthBearerLoginCallbackHandler", "JaasClientOauthLoginCallbackHandler": // Kafka and Strimzi
 		r.handler = handlerEndpoint
