@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
 func TestConfigFromYAML(t *testing.T) {
@@ -32,10 +31,4 @@ overrides:
 	require.NoError(t, got.Validate())
 	err := conf.Decode([]byte("overrides: {orders: {filter: {headers: {name: x}}}}"), &got, nil)
 	require.ErrorContains(t, err, `overrides.orders.filter.headers: unknown key, did you mean "header"?`)
-}
-
-func TestVerdictsAreOrdered(t *testing.T) {
-	t.Parallel()
-	require.Less(t, batch.Keep, batch.Changed, "chained returns the greater of two verdicts")
-	require.Less(t, batch.Changed, batch.Drop)
 }

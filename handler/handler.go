@@ -26,7 +26,7 @@ type rules struct {
 
 // processing is the compiled filter and transform of one topic.
 type processing struct {
-	records     func(*batch.Record) (batch.Verdict, error)
+	records     transform
 	fingerprint string
 }
 
@@ -53,18 +53,18 @@ func New(cfg Config, source, target string) (*Handler, error) {
 		if tc.Limits != (Limits{}) {
 			r.limits[topic] = tc.Limits
 		}
-		chain, err := compile("overrides."+topic, tc)
+		records, err := compile("overrides."+topic, tc)
 		if err != nil {
 			return nil, err
 		}
-		if len(chain) == 0 {
+		if records == nil {
 			continue
 		}
 		hash, err := fingerprint(tc)
 		if err != nil {
 			return nil, fmt.Errorf("fingerprint topic %s: %w", topic, err)
 		}
-		r.topics[topic] = processing{records: chained(chain), fingerprint: hash}
+		r.topics[topic] = processing{records: records, fingerprint: hash}
 	}
 	h := &Handler{}
 	h.rules.Store(r)

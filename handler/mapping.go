@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -57,10 +58,7 @@ type mapping struct {
 }
 
 func newMapping(cfg Config, source, target string) (*mapping, error) {
-	pattern := cfg.Rename
-	if pattern == "" {
-		pattern = "{topic}"
-	}
+	pattern := cmp.Or(cfg.Rename, "{topic}")
 	m := &mapping{
 		table: map[string]string{}, origin: map[string]string{}, sources: map[string][]string{},
 		rename: strings.NewReplacer("{source}", source, "{target}", target).Replace(pattern),

@@ -9,32 +9,38 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// Transform inspects one record and may modify it. It must be deterministic, because producer sequence numbers count
+// transform inspects one record and may modify it. It must be deterministic, because producer sequence numbers count
 // only the records that are kept. If the partition moves, the new worker must keep exactly the same records.
 //
-// Transform is called concurrently and must not retain the record. It may replace the record's slices and append
+// A transform is called concurrently and must not retain the record. It may replace the record's slices and append
 // headers, but must not write into the slices, which belong to the decoder. An error halts the partition.
-type Transform interface {
-	Transform(r *batch.Record) (batch.Verdict, error)
-}
+type transform = func(r *batch.Record) (batch.Verdict, error)
 
-// compile validates a topic's configuration and builds its chain of transforms. configKey identifies the topic in
+// compile validates a topic's configuration, and returns the function that filters its records and then adds the
+// headers. The function is nil if the topic has neither a filter nor a transform. configKey identifies the topic in
 // errors.
-func compile(configKey string, cfg TopicConfig) ([]Transform, error) {
-	var chain []Transform
-	var errs []error
+func compile(configKey string, cfg TopicConfig) (transform, error) {
+	keep, headers := &filter{}, []batch.Header(nil)
+	var filterErr, headersErr error
 	if cfg.Filter != nil {
-		f, err := newFilter(configKey+".filter", *cfg.Filter)
-		chain, errs = append(chain, f), append(errs, err)
+		keep, filterErr = newFilter(configKey+".filter", *cfg.Filter)
 	}
 	if cfg.Transform != nil {
-		a, err := newAddHeaders(configKey+".transform.add_headers", cfg.Transform.AddHeaders)
-		chain, errs = append(chain, a), append(errs, err)
+		headers, headersErr = newHeaders(configKey+".transform.add_headers", cfg.Transform.AddHeaders)
 	}
-	if err := errors.Join(errs...); err != nil {
+	if err := errors.Join(filterErr, headersErr); err != nil || cfg.Filter == nil && cfg.Transform == nil {
 		return nil, err
 	}
-	return chain, nil
+	return func(r *batch.Record) (batch.Verdict, error) {
+		switch {
+		case keep.drops(r):
+			return batch.Drop, nil
+		case len(headers) == 0:
+			return batch.Keep, nil
+		}
+		r.Headers = append(r.Headers, headers...)
+		return batch.Changed, nil
+	}, nil
 }
 
 // filter keeps the records that match all of its conditions.
@@ -77,56 +83,28 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 	return f, errors.Join(errs...)
 }
 
-// Transform drops the record if it does not match the filter.
-func (f *filter) Transform(r *batch.Record) (batch.Verdict, error) {
+// drops reports whether a record does not match the filter. The zero filter drops no record.
+func (f *filter) drops(r *batch.Record) bool {
 	tombstone := r.Value == nil
-	switch {
-	case tombstone && f.dropTombstones,
-		f.key != nil && (r.Key == nil || !f.key.Match(r.Key)),
-		f.header != nil && !tombstone && !slices.ContainsFunc(r.Headers, f.matches):
-		return batch.Drop, nil
-	}
-	return batch.Keep, nil
+	return tombstone && f.dropTombstones ||
+		f.key != nil && (r.Key == nil || !f.key.Match(r.Key)) ||
+		f.header != nil && !tombstone && !slices.ContainsFunc(r.Headers, f.matches)
 }
 
 func (f *filter) matches(h batch.Header) bool {
 	return h.Key == f.headerName && f.header.Match(h.Value)
 }
 
-// addHeaders appends constant headers.
-type addHeaders struct{ headers []batch.Header }
-
-func newAddHeaders(configKey string, headers map[string]string) (*addHeaders, error) {
-	a := &addHeaders{}
-	for _, name := range slices.Sorted(maps.Keys(headers)) {
+// newHeaders returns the headers to append after each record's own headers, in the order of their names.
+func newHeaders(configKey string, values map[string]string) (headers []batch.Header, _ error) {
+	if len(values) == 0 {
+		return nil, &ConfigError{Key: configKey, Reason: "is empty"}
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if name == "" {
-			return a, &ConfigError{Key: configKey, Reason: "has a header with an empty name"}
+			return nil, &ConfigError{Key: configKey, Reason: "has a header with an empty name"}
 		}
-		a.headers = append(a.headers, batch.Header{Key: name, Value: []byte(headers[name])})
+		headers = append(headers, batch.Header{Key: name, Value: []byte(values[name])})
 	}
-	if len(headers) == 0 {
-		return a, &ConfigError{Key: configKey, Reason: "is empty"}
-	}
-	return a, nil
-}
-
-// Transform appends the configured headers after the record's own headers.
-func (a *addHeaders) Transform(r *batch.Record) (batch.Verdict, error) {
-	r.Headers = append(r.Headers, a.headers...)
-	return batch.Changed, nil
-}
-
-// chained runs transforms until one drops the record.
-func chained(chain []Transform) func(*batch.Record) (batch.Verdict, error) {
-	return func(r *batch.Record) (batch.Verdict, error) {
-		verdict := batch.Keep
-		for _, t := range chain {
-			v, err := t.Transform(r)
-			if err != nil || v == batch.Drop {
-				return batch.Drop, err
-			}
-			verdict = max(verdict, v)
-		}
-		return verdict, nil
-	}
+	return headers, nil
 }
