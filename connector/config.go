@@ -2,7 +2,6 @@ package connector
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector/padding"
@@ -235,26 +234,4 @@ func DefaultTimers() Timers {
 		HaltRetryInterval: 10 * time.Second, SpillRetryInterval: 3 * time.Second, MissingTopicAfter: 30 * time.Second,
 		RecreatedTopicAfter: 3 * time.Second, FailingAfter: mirror.DefaultConfig().FailingAfter,
 	}
-}
-
-// Divided returns the timers divided by n. Their ratios stay the same.
-func (t Timers) Divided(n int) Timers {
-	for _, d := range t.all() {
-		*d /= time.Duration(n)
-	}
-	return t
-}
-
-func (t *Timers) all() []*time.Duration {
-	return []*time.Duration{
-		&t.RestartInterval, &t.PollInterval, &t.RetryBackoffMax, &t.HaltRetryInterval, &t.SpillRetryInterval,
-		&t.MissingTopicAfter, &t.RecreatedTopicAfter, &t.FailingAfter,
-	}
-}
-
-func (t *Timers) validate() error {
-	if slices.ContainsFunc(t.all(), func(d *time.Duration) bool { return *d < time.Millisecond }) {
-		return errors.New("timers: every duration must be at least 1ms")
-	}
-	return nil
 }

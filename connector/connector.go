@@ -95,10 +95,7 @@ type Connector struct {
 const requestTimeout = clients.DataTimeout
 
 // New builds a Connector. It does no I/O.
-func New(cfg Config, deps Deps) (*Connector, error) {
-	if err := cfg.Timers.validate(); err != nil {
-		return nil, err
-	}
+func New(cfg Config, deps Deps) *Connector {
 	c := &Connector{
 		cfg: cfg, deps: deps, startRequests: make(chan struct{}, 1),
 		source: deps.Source.Data, target: deps.Target.Data,
@@ -107,7 +104,7 @@ func New(cfg Config, deps Deps) (*Connector, error) {
 	c.buildDataPath()
 	c.buildComponents()
 	c.registerMetrics()
-	return c, nil
+	return c
 }
 
 func (c *Connector) buildDataPath() {

@@ -3,6 +3,7 @@ package connector_test
 import (
 	"context"
 	"io"
+	"reflect"
 	"testing"
 	"time"
 
@@ -32,7 +33,12 @@ func testConfig() connector.Config {
 }
 
 // shortTimers makes every timer ten times shorter.
-func shortTimers(cfg *connector.Config) { cfg.Timers = connector.DefaultTimers().Divided(10) }
+func shortTimers(cfg *connector.Config) {
+	cfg.Timers = connector.DefaultTimers()
+	for _, timer := range reflect.ValueOf(&cfg.Timers).Elem().Fields() {
+		timer.SetInt(timer.Int() / 10)
+	}
+}
 
 // start runs a connector that copies each topic T to T-copy. stop shuts it down and waits for Run to return.
 func start(t *testing.T, src, dst []string, state string, change func(*connector.Config)) (c *connector.Connector, stop func()) {
@@ -97,11 +103,10 @@ func startLogged(t *testing.T, at bootstraps, store offsets.Store, out io.Writer
 	eventLog.SetStore(store, offsets.MaxEvents)
 	source := newClients(t, cluster.RoleSource, cluster.Config{Name: "src", Bootstrap: at.src}, log)
 	target := newClients(t, cluster.RoleTarget, cluster.Config{Name: "dst", Bootstrap: at.dst}, log)
-	c, err = connector.New(cfg, connector.Deps{
+	c = connector.New(cfg, connector.Deps{
 		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: eventLog, Handler: h,
 		Source: source, Target: target,
 	})
-	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {

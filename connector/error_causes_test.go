@@ -128,11 +128,10 @@ func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Co
 	log, registry := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: o}), prometheus.NewRegistry()
 	r := route.Route{Source: "src", Target: "dst", ID: "1"}
 	o.events = events.NewLog(r, "w1", 1000, log, registry)
-	o.Connector, err = connector.New(cfg, connector.Deps{
+	o.Connector = connector.New(cfg, connector.Deps{
 		Log: log, Registerer: registry, Route: r, Worker: "w1", Store: store, Events: o.events, Handler: h,
 		Source: newClients(t, cluster.RoleSource, source, log), Target: newClients(t, cluster.RoleTarget, target, log),
 	})
-	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- o.Run(ctx) }()

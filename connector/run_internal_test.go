@@ -64,12 +64,11 @@ func idleAt(t *testing.T, bootstrap []string, store offsets.Store, out io.Writer
 		t.Cleanup(set.Close)
 		return set
 	}
-	c, err := New(ConfigForTests(), Deps{
+	c := New(ConfigForTests(), Deps{
 		Log: log, Registerer: reg, Route: r, Worker: "w1", Store: store, Events: events.NewLog(r, "w1", 100, log, reg), Handler: h,
 		Source: connect(cluster.RoleSource, cluster.Config{Name: "src", Bootstrap: bootstrap}),
 		Target: connect(cluster.RoleTarget, cluster.Config{Name: "dst", Bootstrap: bootstrap}),
 	})
-	require.NoError(t, err)
 	return c
 }
 

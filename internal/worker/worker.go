@@ -82,14 +82,10 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	if w.share, err = deps.Resources.join(); err != nil {
 		return nil, err
 	}
-	w.data, err = connector.New(cfg, connector.Deps{
+	w.data = connector.New(cfg, connector.Deps{
 		Log: deps.Log, Registerer: deps.Registry, Route: name, Worker: deps.ID, Source: deps.Source, Target: deps.Target,
 		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Buffers: w.share.buffers, SpillSpace: w.share.spill,
 	})
-	if err != nil {
-		w.Close()
-		return nil, err
-	}
 	w.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
 	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))
 	if f.OnDisk() {

@@ -94,11 +94,10 @@ func (r *rig) start() {
 		t.Cleanup(set.Close)
 		return set
 	}
-	c, err := connector.New(r.cfg, connector.Deps{
+	c := connector.New(r.cfg, connector.Deps{
 		Log: log, Registerer: reg, Route: id, Worker: "w1", Store: store, Events: r.events, Handler: h,
 		Source: connect(cluster.RoleSource, "src"), Target: connect(cluster.RoleTarget, "dst"),
 	})
-	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
