@@ -1,13 +1,14 @@
 package connector
 
 import (
-	"errors"
+	"cmp"
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -118,22 +119,11 @@ const (
 	requestOverhead = 1 << 10 // bytes reserved for the headers of a Produce request with one batch
 )
 
-// errStart lists the valid values of Start.
-var errStart = errors.New("must be earliest, latest, target, or a time such as 2006-01-02T15:04:05Z")
-
 // ParseStart returns the ListOffsets timestamp: -2 earliest, -1 latest, else milliseconds since 1970.
 func ParseStart(start string) (int64, error) {
-	switch start {
-	case StartEarliest, StartTarget, "": // with StartTarget, a partition starts at the earliest source offset if its target partition is empty
-		return -2, nil
-	case StartLatest:
-		return -1, nil
-	}
-	t, err := time.Parse(time.RFC3339, start)
-	if err != nil {
-		return 0, errStart
-	}
-	return max(t.UnixMilli(), 0), nil // negative timestamps have special meanings
+	// With StartTarget, a partition starts at the earliest source offset if its target partition is empty.
+	spec, err := control.ParseOffsetSpec(cmp.Or(start, StartEarliest))
+	return spec.Timestamp(), err
 }
 
 // BufferBytes returns how much of a process's memory limit holds record batches if the process has a number of routes.

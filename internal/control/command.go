@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -105,20 +106,8 @@ func ReadCommand(simple map[string]string) (Command, error) {
 // OffsetSpec specifies an offset in a source partition: "earliest", "latest", "target" (see Target), an exact offset,
 // or the first record at or after a time.
 type OffsetSpec struct {
-	kind   specKind
-	offset route.Offset
-	at     time.Time
+	text string // valid, and in the form that String returns; empty for "earliest"
 }
-
-type specKind int8
-
-const (
-	specEarliest specKind = iota
-	specLatest
-	specOffset
-	specTime
-	specTarget
-)
 
 // The keywords that specify the log start offset and the end offset.
 const (
@@ -135,58 +124,45 @@ const Target = "target"
 func ParseOffsetSpec(text string) (OffsetSpec, error) {
 	switch text {
 	case Earliest:
-		return OffsetSpec{kind: specEarliest}, nil
-	case Target:
-		return OffsetSpec{kind: specTarget}, nil
-	case Latest:
-		return OffsetSpec{kind: specLatest}, nil
+		return OffsetSpec{}, nil
+	case Latest, Target:
+		return OffsetSpec{text}, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		if n < 0 {
 			return OffsetSpec{}, &InvalidError{Key: "to", Value: text, Reason: "an offset must not be negative"}
 		}
-		return OffsetSpec{kind: specOffset, offset: route.Offset(n)}, nil
+		return OffsetSpec{strconv.FormatInt(n, 10)}, nil
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
 		return OffsetSpec{}, &InvalidError{Key: "to", Value: text, Reason: "must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z"}
 	}
-	return OffsetSpec{kind: specTime, at: at}, nil
+	return OffsetSpec{at.Format(time.RFC3339Nano)}, nil
 }
 
 // String returns the format that ParseOffsetSpec accepts.
-func (p OffsetSpec) String() string {
-	switch p.kind {
-	case specLatest:
-		return Latest
-	case specTarget:
-		return Target
-	case specOffset:
-		return strconv.FormatInt(int64(p.offset), 10)
-	case specTime:
-		return p.at.Format(time.RFC3339Nano)
-	case specEarliest:
-	}
-	return Earliest
-}
+func (p OffsetSpec) String() string { return cmp.Or(p.text, Earliest) }
 
 // Offset returns the offset if p specifies an exact offset.
-func (p OffsetSpec) Offset() (at route.Offset, ok bool) { return p.offset, p.kind == specOffset }
+func (p OffsetSpec) Offset() (at route.Offset, ok bool) {
+	n, err := strconv.ParseInt(p.text, 10, 64)
+	return route.Offset(n), err == nil
+}
 
 // IsTarget reports whether p is the keyword "target", which means: resume after the last record that the target
 // partition has.
-func (p OffsetSpec) IsTarget() bool { return p.kind == specTarget }
+func (p OffsetSpec) IsTarget() bool { return p.text == Target }
 
 // Timestamp returns the timestamp for a ListOffsets request: -2 for "earliest", -1 for "latest", or Unix milliseconds
 // for a time. It also returns -2 for an exact offset and for the keyword "target".
 func (p OffsetSpec) Timestamp() int64 {
 	const earliest, latest = -2, -1
-	switch p.kind {
-	case specLatest:
+	if at, err := time.Parse(time.RFC3339, p.text); err == nil {
+		return max(at.UnixMilli(), 0) // negative timestamps have special meanings in ListOffsets
+	}
+	if p.text == Latest {
 		return latest
-	case specTime:
-		return max(p.at.UnixMilli(), 0) // negative timestamps have special meanings in ListOffsets
-	case specEarliest, specOffset, specTarget:
 	}
 	return earliest
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -108,7 +107,7 @@ func TestPartitionIsPausedByItselfOrWithItsTopic(t *testing.T) {
 
 func TestCommandRoundTrip(t *testing.T) {
 	t.Parallel()
-	earliest, at := OffsetSpec{}, OffsetSpec{kind: specTime, at: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)}
+	earliest, at := OffsetSpec{}, OffsetSpec{"2026-01-02T03:04:05Z"}
 	simple := map[string]string{"kept": "yes"}
 	for _, want := range []Command{{To: &at, From: &Epoch{ProducerID: 4001, Epoch: 3}}, {To: &earliest, From: &Epoch{ProducerID: -1, Epoch: -1}}, {To: &earliest}, {}} {
 		want.Write(simple)
