@@ -214,8 +214,7 @@ func (c *claims) serve(ctx context.Context) bool {
 // checkpoint, because they are reported when that partition starts.
 func (c *claims) write(ctx context.Context, parts []route.Partition) error {
 	known, err := c.store.Load(ctx, parts)
-	var storeFailure *offsets.StorageError
-	if errors.Is(err, offsets.ErrUnavailable) || errors.As(err, &storeFailure) {
+	if _, failed := errors.AsType[*offsets.StorageError](err); failed || errors.Is(err, offsets.ErrUnavailable) {
 		return err
 	}
 	var own []offsets.Checkpoint

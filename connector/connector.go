@@ -220,16 +220,8 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 		monitors.Go(func() {
 			// The checks of all routes tick at the same instants, so that an idle process wakes up only a few times a second.
 			grid := min(interval, reloadTick)
-			backoff.Sleep(ctx, grid-time.Duration(time.Now().UnixNano())%grid)
-			tick := time.NewTicker(interval)
-			defer tick.Stop()
-			for {
-				select {
-				case <-tick.C:
-					check(ctx)
-				case <-ctx.Done():
-					return
-				}
+			if backoff.Sleep(ctx, interval+grid-time.Duration(time.Now().UnixNano())%grid) {
+				backoff.Every(ctx, interval, func() { check(ctx) })
 			}
 		})
 	}

@@ -242,8 +242,7 @@ func sourcesOf(parts []*Partition) []route.Partition {
 func (a *attempt) load(ctx context.Context) (err error) {
 	a.stored, err = a.deps.Store.Load(ctx, sourcesOf(a.parts))
 	if err != nil {
-		var storeFailure *offsets.StorageError
-		if errors.Is(err, offsets.ErrUnavailable) || errors.As(err, &storeFailure) || ctx.Err() != nil {
+		if _, failed := errors.AsType[*offsets.StorageError](err); failed || errors.Is(err, offsets.ErrUnavailable) || ctx.Err() != nil {
 			return offsets.WrapError("load checkpoints", err)
 		}
 		a.stored = map[route.Partition]offsets.Checkpoint{}

@@ -125,11 +125,9 @@ func (a *attempt) awaitSearch(ctx context.Context, s *search) (searchResult, err
 	}
 	if !s.finished() && !s.waited {
 		s.waited = true
-		timeout := time.NewTimer(time.Until(a.searchDeadline))
-		defer timeout.Stop()
 		select {
 		case <-s.done:
-		case <-timeout.C:
+		case <-time.After(time.Until(a.searchDeadline)):
 		case <-ctx.Done():
 		}
 	}

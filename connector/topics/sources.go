@@ -88,13 +88,7 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 
 // describeConfigs returns the configs that a topicconfig.Policy needs, or an error, for every topic.
 func (m *Manager) describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) (map[string]map[string]string, map[string]error) {
-	configs, errs := map[string]map[string]string{}, map[string]error{}
-	for chunk := range slices.Chunk(names, MaxPerRequest) {
-		described, failed := admin.DescribeTopicConfigs(ctx, m.cfg.Policy.Keys(), chunk...)
-		maps.Copy(configs, described)
-		maps.Copy(errs, failed)
-	}
-	return configs, errs
+	return admin.DescribeTopicConfigs(ctx, m.cfg.Policy.Keys(), names...)
 }
 
 // RetainedSince returns a ListOffsets timestamp for a source topic. According to its retention configs, the target
