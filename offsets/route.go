@@ -93,7 +93,7 @@ type RouteStore interface {
 // already stored. The argument r is the route state as last read. Call SaveFirstDiscovery before any of the topics is
 // mirrored.
 func SaveFirstDiscovery(ctx context.Context, s RouteStore, r Route, first map[string]int32) error {
-	return updateRoute(ctx, s, r, func(r *Route) bool {
+	return UpdateRoute(ctx, s, r, func(r *Route) bool {
 		if r.Discovered {
 			return false
 		}
@@ -105,7 +105,7 @@ func SaveFirstDiscovery(ctx context.Context, s RouteStore, r Route, first map[st
 // AddFirstTopic adds a topic to the stored list of topics to which the route.start setting applies. r is the route
 // state as last read.
 func AddFirstTopic(ctx context.Context, s RouteStore, r Route, topic string, partitions int32) error {
-	return updateRoute(ctx, s, r, func(r *Route) bool {
+	return UpdateRoute(ctx, s, r, func(r *Route) bool {
 		if _, listed := r.FirstTopics[topic]; listed {
 			return false
 		}
@@ -116,9 +116,9 @@ func AddFirstTopic(ctx context.Context, s RouteStore, r Route, topic string, par
 	})
 }
 
-// updateRoute calls change and saves the route state if change returns true. Workers also write the route state, so
-// updateRoute retries after a conflict.
-func updateRoute(ctx context.Context, s RouteStore, r Route, change func(*Route) bool) error {
+// UpdateRoute calls change and saves the route state if change returns true. r is the route state as last read. Several
+// processes write the route state, so UpdateRoute retries after a conflict.
+func UpdateRoute(ctx context.Context, s RouteStore, r Route, change func(*Route) bool) error {
 	for change(&r) {
 		err := s.SaveRoute(ctx, r)
 		if !errors.Is(err, ErrConflict) {

@@ -266,20 +266,15 @@ func (c *Checker) storeRejected(ctx context.Context, checked []string) {
 	rejected := slices.DeleteFunc(slices.Collect(maps.Keys(c.deps.Watch.Rejected())), func(topic string) bool {
 		return !slices.Contains(checked, topic)
 	})
-	for {
-		r, err := c.deps.Store.Route(ctx)
-		if err != nil {
-			return
-		}
-		looping := slices.DeleteFunc(slices.Clone(r.Looping), func(topic string) bool { return slices.Contains(checked, topic) })
-		looping = append(looping, rejected...)
-		slices.Sort(looping)
-		if slices.Equal(looping, r.Looping) {
-			return
-		}
-		r.Looping = looping
-		if err = c.deps.Store.SaveRoute(ctx, r); !errors.Is(err, offsets.ErrConflict) {
-			return
-		}
+	stored, err := c.deps.Store.Route(ctx)
+	if err != nil {
+		return
 	}
+	_ = offsets.UpdateRoute(ctx, c.deps.Store, stored, func(r *offsets.Route) bool {
+		before := r.Looping
+		r.Looping = slices.DeleteFunc(slices.Clone(before), func(topic string) bool { return slices.Contains(checked, topic) })
+		r.Looping = append(r.Looping, rejected...)
+		slices.Sort(r.Looping)
+		return !slices.Equal(r.Looping, before)
+	})
 }
