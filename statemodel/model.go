@@ -2,6 +2,7 @@ package statemodel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -48,7 +49,6 @@ type Deps struct {
 
 // Model holds the states of all partitions of a worker. It is safe for concurrent use.
 type Model struct {
-	cfg  Config
 	deps Deps
 
 	mu        sync.Mutex // guards the fields below; no other lock is taken while it is held
@@ -66,22 +66,15 @@ type entry struct {
 }
 
 // New returns a Model with no partitions.
-func New(cfg Config, deps Deps) *Model {
-	return &Model{cfg: cfg, deps: deps, entries: map[route.Partition]*entry{}}
+func New(deps Deps) *Model {
+	return &Model{deps: deps, entries: map[route.Partition]*entry{}}
 }
 
-// TransitionError means that the requested transition is not in the state model.
-type TransitionError struct {
-	Partition route.Partition
-	From, To  State
-}
-
-func (e *TransitionError) Error() string {
-	return fmt.Sprintf("%s: invalid state transition from %s to %s", e.Partition, e.From, e.To)
-}
+// ErrInvalidTransition means that the requested transition is not in the state model.
+var ErrInvalidTransition = errors.New("invalid state transition")
 
 // Transition moves a partition to the given state and waits until it is there. A failure puts the partition in ERROR
-// and returns either a *TransitionError or the error from starting or stopping the partition. If ctx is canceled,
+// and returns either ErrInvalidTransition or the error from starting or stopping the partition. If ctx is canceled,
 // Transition returns the context's error and leaves the state unchanged.
 func (m *Model) Transition(ctx context.Context, p route.Partition, from, to State) error {
 	e, err := m.acquire(ctx, p)
@@ -91,7 +84,7 @@ func (m *Model) Transition(ctx context.Context, p route.Partition, from, to Stat
 	defer m.release(p, e)
 	switch {
 	case !isValidTransition(from, to):
-		err = &TransitionError{p, from, to}
+		err = fmt.Errorf("%s: %w from %s to %s", p, ErrInvalidTransition, from, to)
 	case to == Online && m.state(e) == Online:
 		return nil
 	case to == Online:
@@ -124,22 +117,26 @@ func isValidTransition(from, to State) bool {
 	return false
 }
 
+// resetTimeout limits how long Reset waits for the next partition to finish draining. The timer restarts each time a
+// partition finishes. During this wait, no worker mirrors the partitions that have already drained.
+const resetTimeout = 2 * time.Second
+
 // Reset moves partitions to OFFLINE concurrently. It is called when the worker stops being a member of its cluster.
 //
-// Reset stops waiting if no partition finishes draining within ResetTimeout, for example because a broker is down. The
+// Reset stops waiting if no partition finishes draining within resetTimeout, for example because a broker is down. The
 // remaining partitions keep draining in the background. Another worker may take them over in the meantime. This is
 // safe, because the new worker first checks which records the target already has, as it does after a crash.
 func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	timer := time.AfterFunc(m.cfg.ResetTimeout, cancel)
+	timer := time.AfterFunc(resetTimeout, cancel)
 	defer timer.Stop()
 	var undrained atomic.Int64
 	var wg sync.WaitGroup
 	for _, p := range parts {
 		wg.Go(func() {
 			if m.reset(ctx, p) {
-				timer.Reset(m.cfg.ResetTimeout)
+				timer.Reset(resetTimeout)
 			} else {
 				undrained.Add(1)
 			}
@@ -151,7 +148,7 @@ func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 			Type: events.DrainIncomplete, Severity: events.Warning,
 			Message: fmt.Sprintf("%d of %d partitions are still draining and may be reassigned; "+
 				"their new owners will check which records the target already has", n, len(parts)),
-			Reason: "no partition finished draining for " + m.cfg.ResetTimeout.String(),
+			Reason: "no partition finished draining for " + resetTimeout.String(),
 		})
 	}
 }
@@ -271,13 +268,3 @@ func (m *Model) Suspended() (since time.Time, ok bool) {
 	defer m.mu.Unlock()
 	return m.suspended, !m.suspended.IsZero()
 }
-
-// Config holds the timeouts of a Model.
-type Config struct {
-	// ResetTimeout limits how long Reset waits for the next partition to finish draining. The timer restarts each time
-	// a partition finishes. During this wait, no worker mirrors the partitions that have already drained.
-	ResetTimeout time.Duration
-}
-
-// DefaultConfig returns the default settings.
-func DefaultConfig() Config { return Config{ResetTimeout: 2 * time.Second} }

@@ -83,7 +83,7 @@ func (r *recorder) failing(err error) {
 func newModel() (*Model, *recorder, *events.Log) {
 	r := &recorder{running: map[route.Partition]bool{}, busy: map[route.Partition]bool{}}
 	log := events.NewLog(route.Route{Source: "a", Target: "b", ID: "1"}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
-	return New(DefaultConfig(), Deps{Partitions: r, Events: log, Log: hclog.NewNullLogger()}), r, log
+	return New(Deps{Partitions: r, Events: log, Log: hclog.NewNullLogger()}), r, log
 }
 
 var orders = route.Partition{Topic: "orders", Partition: 3}
@@ -114,8 +114,7 @@ func TestTransitionsStartAndStopThePartition(t *testing.T) {
 func TestInvalidTransitionIsRejected(t *testing.T) {
 	t.Parallel()
 	m, r, _ := newModel()
-	var wrong *TransitionError
-	require.ErrorAs(t, m.Transition(t.Context(), orders, Online, Dropped), &wrong)
+	require.ErrorIs(t, m.Transition(t.Context(), orders, Online, Dropped), ErrInvalidTransition)
 	require.Empty(t, r.takeCalls())
 	require.Equal(t, Error, m.States()[orders])
 }
@@ -203,7 +202,7 @@ func TestResetDoesNotWaitForUndrainablePartition(t *testing.T) {
 		}
 		start := time.Now()
 		m.Reset(t.Context(), parts)
-		require.Equal(t, DefaultConfig().ResetTimeout, time.Since(start))
+		require.Equal(t, resetTimeout, time.Since(start))
 		require.Len(t, r.takeCalls(), len(parts), "Offline is called for every partition")
 		emitted := log.Since(0)
 		require.Len(t, emitted, 1)

@@ -116,7 +116,7 @@ func newFixture(t *testing.T, cluster string) *fixture {
 	st.admin = helix.NewAdmin(st.session, at.Cluster)
 
 	happened := events.NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
-	st.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: st.recorder, Events: happened, Log: hclog.NewNullLogger()})
+	st.model = statemodel.New(statemodel.Deps{Partitions: st.recorder, Events: happened, Log: hclog.NewNullLogger()})
 	st.member = newMember(proxy.Addr(), cluster)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)

@@ -86,7 +86,7 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 		Log: deps.Log, Registerer: deps.Registry, Route: name, Worker: deps.ID, Source: deps.Source, Target: deps.Target,
 		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Buffers: w.share.buffers, SpillSpace: w.share.spill,
 	})
-	w.model = statemodel.New(statemodel.DefaultConfig(), statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
+	w.model = statemodel.New(statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
 	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))
 	if f.OnDisk() {
 		deps.Registry.MustRegister(newDisk(name.Key(), f.Offsets.Dir))
