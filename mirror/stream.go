@@ -65,7 +65,7 @@ func New(cfg Config, deps Deps) *Mirror {
 	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes)
 	for range cfg.Streams {
 		s := &Stream{
-			cfg: cfg, deps: deps, now: deps.Now, metrics: m.metrics, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
+			cfg: cfg, deps: deps, now: deps.Now, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
 			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{}, commitNow: make(chan chan<- struct{}), largeMaps: largeMaps,
 			leaseDue: make(chan struct{}, 1), tickDue: make(chan struct{}, 1),
 		}
@@ -209,7 +209,6 @@ type Stream struct {
 	cfg      Config
 	deps     Deps
 	now      func() time.Time
-	metrics  *metrics
 	preparer preparer // used only by the goroutine that prepares batches
 	wake     chan struct{}
 	// backlogs counts the lanes of the whole route that have a backlog and slow Produce requests (see smallBytes).

@@ -135,9 +135,6 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 	brokers := make(map[int32]Broker, len(resp.Brokers))
 	for _, b := range resp.Brokers {
 		known := Broker{ID: b.NodeID, Addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
-		if b.Rack != nil {
-			known.Rack = *b.Rack
-		}
 		m.Brokers[b.NodeID] = known
 		brokers[b.NodeID] = known
 		order = append(order, b.NodeID)
@@ -160,7 +157,7 @@ func requestedOnly(all map[string]TopicMetadata, names []string) map[string]Topi
 	for _, name := range names {
 		t, exists := all[name]
 		if !exists {
-			t = TopicMetadata{Name: name, Err: kerr.UnknownTopicOrPartition, Operations: UnknownOperations}
+			t = TopicMetadata{Err: kerr.UnknownTopicOrPartition, Operations: UnknownOperations}
 		}
 		requested[name] = t
 	}
@@ -182,7 +179,7 @@ func withoutAutoCreation(req kmsg.Request) kmsg.Request {
 
 func (c *Client) topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
 	out := TopicMetadata{
-		Name: *t.Topic, ID: route.TopicID(t.TopicID), Internal: t.IsInternal, Err: c.topicError("Describe", *t.Topic, t.ErrorCode),
+		ID: route.TopicID(t.TopicID), Internal: t.IsInternal, Err: c.topicError("Describe", *t.Topic, t.ErrorCode),
 		Partitions: make([]PartitionMetadata, 0, len(t.Partitions)), Operations: Operations(t.AuthorizedOperations),
 	}
 	for _, p := range t.Partitions {

@@ -47,7 +47,7 @@ func (c *Client) ListOffsets(ctx context.Context, leaders map[route.Partition]in
 				if l, ok := got[p]; ok {
 					out[p] = l
 				} else {
-					out[p] = ListedOffset{Offset: route.NoOffset, LeaderEpoch: -1, Timestamp: -1, Err: err}
+					out[p] = ListedOffset{Offset: route.NoOffset, Timestamp: -1, Err: err}
 				}
 			}
 		})
@@ -83,7 +83,7 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = ListedOffset{
-				Offset: route.Offset(p.Offset), LeaderEpoch: p.LeaderEpoch, Timestamp: p.Timestamp,
+				Offset: route.Offset(p.Offset), Timestamp: p.Timestamp,
 				Err: c.topicError("Describe", t.Topic, p.ErrorCode),
 			}
 		}

@@ -78,12 +78,10 @@ func SameCluster(source, target *Metadata) bool {
 type Broker struct {
 	ID   int32
 	Addr string // host:port
-	Rack string
 }
 
 // TopicMetadata describes a topic. ID is zero for brokers before Kafka 2.8.
 type TopicMetadata struct {
-	Name       string
 	ID         route.TopicID
 	Internal   bool
 	Err        error
@@ -105,10 +103,9 @@ type PartitionMetadata struct {
 // ListedOffset is the ListOffsets result for one partition. Offset is -1 if all records are older than the requested
 // timestamp.
 type ListedOffset struct {
-	Offset      route.Offset
-	LeaderEpoch int32
-	Timestamp   int64
-	Err         error
+	Offset    route.Offset
+	Timestamp int64
+	Err       error
 }
 
 // EpochQuery requests the end offset of LeaderEpoch. CurrentLeaderEpoch is the current epoch according to the client,
