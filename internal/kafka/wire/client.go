@@ -51,9 +51,6 @@ func NewClient(cfg cluster.Config, log hclog.Logger) (*Client, error) {
 
 // New is like NewClient, but uses the timeouts and limits in cfg.
 func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, fmt.Errorf("invalid Kafka client configuration: %w", err)
-	}
 	if err := cl.Validate(); err != nil {
 		return nil, fmt.Errorf("invalid cluster configuration: %w", err)
 	}

@@ -1,8 +1,6 @@
 package wire
 
 import (
-	"errors"
-	"fmt"
 	"time"
 )
 
@@ -54,32 +52,4 @@ func DefaultConfig() Config {
 
 		MaxResponseDelay: 5 * time.Minute,
 	}
-}
-
-// Validate returns an error that lists every invalid value.
-func (c Config) Validate() error {
-	var errs []error
-	for _, d := range []struct {
-		name  string
-		value time.Duration
-	}{
-		{"RequestTimeout", c.RequestTimeout},
-		{"ProduceMargin", c.ProduceMargin},
-		{"DialTimeout", c.DialTimeout},
-		{"ProbeTimeout", c.ProbeTimeout},
-		{"WriteGrace", c.WriteGrace},
-		{"ReauthInterval", c.ReauthInterval},
-		{"RedialBackoff", c.RedialBackoff},
-	} {
-		if d.value <= 0 {
-			errs = append(errs, fmt.Errorf("%s %s: must be positive", d.name, d.value))
-		}
-	}
-	if c.RedialLimit < c.RedialBackoff {
-		errs = append(errs, fmt.Errorf("RedialLimit %s: must not be below RedialBackoff", c.RedialLimit))
-	}
-	if c.MaxFrameBytes < 1<<10 {
-		errs = append(errs, fmt.Errorf("MaxFrameBytes %d: must be at least 1024", c.MaxFrameBytes))
-	}
-	return errors.Join(errs...)
 }

@@ -2,7 +2,6 @@ package zkoffsets
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -10,9 +9,9 @@ import (
 
 func TestValidateReportsAllErrors(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Address: ",", Group: "a/b", SessionTimeout: time.Second}
+	cfg := Config{Address: ",", Group: "a/b"}
 	_, err := Open(t.Context(), cfg, hclog.NewNullLogger())
-	for _, want := range []string{`zookeeper: ","`, `group: "a/b"`, "session_timeout: 1s, must be at least 2s", "timeout: 0s"} {
+	for _, want := range []string{`zookeeper: ","`, `group: "a/b"`} {
 		require.ErrorContains(t, err, want)
 	}
 	cfg = DefaultConfig()

@@ -21,6 +21,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
+// minSessionTimeout is the shortest usable value of Config.SessionTimeout.
+const minSessionTimeout = 2 * time.Second
+
 // proxied returns a store that connects to the shared server through its own proxy.
 func proxied(t *testing.T, chroot string, timeout time.Duration) (*Store, *kafkatest.Proxy) {
 	t.Helper()
