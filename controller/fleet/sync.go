@@ -108,7 +108,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		return c.syncedTopics(), discovered
 	}
 	if c.configs != nil {
-		deps.Withheld = c.configs.Withheld
+		deps.ACLsCreatedAtFailover = c.configs.Withheld
 	}
 	return inventory.New(inventory.Config{Groups: c.file.Route.Sync.Groups.Selection(), Configs: c.file.Route.Sync.Configs}, deps)
 }

@@ -1,7 +1,7 @@
 // Package inventory lists what a failover would not cover. It starts from what the source has, and not from what the
 // route syncs, so that a feature that is switched off cannot make a route ready.
 //
-// A [Job] runs on the leading controller. Each run reads both clusters (read.go), and judge.go turns the result into
+// A [Job] runs on the leading controller. Each run reads both clusters (read.go), and uncovered.go turns the result into
 // conditions without I/O. Package groupsync reports whether the selected groups resume exactly, and the workers report
 // offsets that are no longer identical.
 //
@@ -9,5 +9,5 @@
 //   - It changes nothing on either cluster.
 //   - A run that cannot reach a broker keeps the previous result, which then expires.
 //   - A part that a broker refuses to return is reported as inventory_incomplete, and never counts as covered.
-//   - A feature that the source does not have, such as an authorizer, has no items.
+//   - A feature that the source does not have, such as quotas, has no items.
 package inventory

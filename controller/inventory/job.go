@@ -42,8 +42,8 @@ type Deps struct {
 	Source, Target *clients.Set
 	// Topics lists the mirrored topics, sorted by source topic, and reports whether the list is complete. It does no I/O.
 	Topics func() (topics []metasync.Topic, known bool)
-	// Withheld returns the ACLs that a failover would create on the given target topics. It may be nil.
-	Withheld func(ctx context.Context, targets []string) ([]cluster.Binding, error)
+	// ACLsCreatedAtFailover returns the ACLs that a failover would create on the given target topics. It may be nil.
+	ACLsCreatedAtFailover func(ctx context.Context, targets []string) ([]cluster.Binding, error)
 }
 
 // Job keeps the inventory of one route. Its methods are safe for concurrent use.
@@ -51,7 +51,7 @@ type Job struct {
 	cfg     Config
 	deps    Deps
 	tracker status.Tracker
-	turn    chan struct{} // a lock that allows one run at a time
+	runLock chan struct{} // allows one run at a time
 
 	mu                           sync.Mutex // guards the fields below
 	latest                       status.Observation
@@ -61,7 +61,7 @@ type Job struct {
 
 // New returns a job. It does no I/O.
 func New(cfg Config, deps Deps) *Job {
-	return &Job{cfg: cfg, deps: deps, turn: make(chan struct{}, 1)}
+	return &Job{cfg: cfg, deps: deps, runLock: make(chan struct{}, 1)}
 }
 
 // Observation returns the result of the latest run, which is incomplete if a topic is newer. It does no I/O.
@@ -89,11 +89,11 @@ func (j *Job) Run(ctx context.Context) {
 	defer watching.Wait()
 	watching.Go(func() { backoff.Every(ctx, leaderInterval, func() { j.checkLeaders(ctx) }) })
 	var due, logged time.Time
-	var covered []metasync.Topic
+	var lastTopics []metasync.Topic
 	var seen []status.Condition
 	for delay := firstRetry; ctx.Err() == nil; backoff.Sleep(ctx, min(max(time.Until(due), firstRetry), time.Second)) {
 		topics, known := j.deps.Topics()
-		start, changed := time.Now(), !slices.Equal(topics, covered)
+		start, changed := time.Now(), !slices.Equal(topics, lastTopics)
 		if !known || !changed && start.Before(due) {
 			continue
 		}
@@ -115,7 +115,7 @@ func (j *Job) Run(ctx context.Context) {
 				j.deps.Log.Warn("failed to read the inventory; retrying", "error", err, "backoff", delay)
 			}
 		}
-		covered, due = topics, time.Now().Add(max(delay, min(idleFactor*time.Since(start), interval/4)))
+		lastTopics, due = topics, time.Now().Add(max(delay, min(idleFactor*time.Since(start), interval/4)))
 	}
 }
 
@@ -136,8 +136,8 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	ctx, cancel := context.WithTimeout(ctx, interval)
 	defer cancel()
 	select {
-	case j.turn <- struct{}{}:
-		defer func() { <-j.turn }()
+	case j.runLock <- struct{}{}:
+		defer func() { <-j.runLock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -145,7 +145,7 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	found, now := judge(j.cfg, f), time.Now()
+	found, now := uncoveredItems(j.cfg, f), time.Now()
 	j.tracker.Stamp(now, found, nil)
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -91,6 +92,21 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 	await(t, j, false, unselected)
 }
 
+func TestActiveGroupsWithoutACommitAreItems(t *testing.T) {
+	t.Parallel()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders", "clicks"))
+	require.NoError(t, err)
+	t.Cleanup(fake.Close)
+	for group, opts := range map[string][]kgo.Opt{
+		"classic": {kgo.ConsumeTopics("orders")}, "other": {kgo.ConsumeTopics("clicks")}, "kip848": {kgo.ConsumeTopics("orders"), kgo.ServerSideBalancer()},
+	} {
+		consumer, err := kgo.NewClient(append(opts, kgo.SeedBrokers(fake.ListenAddrs()...), kgo.ConsumerGroup(group), kgo.DisableAutoCommit())...)
+		require.NoError(t, err)
+		t.Cleanup(consumer.Close)
+	}
+	await(t, newJob(t, fake.ListenAddrs(), fake.ListenAddrs(), "orders"), true, item(status.GroupNotSelected, "classic"), item(status.GroupNotSelected, "kip848"))
+}
+
 func TestNewTopicIsNotCoveredBeforeItIsRead(t *testing.T) {
 	t.Parallel()
 	var topics []metasync.Topic
@@ -114,7 +130,15 @@ func TestInventoryOfRealBrokers(t *testing.T) {
 	target.CreateTopic(t, topic, 1, nil)
 	j := newJob(t, source.Bootstrap(), target.Bootstrap(), topic)
 	await(t, j, true)
+	await(t, newJob(t, source.Bootstrap(), source.Bootstrap(), topic), true)
+	toSecured := newJob(t, target.Bootstrap(), source.Bootstrap(), topic)
+	require.NoError(t, toSecured.Refresh(ctx))
+	require.Contains(t, items(toSecured.Observation().Conditions), item(status.ACLNotOnTarget, topic))
 
+	j.cfg.Groups = selection.NewGroups([]string{"classic", "kip848"}, nil)
+	require.NoError(t, source.Client(t).ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
+	source.Client(t, kgo.ConsumerGroup("classic"), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
+	source.Client(t, kgo.ConsumerGroup("kip848"), kgo.ConsumeTopics(topic), kgo.ConsumeRegex(), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
 	source.SetTopicConfig(t, topic, "min.insync.replicas", "2")
 	require.NoError(t, j.deps.Source.Groups.CommitGroup(ctx, "audit", groups.Offsets{{Topic: topic}: {}}, false))
 	source.Client(t, kgo.ShareGroup("queue"), kgo.ConsumeTopics(topic))
@@ -126,7 +150,10 @@ func TestInventoryOfRealBrokers(t *testing.T) {
 		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("app")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
 	}})
 	require.NoError(t, err)
-	readable := []string{item(status.ConfigDiffers, topic), item(status.GroupNotSelected, "audit"), item(status.ShareGroupNotSynced, "queue")}
+	readable := []string{
+		item(status.ConfigDiffers, topic), item(status.GroupNotSelected, "audit"), item(status.ShareGroupNotSynced, "queue"),
+		item(status.GroupLacksCommit, "classic"), item(status.GroupLacksCommit, "kip848"),
+	}
 	await(t, j, true, slices.Concat(readable, []string{
 		item(status.AccessNotRestricted, partACLs), item(status.ScramUserMissing, "app"), item(status.QuotaMissing, "user=app"),
 	})...)

@@ -37,7 +37,7 @@ type facts struct {
 	topics []metasync.Topic
 	groups map[string]group        // the groups that read a mirrored topic
 	logs   map[string]groups.Topic // the source topics in which a synced group lacks a commit
-	// source and target hold the other items. A part of the target is read only if the source has items in that part.
+	// source and target hold the other items. Apart from the ACLs, the target is read only if the source has such items.
 	source, target side
 	withheld       []cluster.Binding // the ACLs that a failover creates on the target
 	// principal and clientID identify the mirror on the source. The target needs other ACLs and quotas for the mirror.
@@ -82,8 +82,8 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 	return &r.facts, r.err
 }
 
-// ok records an error, and reports whether there is none. A broker's refusal makes only one part unknown.
-func (r *reader) ok(part string, err error) bool {
+// recordError records an error, and reports whether there is none. A rejected request makes only one part unknown.
+func (r *reader) recordError(part string, err error) bool {
 	code, fromBroker := errors.AsType[*kerr.Error](err)
 	switch class := cluster.Classify(err); {
 	case err == nil:
@@ -96,14 +96,15 @@ func (r *reader) ok(part string, err error) bool {
 	return err == nil
 }
 
-// has is like ok, for a request that an old source does not support. Such a source has no items.
-func (r *reader) has(part string, err error) bool {
-	return !errors.Is(err, cluster.ErrUnsupported) && r.ok(part, err)
+// recordErrorUnlessUnsupported is like recordError, for a request that an old source does not support. Such a source
+// has no items.
+func (r *reader) recordErrorUnlessUnsupported(part string, err error) bool {
+	return !errors.Is(err, cluster.ErrUnsupported) && r.recordError(part, err)
 }
 
 func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
 	listing, err := r.Source.Groups.List(ctx)
-	if !r.has(partGroups, cmp.Or(err, listing.Err)) {
+	if !r.recordErrorUnlessUnsupported(partGroups, cmp.Or(err, listing.Err)) {
 		return
 	}
 	maps.DeleteFunc(listing.Groups, func(name string, l groups.Listed) bool {
@@ -113,19 +114,21 @@ func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
 	for name, listed := range listing.Groups {
 		if listed.Consumes() {
 			consumers = append(consumers, name)
-		} else if names, err := r.Source.Groups.ShareTopics(ctx, name); r.ok(partGroups, err) {
+		} else if names, err := r.Source.Groups.ShareTopics(ctx, name); r.recordError(partGroups, err) {
 			r.addGroup(name, group{share: true}, names)
 		}
 	}
+	assigned, err := r.Source.Groups.Assigned(ctx, listing) // a group may read a topic without a commit
+	r.recordErrorUnlessUnsupported(partGroups, err)
 	incomplete := map[string]bool{}
 	for name, fetched := range r.Source.Groups.Fetch(ctx, consumers) {
-		var names []string
+		names := assigned[name]
 		for p, committed := range fetched.Offsets {
 			if !lag.IsTag(committed.Metadata) { // the progress group of a route is not a consumer
 				names = append(names, p.Topic)
 			}
 		}
-		if r.ok(partGroups, fetched.Err) && r.addGroup(name, group{offsets: fetched.Offsets}, names) && selected.Selects(name) {
+		if r.recordError(partGroups, fetched.Err) && r.addGroup(name, group{offsets: fetched.Offsets}, names) && selected.Selects(name) {
 			for _, p := range r.groups[name].uncommitted() {
 				incomplete[p.Topic] = true
 			}
@@ -133,7 +136,7 @@ func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
 	}
 	if len(incomplete) > 0 {
 		r.logs, err = r.Source.Groups.Topics(ctx, slices.Collect(maps.Keys(incomplete)))
-		r.ok(partGroups, err)
+		r.recordError(partGroups, err)
 	}
 }
 
@@ -165,7 +168,7 @@ func (g group) uncommitted() (parts []route.Partition) {
 func (r *reader) readConfigs(ctx context.Context) {
 	describe := func(c *clients.Set, names []string, into *side, check func(string, error) bool) {
 		m, err := metadata(ctx, c, names)
-		if !r.ok(partConfigs, err) {
+		if !r.recordError(partConfigs, err) {
 			return
 		}
 		settings, failed := c.Admin.DescribeTopicSettings(ctx, nil, names...)
@@ -175,41 +178,41 @@ func (r *reader) readConfigs(ctx context.Context) {
 			into.partitions[name] = int32(len(m.Topics[name].Partitions))
 		}
 	}
-	describe(r.Source, namesOf(r.topics, sourceName), &r.source, r.has)
+	describe(r.Source, namesOf(r.topics, sourceName), &r.source, r.recordErrorUnlessUnsupported)
 	tuned := slices.DeleteFunc(slices.Clone(r.topics), func(t metasync.Topic) bool { return len(r.source.configs[t.Source].Overrides) == 0 })
-	describe(r.Target, namesOf(tuned, targetName), &r.target, r.ok)
+	describe(r.Target, namesOf(tuned, targetName), &r.target, r.recordError)
 }
 
 func (r *reader) readACLs(ctx context.Context) {
 	source, err := r.Source.Admin.Bindings(ctx)
-	if errors.Is(err, cluster.ErrNoAuthorizer) {
-		return
-	}
 	if cluster.Classify(err) == cluster.Authorization { // without the same ACL, ListGroups silently omits groups
-		r.ok(partGroups, err)
+		r.recordError(partGroups, err)
 	}
-	if r.source.acls = source.All; !r.has(partACLs, err) || len(source.All) == 0 {
+	r.source.acls, r.source.noAuthorizer = source.All, errors.Is(err, cluster.ErrNoAuthorizer) || errors.Is(err, cluster.ErrUnsupported)
+	if !r.source.noAuthorizer && !r.recordError(partACLs, err) {
 		return
 	}
-	if r.Withheld != nil {
-		r.withheld, err = r.Withheld(ctx, namesOf(r.topics, targetName))
-		r.ok(partACLs, err)
+	if r.ACLsCreatedAtFailover != nil && len(source.All) > 0 {
+		r.withheld, err = r.ACLsCreatedAtFailover(ctx, namesOf(r.topics, targetName))
+		r.recordError(partACLs, err)
 	}
 	target, err := r.Target.Admin.Bindings(ctx)
-	if r.target.acls, r.target.noAuthorizer = target.All, errors.Is(err, cluster.ErrNoAuthorizer); !r.target.noAuthorizer {
-		r.ok(partACLs, err)
+	r.target.acls = target.All
+	r.target.noAuthorizer = errors.Is(err, cluster.ErrNoAuthorizer) || errors.Is(err, cluster.ErrUnsupported) && len(source.All) == 0
+	if !r.target.noAuthorizer {
+		r.recordError(partACLs, err)
 	}
 }
 
 func (r *reader) readUsers(ctx context.Context) {
 	var err error
-	if r.source.credentials, err = r.Source.Control.Credentials(ctx); r.has(partUsers, err) && len(r.source.credentials) > 0 {
+	if r.source.credentials, err = r.Source.Control.Credentials(ctx); r.recordErrorUnlessUnsupported(partUsers, err) && len(r.source.credentials) > 0 {
 		r.target.credentials, err = r.Target.Control.Credentials(ctx)
-		r.ok(partUsers, err)
+		r.recordError(partUsers, err)
 	}
-	if r.source.quotas, err = r.Source.Control.Quotas(ctx); r.has(partQuotas, err) && len(r.source.quotas) > 0 {
+	if r.source.quotas, err = r.Source.Control.Quotas(ctx); r.recordErrorUnlessUnsupported(partQuotas, err) && len(r.source.quotas) > 0 {
 		r.target.quotas, err = r.Target.Control.Quotas(ctx)
-		r.ok(partQuotas, err)
+		r.recordError(partQuotas, err)
 	}
 }
 

@@ -30,6 +30,8 @@ type Listing struct {
 type Listed struct {
 	ProtocolType string
 	State        string // empty before Kafka 2.6 (KIP-518)
+	Type         string // such as classic or consumer (KIP-848); empty before Kafka 3.8
+	Coordinator  int32
 }
 
 // Consumes reports whether the group commits consumer offsets. That excludes the groups of Kafka Connect workers and
@@ -88,7 +90,8 @@ func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listi
 			}
 			c.responsive, responded = broker, true
 			for _, g := range listed {
-				out.Groups[g.Group], coordinators[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState}, broker
+				out.Groups[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState, Type: g.GroupType, Coordinator: broker}
+				coordinators[g.Group] = broker
 			}
 		})
 	}

@@ -147,10 +147,7 @@ func (c *Client) joined(ctx context.Context, to caller, group string) (bool, err
 		return false, err
 	}
 	g := &resp.Groups[0]
-	if g.ErrorCode == kerr.GroupIDNotFound.Code {
-		return false, nil
-	}
-	return g.ProtocolType != "" || len(g.Members) > 0, c.groupError("Describe", group, kerr.ErrorForCode(g.ErrorCode))
+	return g.ProtocolType != "" || len(g.Members) > 0, c.describeError(group, g.ErrorCode)
 }
 
 // GroupMetadata returns the metadata strings of a group's committed offsets, by topic. It reads only partition 0 of

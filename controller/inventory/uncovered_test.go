@@ -43,7 +43,7 @@ func items(conditions []status.Condition) (all []string) {
 
 func item(code status.Code, subject string) string { return string(code) + ":" + subject }
 
-func TestJudge(t *testing.T) {
+func TestUncoveredItems(t *testing.T) {
 	t.Parallel()
 	topics := []metasync.Topic{{Source: "orders", Target: "copy", Partitions: 2}}
 	reads := func(name string, share bool, end route.Offset) func(*facts) {
@@ -73,6 +73,7 @@ func TestJudge(t *testing.T) {
 		return all
 	}
 	const writes, transacts = "allow app write topic orders", "allow app write transactional_id tx*"
+	open, locked := func(f *facts) { f.source.noAuthorizer = true }, []string{item(status.ACLNotOnTarget, "orders")}
 	differs := []string{item(status.ConfigDiffers, "orders")}
 	for name, tc := range map[string]struct {
 		change                   func(*facts)
@@ -115,6 +116,12 @@ func TestJudge(t *testing.T) {
 		"target without an authorizer": {
 			source: []string{writes, transacts}, change: func(f *facts) { f.target.noAuthorizer = true }, want: []string{item(status.AccessNotRestricted, partACLs)},
 		},
+		"open source, authorizer on the target":     {change: open, want: locked},
+		"open source, ACLs only for the mirror":     {change: open, target: []string{"allow mirror all topic *"}, want: locked},
+		"open source, groups closed on the target":  {change: open, target: []string{"allow * all topic *"}, want: locked},
+		"open source, target that allows everybody": {change: open, target: []string{"allow * all topic co*", "allow * read group *"}},
+		"no authorizers":                     {change: func(f *facts) { f.source.noAuthorizer, f.target.noAuthorizer = true, true }},
+		"topic with ACLs only on the target": {target: []string{"allow mirror write topic copy"}, want: locked},
 		"unreadable ACLs": {
 			source: []string{writes}, change: func(f *facts) { f.unread = map[string]error{partACLs: errors.ErrUnsupported} },
 			want: []string{item(status.InventoryIncomplete, partACLs)},
@@ -131,7 +138,7 @@ func TestJudge(t *testing.T) {
 			if tc.change != nil {
 				tc.change(f)
 			}
-			found := judge(Config{
+			found := uncoveredItems(Config{
 				Groups:  selection.NewGroups([]string{"billing"}, nil),
 				Configs: topicconfig.Policy{Exclude: []string{"segment.ms"}, Overrides: map[string]string{"flush.ms": "9"}},
 			}, f)

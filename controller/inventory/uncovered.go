@@ -17,11 +17,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-// judge returns one condition for each item that a failover would not cover.
-func judge(cfg Config, f *facts) []status.Condition {
+// uncoveredItems returns one condition for each item that a failover would not cover.
+func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	acls := indexACLs(f.source.acls)
-	concerns := f.clients(acls)
-	found := slices.Concat(f.judgeGroups(cfg.Groups), f.judgeConfigs(cfg.Configs), f.judgeACLs(acls, concerns), f.judgeUsers(concerns))
+	isClient := f.mayUseMirroredTopics(acls)
+	found := slices.Concat(f.uncoveredGroups(cfg.Groups), f.uncoveredConfigs(cfg.Configs), f.uncoveredACLs(acls, isClient), f.uncoveredUsers(isClient))
 	for part, err := range f.unread {
 		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, part, err.Error()))
 	}
@@ -31,7 +31,7 @@ func judge(cfg Config, f *facts) []status.Condition {
 	return slices.CompactFunc(found, func(a, b status.Condition) bool { return a.Code == b.Code && a.Subjects[0] == b.Subjects[0] })
 }
 
-func (f *facts) judgeGroups(selected selection.Groups) (found []status.Condition) {
+func (f *facts) uncoveredGroups(selected selection.Groups) (found []status.Condition) {
 	for name, g := range f.groups {
 		code, message := status.GroupNotSelected, fmt.Sprintf("group %s reads topic %s", name, g.topics[0].Source)
 		if g.share {
@@ -54,7 +54,7 @@ func (f *facts) mayHaveRecords(p route.Partition) bool {
 	return int(p.Partition) >= len(logs) || logs[p.Partition].Err != nil || logs[p.Partition].End > logs[p.Partition].Start
 }
 
-func (f *facts) judgeConfigs(policy topicconfig.Policy) (found []status.Condition) {
+func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Condition) {
 	sources := map[string][]topicconfig.Source{}
 	for _, t := range f.topics {
 		sources[t.Target] = append(sources[t.Target], topicconfig.Source{Partitions: t.Partitions, Configs: f.source.configs[t.Source].Effective})
@@ -111,9 +111,9 @@ func (x aclIndex) covers(b cluster.Binding) bool {
 	})
 }
 
-// clients returns a function that reports whether a principal may use the mirrored topics. Only ACLs that allow other
-// topics show that it does not: a principal without topic ACLs may be a super user, or the topics may be open to all.
-func (f *facts) clients(source aclIndex) func(principal string) bool {
+// mayUseMirroredTopics returns a predicate on principals. Only ACLs that allow other topics make it false: a principal
+// without topic ACLs may be a super user, or the topics may be open to all.
+func (f *facts) mayUseMirroredTopics(source aclIndex) func(principal string) bool {
 	uses := map[string]bool{}
 	for _, b := range f.source.acls {
 		if b.Resource == kmsg.ACLResourceTypeTopic && !b.Deny && b.Principal != cluster.AnyPrincipal {
@@ -131,7 +131,7 @@ func (f *facts) clients(source aclIndex) func(principal string) bool {
 	}
 }
 
-func (f *facts) judgeACLs(source aclIndex, concerns func(string) bool) (found []status.Condition) {
+func (f *facts) uncoveredACLs(source aclIndex, isClient func(string) bool) (found []status.Condition) {
 	if f.unread[partACLs] != nil {
 		return nil
 	}
@@ -148,7 +148,12 @@ func (f *facts) judgeACLs(source aclIndex, concerns func(string) bool) (found []
 		}
 	}
 	for _, t := range f.topics {
-		for _, b := range source.on(kmsg.ACLResourceTypeTopic, t.Source) {
+		ofTopic := source.on(kmsg.ACLResourceTypeTopic, t.Source)
+		if len(ofTopic) == 0 && f.restrictsOpenTopic(target, t.Target) {
+			found = append(found, status.ACLNotOnTarget.Of(status.ScopeTopic, t.Source,
+				"topic "+t.Source+" has no ACL on the source, so the mirror cannot tell which applications need ACLs on the target"))
+		}
+		for _, b := range ofTopic {
 			needed := b
 			if needed.Name, needed.Prefixed = t.Target, false; b.Principal != f.principal {
 				check(b, needed)
@@ -161,21 +166,34 @@ func (f *facts) judgeACLs(source aclIndex, concerns func(string) bool) (found []
 		switch {
 		case b.Resource == kmsg.ACLResourceTypeTopic, isGroup && selection.OwnGroup(b.Name):
 		case b.Operation == kmsg.ACLOperationClusterAction: // only brokers need this operation
-		case concerns(b.Principal), isGroup && reads && b.Principal != f.principal:
+		case isClient(b.Principal), isGroup && reads && b.Principal != f.principal:
 			check(b, b)
 		}
 	}
 	return found
 }
 
-func (f *facts) judgeUsers(concerns func(string) bool) (found []status.Condition) {
+// restrictsOpenTopic reports whether the target may reject the clients of a topic that has no ACL on the source. Two
+// authorizers without an ACL for the topic are assumed to have the same settings.
+func (f *facts) restrictsOpenTopic(target aclIndex, topic string) bool {
+	if f.target.noAuthorizer || !f.source.noAuthorizer && len(target.on(kmsg.ACLResourceTypeTopic, topic)) == 0 {
+		return false
+	}
+	allowsAll := func(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+		return target.covers(cluster.Binding{Resource: kind, Name: name, Principal: cluster.AnyPrincipal, Host: cluster.AnyHost, Operation: op})
+	}
+	return !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic) || !allowsAll(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic) ||
+		f.source.noAuthorizer && !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "*")
+}
+
+func (f *facts) uncoveredUsers(isClient func(string) bool) (found []status.Condition) {
 	for _, c := range missing(f.source.credentials, f.target.credentials) {
-		if f.unread[partUsers] == nil && concerns("User:"+c.User) {
+		if f.unread[partUsers] == nil && isClient("User:"+c.User) {
 			found = append(found, status.ScramUserMissing.Of(status.ScopeResource, c.User, "user "+c.User+" has a "+c.Mechanism+" credential on the source"))
 		}
 	}
 	for _, q := range missing(f.source.quotas, f.target.quotas) {
-		if f.unread[partQuotas] == nil && q.ClientID != f.clientID && concerns("User:"+q.User) {
+		if f.unread[partQuotas] == nil && q.ClientID != f.clientID && isClient("User:"+q.User) {
 			found = append(found, status.QuotaMissing.Of(status.ScopeResource, q.Entity(), q.Entity()+" has a "+q.Key+" on the source"))
 		}
 	}
