@@ -238,6 +238,11 @@ func TestCheckReportsMissingACLs(t *testing.T) {
 	requireFinding(t, r, Warning, sourceACLKey, "no DescribeConfigs", "no-configs")
 	requireFinding(t, r, Warning, targetACLKey, "no AlterConfigs", "no-configs", "unread", "unwritten")
 	requireFinding(t, r, Error, targetACLKey, "no Describe", "fresh")
+	for _, key := range []string{sourceACLKey, targetACLKey} {
+		requireFinding(t, r, Warning, key, "no Describe on the cluster resource")
+		requireFinding(t, r, Warning, key, "no DescribeConfigs on the cluster resource")
+	}
+	requireFinding(t, r, Warning, sourceACLKey, "no Describe on group *")
 	require.NotContains(t, fmt.Sprint(r.Findings), "healthy")
 	require.NotContains(t, fmt.Sprint(r.Findings), "s3cret")
 

@@ -96,3 +96,27 @@ func (s *clusterInfo) clusterOperations(ctx context.Context) wire.Operations {
 	}
 	return s.operations
 }
+
+// checkInventoryACLs warns about the missing ACLs that only the failover readiness needs.
+func (p *checker) checkInventoryACLs(ctx context.Context, source, target *clusterInfo) {
+	denied := func(c *clusterInfo, acl cluster.ACL) {
+		p.add(result{
+			Warning, map[*clusterInfo]string{source: sourceACLKey, target: targetACLKey}[c], "no " + acl.String(),
+			p.denial(c.role, acl) + ": records are mirrored, but the route may never be ready for a failover",
+			"grant this ACL, or add inventory_incomplete to route.readiness.ignore",
+		})
+	}
+	for _, c := range []*clusterInfo{source, target} {
+		operations := c.clusterOperations(ctx)
+		if operations.Denies(kmsg.ACLOperationDescribe) {
+			denied(c, cluster.ACLOnCluster("Describe"))
+		}
+		if operations.Denies(kmsg.ACLOperationDescribeConfigs) {
+			denied(c, cluster.ACLOnCluster("DescribeConfigs"))
+		}
+	}
+	// No group has this name, so only an ACL for all groups allows the request.
+	if _, err := source.Groups.Groups(ctx, "(any group)"); cluster.Classify(err) == cluster.Authorization {
+		denied(source, cluster.GroupACL("Describe", "*"))
+	}
+}
