@@ -42,6 +42,9 @@ check:
   # connect runs `causeway check`, which needs both clusters. validate runs `causeway config validate`, which works
   # during an outage. none skips the check.
   beforeUpgrade: connect
+  # Renders that check without asking Kubernetes for running pods, so that Argo CD runs it as a PreSync hook. Set it
+  # after the first sync, because the check needs the service account.
+  argoCD: false
   resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 256Mi}}
 
 # How long a worker or a gateway may drain during shutdown. Kubernetes kills the pod 15 seconds after that.
@@ -117,7 +120,9 @@ tls: {secret: "", peerName: ""}
 
 service: {type: ClusterIP, port: 8080, annotations: {}}
 
-podDisruptionBudget: {enabled: true}
+# minAvailable, a number or a percentage, applies to each workload with several pods. During an outage of Kafka, new
+# pods are not ready, so a higher value blocks a node drain sooner.
+podDisruptionBudget: {enabled: true, minAvailable: 1}
 
 networkPolicy:
   enabled: false

@@ -1,6 +1,7 @@
 package chart_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,13 +26,13 @@ func TestARolloutStopsAtThePodThatIsNotReady(t *testing.T) {
 	}
 }
 
-// Pods that start during an outage of Kafka are not ready until it ends.
-func TestPodsThatAreNotReadyServeTheAPIAndDoNotBlockADrain(t *testing.T) {
+// The pod of a failed rollout is never ready, and a pod that starts during an outage is not ready until that ends.
+func TestPodsThatAreNotReadyAreOnlyPeersAndDoNotBlockADrain(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"run", "cluster", "standalone"} {
 		all := rendered(t, name)
 		for _, s := range of[core.Service](all) {
-			require.True(t, s.Spec.PublishNotReadyAddresses, "%s: %s", name, s.Name)
+			require.Equal(t, s.Spec.ClusterIP == core.ClusterIPNone, s.Spec.PublishNotReadyAddresses, "%s: %s", name, s.Name)
 		}
 		for _, budget := range of[policy.PodDisruptionBudget](all) {
 			require.Equal(t, policy.AlwaysAllow, *budget.Spec.UnhealthyPodEvictionPolicy)
@@ -47,4 +48,18 @@ func TestTheOnlyPodCanBeEvicted(t *testing.T) {
 	text, err := render(t, values)
 	require.NoError(t, err)
 	require.Equal(t, 1, of[policy.PodDisruptionBudget](objects(t, text))[0].Spec.MaxUnavailable.IntValue())
+}
+
+func TestTheMinimumOfAvailablePodsIsAValue(t *testing.T) {
+	t.Parallel()
+	budgets := of[policy.PodDisruptionBudget](renderedWith(t, "run", "podDisruptionBudget: {minAvailable: 50%}"))
+	require.Equal(t, "50%", budgets[0].Spec.MinAvailable.String())
+}
+
+// Argo CD renders every sync as an installation without `lookup`, and runs a pre-upgrade hook as a PreSync hook.
+func TestTheCheckBeforeAnUpgradeIsRenderedForArgoCD(t *testing.T) {
+	t.Parallel()
+	isHook := func(p *core.Pod) bool { return p.Annotations["helm.sh/hook"] == "pre-upgrade" }
+	require.False(t, slices.ContainsFunc(of[core.Pod](rendered(t, "run")), isHook))
+	require.True(t, slices.ContainsFunc(of[core.Pod](renderedWith(t, "run", "check: {argoCD: true}")), isHook))
 }

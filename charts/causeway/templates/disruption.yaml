@@ -15,7 +15,7 @@ metadata:
 spec:
   {{- if gt (get $replicas $component | int) 1 }}
   # During an outage of Kafka, the replacement of an evicted pod is not ready. maxUnavailable would then block the drain.
-  minAvailable: 1
+  minAvailable: {{ $.Values.podDisruptionBudget.minAvailable }}
   {{- else }}
   maxUnavailable: 1
   {{- end }}

@@ -1,5 +1,5 @@
 {{- if ne .Values.mode "gateway" }}
-# The API and the web UI. Any of the selected pods can serve them, because it forwards requests to the leader.
+# The API and the web UI. Any ready pod can serve them, because it forwards requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,8 +10,6 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  # A pod that starts during a source outage is not ready, but it can run the failover.
-  publishNotReadyAddresses: true
   ports:
     - {name: http, port: {{ .Values.service.port }}, targetPort: http}
   selector:

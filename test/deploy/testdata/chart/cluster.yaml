@@ -295,7 +295,7 @@ metadata:
 automountServiceAccountToken: false
 ---
 # Source: causeway/templates/services.yaml
-# The API and the web UI. Any of the selected pods can serve them, because it forwards requests to the leader.
+# The API and the web UI. Any ready pod can serve them, because it forwards requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -308,8 +308,6 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
-  # A pod that starts during a source outage is not ready, but it can run the failover.
-  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:

@@ -828,7 +828,7 @@ metadata:
 automountServiceAccountToken: false
 ---
 # Source: causeway/templates/services.yaml
-# The API and the web UI. Any of the selected pods can serve them, because it forwards requests to the leader.
+# The API and the web UI. Any ready pod can serve them, because it forwards requests to the leader.
 apiVersion: v1
 kind: Service
 metadata:
@@ -843,8 +843,6 @@ metadata:
     example.com/internal: "true"
 spec:
   type: LoadBalancer
-  # A pod that starts during a source outage is not ready, but it can run the failover.
-  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 443, targetPort: http}
   selector:
