@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // effect is the severity of a finding. The constants are in ascending order.
@@ -100,12 +101,20 @@ func (f *findings) checkTarget(o *observation) bool {
 	switch {
 	case o.target.err != nil:
 		f.add(unreachable, o.target.err.Error())
-	case o.route.TargetCluster != "" && o.route.TargetCluster != o.target.clusterID:
-		f.add(unreachable, "its address leads to cluster "+o.target.clusterID+", but the route has written to cluster "+o.route.TargetCluster)
+	case targetMismatch(o.route, o.target.clusterID) != "":
+		f.add(unreachable, targetMismatch(o.route, o.target.clusterID))
 	default:
 		return true
 	}
 	return false
+}
+
+// targetMismatch explains why the cluster at the target's address is not the route's target, or returns "".
+func targetMismatch(stored offsets.Route, id string) string {
+	if stored.TargetCluster == "" || stored.TargetCluster == id {
+		return ""
+	}
+	return "the target's address leads to cluster " + id + ", but the route has written to cluster " + stored.TargetCluster
 }
 
 // checkSource is like checkTarget, for the source.
@@ -144,7 +153,7 @@ func checkPromote(o *observation) *findings {
 }
 
 func promoteObstacle(o *observation, p route.Partition) (rule, string) {
-	s, log := o.reported(p), o.source.of(p)
+	s, log, target := o.reported(p), o.source.of(p), o.target.of(o.targetOf(p))
 	paused, risk := s.State == status.StatePaused, riskOf(s)
 	c, started := o.started(p)
 	switch changed, detail := logChange(o, p); {
@@ -152,8 +161,10 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 		return rule{code: status.PartitionHalted, effect: fails, summary: "partitions are halted"}, s.Reason
 	case changed.code != "":
 		return changed, detail
-	case log.Err != nil || o.target.of(o.targetOf(p)).Err != nil && started:
-		return rule{code: status.Lagging, effect: waits}, "the log end offset is unknown: " + cmp.Or(log.Err, o.target.of(o.targetOf(p)).Err).Error()
+	case log.Err != nil:
+		return rule{code: status.SourcePartitionOffline, effect: waits}, log.Err.Error()
+	case target.Err != nil && started:
+		return rule{code: status.TargetPartitionOffline, effect: waits}, target.Err.Error()
 	case paused && (!started || c.SourceOffset < log.End):
 		return rule{code: status.PartitionPaused, effect: refuses, summary: "paused partitions have records that are not mirrored"}, ""
 	case !started || !sending(s) && !paused:
@@ -188,8 +199,8 @@ func logChange(o *observation, p route.Partition) (rule, string) {
 	return rule{}, ""
 }
 
-// checkStandby warns about the partitions for which the target may lack more records than the lag shows.
-func (f *findings) checkStandby(o *observation) {
+// warnAboutMissingRecords adds the partitions for which the target may lack more records than the lag shows.
+func (f *findings) warnAboutMissingRecords(o *observation) {
 	for _, p := range o.parts {
 		_, started := o.started(p)
 		s := o.reported(p)
@@ -219,7 +230,7 @@ func checkFailover(o *observation) *findings {
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
 		if o.topics[name].Target == "" {
 			f.addTopic(rule{
-				code: status.PartitionNotStarted, effect: refuses, summary: "the target topics are unknown",
+				code: status.FailoverBlocked, effect: refuses, summary: "the target topics are unknown",
 				remedy: "Give the controller the topic mapping file.",
 			}, name, "")
 		}
@@ -230,7 +241,7 @@ func checkFailover(o *observation) *findings {
 			f.addPartition(rule{code: status.TargetPartitionOffline, effect: waits, forceable: true}, p, o.target.of(to).Err.Error())
 		}
 	}
-	f.checkStandby(o)
+	f.warnAboutMissingRecords(o)
 	return f
 }
 
@@ -351,13 +362,13 @@ func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 	for _, name := range slices.Sorted(maps.Keys(promoted)) {
 		switch one := promoted[name]; {
 		case o.source.missing(route.Partition{Topic: name}) || one.SourceID.Differs(o.source.topics[name].ID):
-			f.addTopic(recreated, name, "on the source")
+			f.addTopic(recreated, name, "on the old source")
 		case o.target.missing(route.Partition{Topic: one.Target}) || one.TargetID.Differs(o.target.topics[one.Target].ID):
-			f.addTopic(recreated, name, "on the target")
+			f.addTopic(recreated, name, "on the old target")
 		default:
 			if n := len(o.source.topics[name].Partitions); n > len(one.Partitions) {
 				f.addTopic(rule{
-					code: status.StrandedRecords, effect: warns, summary: "topics have partitions on the source that were never mirrored",
+					code: status.StrandedRecords, effect: warns, summary: "topics have partitions on the old source that were never mirrored",
 					remedy: "The report and the export omit them. Read them with a consumer.",
 				}, name, fmt.Sprintf("from partition %d on", len(one.Partitions)))
 			}
@@ -375,25 +386,27 @@ func checkFailback(o *observation, promoted map[string]*promotion) *findings {
 func failbackObstacle(c cutover, n int32, source, target wire.LogOffsets) (rule, string) {
 	switch {
 	case c.TargetPartition != n:
+		return rule{code: status.FailbackImpossible, effect: fails, summary: "partitions were mirrored to a partition with another number"}, ""
+	case source.Err != nil:
 		return rule{
-			code: status.RouteConflict, effect: fails, summary: "partitions were mirrored to a partition with another number, which cannot be reversed",
-			remedy: "Copy such a topic in full, with a new route (`causeway routes add`).",
-		}, ""
-	case source.Err != nil || target.Err != nil:
-		return rule{code: status.PartitionNotStarted, effect: waits, summary: "the log end offsets are unknown"}, cmp.Or(source.Err, target.Err).Error()
+			code: status.SourcePartitionOffline, effect: waits, summary: "partitions of the old source have no leader",
+			remedy: "A failback writes to the old source, so repair it first.",
+		}, source.Err.Error()
+	case target.Err != nil:
+		return rule{code: status.TargetPartitionOffline, effect: waits, summary: "partitions of the old target have no leader"}, target.Err.Error()
 	case target.End < c.Target:
-		return rule{code: status.LogTruncated, effect: fails, summary: "the target has lost records from before the cutover"},
+		return rule{code: status.LogTruncated, effect: fails, summary: "the old target has lost records from before the cutover"},
 			fmt.Sprintf("it ends at offset %d, and the cutover is at %d", target.End, c.Target)
 	case source.End < c.mirrored():
 		return rule{
 			code: status.LogTruncated, effect: fails, forceable: true,
-			summary: "the source has lost records that had been mirrored, or its topic was recreated",
+			summary: "the old source has lost records that had been mirrored, or its topic was recreated",
 			remedy:  "Add `--force` to copy the records after its log end offset back.",
 		}, fmt.Sprintf("it ends at offset %d, and the cutover is at %d", source.End, c.mirrored())
 	case target.Start > c.Target:
 		return rule{
 			code: status.LogTruncated, effect: fails, forceable: true,
-			summary: "the target has deleted records that were written after the cutover", remedy: "Add `--force` to continue without them.",
+			summary: "the old target has deleted records that were written after the cutover", remedy: "Add `--force` to continue without them.",
 		}, fmt.Sprintf("offsets %d to %d", c.Target, target.Start-1)
 	case source.End > c.mirrored():
 		return rule{code: status.StrandedRecords, effect: warns}, fmt.Sprintf("offsets %d to %d", c.mirrored(), source.End-1)

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,6 +24,9 @@ func (m *Manager) Facts(assigned []string) (promoted []status.Partition, ofRoute
 			ofRoute = append(ofRoute, status.FailoverBlocked.OfRoute("cutover "+p.ID+" must finish first"))
 		}
 	}
+	if reason := t.failoverRefusal(s); reason != "" {
+		ofRoute = append(ofRoute, status.FailoverBlocked.OfRoute(reason))
+	}
 	all, outcomes := t.promotions(s), []status.Condition{}
 	for i := range all {
 		if _, stopping := slices.BinarySearch(assigned, all[i].Topic); !stopping {
@@ -44,6 +48,19 @@ func (m *Manager) Facts(assigned []string) (promoted []status.Partition, ofRoute
 		ofRoute = append(ofRoute, status.FailoverBlocked.OfRoute("the route mirrors no topic"))
 	}
 	return promoted, ofRoute
+}
+
+// failoverRefusal returns a reason for which checkFailover would refuse and that no other condition shows, or "".
+func (t *term) failoverRefusal(s *state) string {
+	for name, topic := range *cmp.Or(t.watch.mirrored.Load(), &map[string]Topic{}) {
+		if topic.Target == "" && s.promoted[name] == nil {
+			return "the target topics are unknown; give the controller the topic mapping file"
+		}
+	}
+	if mismatch := t.watch.wrongTarget.Load(); mismatch != nil && !t.onlyPromoted(s) {
+		return *mismatch
+	}
+	return ""
 }
 
 // onlyPromoted reports whether the route has promoted topics and no others. An empty assignment does not prove that,

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -52,10 +53,7 @@ func (d *draft) checkFailback(ctx context.Context) (*findings, error) {
 	}
 	for _, name := range p.Topics {
 		if sources[p.Mapping[name].Target] > 1 {
-			f.addTopic(rule{
-				code: status.RouteConflict, effect: fails, summary: "topics share their target topic with another topic, which cannot be reversed",
-				remedy: "Copy such a topic in full, with a new route (`causeway routes add`).",
-			}, name, "")
+			f.addTopic(rule{code: status.FailbackImpossible, effect: fails, summary: "topics share their target topic with another topic"}, name, "")
 		}
 	}
 	if p.ReverseRoute, err = d.deps.Routes.Choose(ctx, d.req.ReverseRoute, p.reversed()); err != nil {
@@ -186,7 +184,9 @@ func (r *run) reverse(ctx context.Context, p *storedPlan) (*term, error) {
 		return nil, errors.Join(fmt.Errorf("route %s is not running", p.ReverseRoute), r.deps.Routes.Prepare(ctx, p.ReverseRoute, p.reversed()))
 	}
 	t, err := m.leading(ctx)
-	if err != nil {
+	if errors.Is(err, control.ErrNotLeader) { // its term begins shortly after the route has been created
+		return nil, fmt.Errorf("waiting for route %s to start", p.ReverseRoute)
+	} else if err != nil {
 		return nil, fmt.Errorf("route %s: %w", p.ReverseRoute, err)
 	}
 	return t, nil

@@ -12,9 +12,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -243,6 +245,54 @@ func TestPromotionsAreUnknownUntilTheyHaveBeenRead(t *testing.T) {
 	m.Lead(t.Context())
 	_, ofRoute := m.Facts([]string{"orders"})
 	require.True(t, status.Has(ofRoute, status.PromotionsUnknown))
+}
+
+func TestPartitionWithoutALeaderIsReportedAsOffline(t *testing.T) {
+	t.Parallel()
+	log := func(err error) *logs {
+		return &logs{offsets: map[route.Partition]wire.LogOffsets{orders(): {Err: err}}}
+	}
+	for want, o := range map[status.Code]*observation{
+		status.SourcePartitionOffline: {source: log(kerr.LeaderNotAvailable), target: log(nil)},
+		status.TargetPartitionOffline: {source: log(nil), target: log(kerr.LeaderNotAvailable)},
+	} {
+		o.status, o.topics = &status.Status{}, map[string]Topic{"orders": {Target: "orders", Partitions: 1}}
+		o.checkpoints = map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders()}}
+		promote, _ := promoteObstacle(o, orders())
+		failback, _ := failbackObstacle(cutover{}, 0, o.source.of(orders()), o.target.of(orders()))
+		require.Equal(t, []status.Code{want, want}, []status.Code{promote.code, failback.code})
+	}
+}
+
+func TestReverseRouteThatIsStartingIsNoLossOfLeadership(t *testing.T) {
+	t.Parallel()
+	starting := &fakeRoute{manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})}
+	r := &run{term: &term{Manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry(), Routes: starting})}}
+	_, err := r.reverse(t.Context(), &storedPlan{})
+	require.Error(t, err)
+	require.NotErrorIs(t, err, control.ErrNotLeader)
+}
+
+func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 0, 0)
+	forward := newPair(t, c, c).forward
+	m := New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry(), Store: forward, Mirror: forward, Target: c})
+	m.Lead(t.Context())
+	leader := m.active()
+	require.NoError(t, leader.load(t.Context()))
+	blocked := func(target string) bool {
+		leader.watch.mirrored.Store(&map[string]Topic{"orders": {Target: target}})
+		leader.checkTargetID(t.Context())
+		_, ofRoute := m.Facts([]string{"orders"})
+		return status.Has(ofRoute, status.FailoverBlocked)
+	}
+	require.False(t, blocked("orders"))
+	require.True(t, blocked(""), "the target topic is unknown")
+	written := offsets.NoRoute()
+	written.TargetCluster = "another"
+	require.NoError(t, forward.SaveRoute(t.Context(), written))
+	require.True(t, blocked("orders"), "the target has another cluster ID")
 }
 
 func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {

@@ -180,6 +180,7 @@ func (t *term) run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { t.watchOldSource(ctx) })
+	watching.Go(func() { backoff.Every(ctx, t.cfg.WatchInterval, func() { t.checkTargetID(ctx) }) })
 	for {
 		if plan := t.state.Load().running(); plan != nil {
 			(&run{term: t, id: plan.ID}).execute(ctx)

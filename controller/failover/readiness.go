@@ -35,6 +35,7 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 	limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	checks.Go(func() { t.discover(ctx) })
+	checks.Go(func() { t.checkTargetID(ctx) })
 	if t.deps.Inventory != nil && len(topics) > 0 {
 		checks.Go(func() { _ = t.deps.Inventory.Refresh(limited) }) // the verdict reports a failure
 	}

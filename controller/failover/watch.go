@@ -23,6 +23,8 @@ type watch struct {
 	wake chan struct{} // signals the end of a plan
 	// mirrored is the latest result of Mirror.Topics, or nil. It lets the status be computed without I/O.
 	mirrored atomic.Pointer[map[string]Topic]
+	// wrongTarget is the latest result of targetMismatch, or nil.
+	wrongTarget atomic.Pointer[string]
 
 	mu     sync.Mutex
 	topics map[string]*watched
@@ -58,6 +60,18 @@ func (t *term) topics(ctx context.Context) (map[string]Topic, error) {
 		t.watch.mirrored.Store(&mirrored)
 	}
 	return mirrored, err
+}
+
+// checkTargetID keeps the result of targetMismatch for the status. After an error, which the status reports with
+// another condition, the previous result stays.
+func (t *term) checkTargetID(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	if stored, err := t.deps.Store.Route(ctx); err == nil {
+		if m, err := t.deps.Target.Client.Brokers(ctx); err == nil {
+			t.watch.wrongTarget.Store(new(targetMismatch(stored, m.ClusterID)))
+		}
+	}
 }
 
 // watchOldSource calls checkOldSource at each interval and after each plan, until ctx ends.

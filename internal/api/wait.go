@@ -112,7 +112,7 @@ func whyNotCaughtUp(s *status.Status, topic, finding string) string {
 	var cause string
 	if obstacle, blocked := s.Obstacle(topic); blocked {
 		cause = obstacle.String()
-		if typo, found := status.Find(s.Route.Conditions, status.PatternMatchesNothing); found && obstacle.Code == status.NothingMirrored {
+		if typo, found := status.Find(s.Route.Conditions, status.TopicPatternSuspicious); found && obstacle.Code == status.NothingMirrored {
 			cause += ": " + typo.Message
 		}
 	}

@@ -48,7 +48,7 @@ func (r *cutoverReport) rows(t *table) {
 	findingRows(t, "warning", r.Warnings)
 	findingRows(t, "blocker", r.Blockers)
 	if r.Readiness != nil {
-		readinessRows(t, r.Readiness, r.Readiness.FailoverPossible && r.refusal() == nil)
+		readinessRows(t, r.Readiness)
 	}
 	if r.State == failover.Done {
 		t.row("")
@@ -97,11 +97,11 @@ func partitionOffsets(t *table, p *failover.Plan) {
 	if len(p.Partitions) == 0 {
 		return
 	}
-	missing := "MISSING"
-	if p.Kind == failover.Failback {
-		missing = "STRANDED"
+	if p.Kind == failover.Failback { // its heading names the clusters in the opposite order
+		t.row("OLD-SOURCE", "OLD-SOURCE-OFFSET", "OLD-TARGET", "OLD-TARGET-OFFSET", "OLD-SOURCE-END", "STRANDED")
+	} else {
+		t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", "SOURCE-END", "MISSING")
 	}
-	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", "SOURCE-END", missing)
 	for _, part := range p.Partitions {
 		target := "-"
 		if part.TargetPartition >= 0 {
@@ -129,7 +129,7 @@ func groupOffsets(t *table, groups []failover.Group) {
 	t.row("")
 }
 
-func readinessRows(t *table, r *failover.Readiness, possible bool) {
+func readinessRows(t *table, r *failover.Readiness) {
 	point, groups := "unknown", "group sync is off"
 	if r.RecoveryPointSeconds >= 0 {
 		point = seconds(r.RecoveryPointSeconds)
@@ -142,7 +142,7 @@ func readinessRows(t *table, r *failover.Readiness, possible bool) {
 	}
 	t.row("")
 	switch verdict := t.colorize(string(r.Failover)); {
-	case !possible:
+	case !r.FailoverPossible:
 		t.row("A failover now:", "would not succeed")
 	case r.SourceReachable:
 		t.row("If the source were lost now:", verdict)

@@ -40,7 +40,7 @@ type Source struct {
 	SkipReason func(topic string) string
 }
 
-// Values of Problem.Reason that callers check for.
+// Values of Problem.Reason.
 const (
 	ReasonMissing  = "does not exist on the source"
 	ReasonInternal = "is an internal topic and cannot be mirrored"
@@ -56,6 +56,8 @@ type Problem struct {
 	// Blocking is true if a topic that the operator asked for is not mirrored. The route then cannot count as caught
 	// up, and the Text field holds the name of the topic.
 	Blocking bool
+	// NotFound is true if the source lists no topic with this name or, unless Blocking is true, none that matches.
+	NotFound bool
 }
 
 // String returns the problem as one line.
@@ -67,8 +69,11 @@ func (p Problem) String() string {
 	return text
 }
 
+// Missing reports whether the entry names a topic that the source does not list.
+func (p Problem) Missing() bool { return p.NotFound && p.Blocking }
+
 // harmless reports whether the entry is a pattern that looks correct, and whose topics may not exist yet.
-func (p Problem) harmless() bool { return p.Reason == reasonNoMatch && p.Hint == "" }
+func (p Problem) harmless() bool { return p.NotFound && !p.Blocking && p.Hint == "" }
 
 // maxHints limits the number of corrections that one check suggests. Each suggestion compares an entry with every
 // topic, and a mapping file that several routes share can have thousands of unused entries.
@@ -131,7 +136,7 @@ func (c *checker) required(e Entry) {
 	case Internal(e.Text):
 		c.add(Problem{Entry: e, Reason: ReasonInternal, Hint: "remove it from the list", Blocking: true}, nil)
 	case !c.exists(e.Text):
-		c.add(Problem{Entry: e, Reason: ReasonMissing, Blocking: true}, NameHint)
+		c.add(Problem{Entry: e, Reason: ReasonMissing, Blocking: true, NotFound: true}, NameHint)
 	default:
 		if reason := c.SkipReason(e.Text); reason != "" {
 			c.add(Problem{Entry: e, Reason: "is not mirrored: " + reason}, nil)
@@ -152,7 +157,7 @@ func (c *checker) include(e Entry) {
 	case isName && len(found) == 0:
 		c.required(Entry{Key: e.Key, Text: name})
 	case len(found) == 0:
-		c.add(Problem{Entry: e, Reason: reasonNoMatch}, patternHint)
+		c.add(Problem{Entry: e, Reason: reasonNoMatch, NotFound: true}, patternHint)
 	case !slices.ContainsFunc(found, func(topic string) bool { return c.SkipReason(topic) == "" }):
 		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s", found[0], c.SkipReason(found[0]))
 		c.add(Problem{Entry: e, Reason: reason}, nil)
@@ -170,7 +175,7 @@ func (c *checker) exclude(e Entry) {
 		c.glob(e, found)
 	// An exclude pattern is often a precaution, so it is a problem only if it looks like a mistake.
 	case len(Matching(e.Text, internalTopics())) == 0 && patternHint(e.Text, c.Topics) != "":
-		c.add(Problem{Entry: e, Reason: reasonNoMatch}, patternHint)
+		c.add(Problem{Entry: e, Reason: reasonNoMatch, NotFound: true}, patternHint)
 	}
 }
 
@@ -206,7 +211,7 @@ type HiddenTopics func(ctx context.Context, topics ...string) (map[string]error,
 func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics) {
 	var missing []string
 	for _, p := range problems {
-		if p.Reason == ReasonMissing {
+		if p.Missing() {
 			missing = append(missing, p.Text)
 		}
 	}
@@ -215,7 +220,7 @@ func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics)
 	}
 	denied, _ := hidden(ctx, missing...) // after an error, the next topic discovery retries
 	for i := range problems {
-		if p := &problems[i]; p.Reason == ReasonMissing && denied[p.Text] != nil {
+		if p := &problems[i]; p.Missing() && denied[p.Text] != nil {
 			p.Reason, p.Hint = "cannot be described: "+denied[p.Text].Error(), ""
 		}
 	}
@@ -285,7 +290,7 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 // Conditions returns a condition for each of the latest problems.
 func (r *Reporter) Conditions() (all []status.Condition) {
 	for _, p := range r.Problems() {
-		code := status.PatternMatchesNothing
+		code := status.TopicPatternSuspicious
 		if p.Blocking {
 			code = status.TopicMissing
 		} else if p.harmless() {

@@ -456,7 +456,7 @@
     Run `causeway topics resume` or `causeway partitions resume`.
   state: paused
   failover: not ready
-- code: pattern_matches_nothing
+- code: topic_pattern_suspicious
   severity: warning
   summary: a topic pattern or setting has no effect
   remedy: >-
@@ -499,10 +499,9 @@
   failover: not ready
 - code: partial_view
   severity: warning
-  summary: the view is partial
+  summary: no leader responds, so this status covers only this process
   remedy: >-
-    This process cannot reach a leader, and shows only its own partitions. The view is complete again when a leader
-    responds.
+    None, unless this lasts. The status is complete again when a leader responds.
   state: degraded
   records: true
   failover: not ready
@@ -542,7 +541,7 @@
   failover: not ready
 - code: partition_unknown
   severity: warning
-  summary: the state of partitions is unknown
+  summary: partitions have no recent report
   remedy: >-
     None, unless this lasts. Then check the worker with `causeway workers list`.
   state: degraded
@@ -581,7 +580,7 @@
   failover: not ready
 - code: inventory_unknown
   severity: warning
-  summary: the source has not been compared with the target
+  summary: groups, configs and ACLs have not been compared recently
   remedy: >-
     None, unless this lasts. Then search the log of the leader for `failed to read the inventory`.
   state: starting
@@ -627,8 +626,10 @@
   summary: the state topic is on the source, so a failover is impossible if the source is lost
   remedy: >-
     After a failback, move the clients back with `causeway promote`. Otherwise move the state to another cluster with
-    `causeway state migrate`.
+    `causeway state migrate`. If two clusters mirror each other, one route always has its state on the source; add the
+    code to `route.readiness.ignore` of that route.
   failover: not ready
+  ignorable: true
 - code: failover_blocked
   severity: info
   summary: the failover command would be refused
@@ -647,9 +648,10 @@
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
 - code: inventory_incomplete
   severity: info
-  summary: a part of the inventory cannot be read
+  summary: some groups, configs, ACLs, users or quotas cannot be read
   remedy: >-
-    Grant the ACL that the message names, or add the item to `route.readiness.ignore`.
+    If the message names an ACL or an option, add it, or add the item to `route.readiness.ignore`. A new topic is read
+    within seconds.
   failover: not ready
   ignorable: true
 - code: group_not_selected
@@ -667,7 +669,7 @@
   details: >-
     With `target_offset_wins`, another client has committed an offset on the target. If the group still runs on the
     source, run `causeway groups sync GROUP --force`. If it has moved, promote its topics, or add it to
-    `route.sync.groups.exclude`.
+    `route.sync.groups.exclude` and add `group_not_selected:GROUP` to `route.readiness.ignore`.
   failover: not ready
   ignorable: true
 - code: group_lacks_commit
@@ -692,6 +694,9 @@
   remedy: >-
     Create the ACLs on the target, or add them to `route.readiness.ignore`. `route.sync.acls.enabled` (`--sync-acls`)
     copies the ACLs of topics and groups, but not those of transactional IDs or of the cluster.
+  details: >-
+    If the subject is a topic, the source has no ACL for it, and the target restricts it. Grant the applications their
+    ACLs on the target. Then add `acl_not_on_target:TOPIC` to `route.readiness.ignore`.
   failover: not ready
   ignorable: true
 - code: scram_user_missing
@@ -704,7 +709,7 @@
   ignorable: true
 - code: offsets_differ
   severity: info
-  summary: offsets are no longer identical
+  summary: offsets differ, or are not known to be identical
   remedy: >-
     Applications that store offsets outside Kafka must translate them with `causeway offsets translate`.
   failover: not ready
@@ -787,6 +792,11 @@
   remedy: >-
     Run `causeway promote` or `causeway failover` first, or select only promoted topics, on the route that has promoted
     them.
+- code: failback_impossible
+  severity: error
+  summary: the topics cannot be mirrored back
+  remedy: >-
+    Copy such a topic in full, with a new route (`causeway routes add`).
 - code: already_done
   severity: warning
   summary: topics are skipped, because this cutover is already done for them

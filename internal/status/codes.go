@@ -39,6 +39,7 @@ const (
 	TopicRecreated       Code = "topic_recreated"
 	LogTruncated         Code = "log_truncated"
 	NotPromoted          Code = "not_promoted"
+	FailbackImpossible   Code = "failback_impossible"
 	AlreadyDone          Code = "already_done"
 	GroupActive          Code = "group_active_on_source"
 	GroupSyncOff         Code = "group_sync_off"
@@ -81,7 +82,7 @@ const (
 	SourceTopicDeleted     Code = "source_topic_deleted"
 	RoutePaused            Code = "route_paused"
 	PartitionPaused        Code = "partition_paused"
-	PatternMatchesNothing  Code = "pattern_matches_nothing"
+	TopicPatternSuspicious Code = "topic_pattern_suspicious"
 	SpillFailed            Code = "spill_failed"
 )
 

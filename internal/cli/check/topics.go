@@ -97,6 +97,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 		p.checkLoops(ctx, source, target, pairs)
 		p.checkConfigSync(pairs)
 		p.checkACLSync(ctx, source, target, pairs)
+		p.checkInventoryACLs(ctx, source, target)
 		p.checkIDExpiration(ctx, target)
 		p.add(result{OK, "route.topics", strconv.Itoa(len(pairs)), "topics checked", ""})
 	}
@@ -479,7 +480,7 @@ func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, problems []selection.Problem) {
 	var missing []string
 	for _, problem := range problems {
-		if problem.Reason == selection.ReasonMissing {
+		if problem.Missing() {
 			missing = append(missing, problem.Text)
 		}
 	}
@@ -493,7 +494,7 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 		case f != nil && cluster.Classify(f.err) == cluster.Authorization:
 			p.add(result{Error, sourceACLKey, "no Describe", p.denial("source", onTopic("Describe")), "grant Read and Describe on the topic"}, problem.Text)
 			continue
-		case problem.Reason == selection.ReasonMissing:
+		case problem.Missing():
 			at.Fix = cmp.Or(problem.Hint, "create the topic or correct the name")
 		case problem.Blocking:
 			at.Severity = Error
