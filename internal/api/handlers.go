@@ -39,12 +39,12 @@ func (r *router) HandleFunc(pattern string, h func(http.ResponseWriter, *http.Re
 func (s *Server) routes() *router {
 	mux := s.processRoutes()
 	mux.HandleFunc("GET /api/v1/status", s.getStatus)
-	mux.HandleFunc("GET /api/v1/topics", s.onLeaderOrHere(s.topics))
-	mux.HandleFunc("GET /api/v1/topics/{topic}", s.onLeaderOrHere(s.topic))
-	mux.HandleFunc("GET /api/v1/partitions", s.onLeaderOrHere(s.partitions))
-	mux.HandleFunc("GET /api/v1/excluded-topics", s.onLeaderOrHere(s.excluded))
-	mux.HandleFunc("GET /api/v1/events", s.onLeaderOrHere(s.events))
-	mux.HandleFunc("GET /api/v1/history", s.onLeaderOrHere(s.getHistory))
+	mux.HandleFunc("GET /api/v1/topics", s.onLeaderOrLocal(s.topics))
+	mux.HandleFunc("GET /api/v1/topics/{topic}", s.onLeaderOrLocal(s.topic))
+	mux.HandleFunc("GET /api/v1/partitions", s.onLeaderOrLocal(s.partitions))
+	mux.HandleFunc("GET /api/v1/excluded-topics", s.onLeaderOrLocal(s.excluded))
+	mux.HandleFunc("GET /api/v1/events", s.onLeaderOrLocal(s.events))
+	mux.HandleFunc("GET /api/v1/history", s.onLeaderOrLocal(s.getHistory))
 	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
 	mux.HandleFunc("GET /api/v1/config", s.getConfig)
 	if s.deps.Worker != nil {

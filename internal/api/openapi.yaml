@@ -10,7 +10,8 @@ info:
 
     A deployment can have several routes. Every path under `/api/v1`, except `/api/v1/routes`, `/api/v1/log-level` and this document, belongs to one
     route, which the query parameter `route=NAME` selects. The parameter is optional if there is one route. Otherwise a request without it returns 400
-    `route_required`. An unknown route returns 404, and a route that is not running returns 503. `/readyz` accepts the parameter too.
+    `route_required`. An unknown route returns 404, and a route that is not running returns 503, except for `/api/v1/status`.
+    `/readyz` accepts the parameter too.
 
     A standby controller forwards requests under `/api/v1` to the leader, and never redirects. If no leader responds, the status, the routes, the
     topics, the partitions, the excluded topics, the events and the history show what the responding process sees, and `partial` is true. Other

@@ -47,9 +47,9 @@ func (s *Server) onLeader(handle http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// onLeaderOrHere is like onLeader for a read that any process can serve in part. If no leader responds, the handler runs
+// onLeaderOrLocal is like onLeader for a read that any process can serve in part. If no leader responds, the handler runs
 // in this process, so that operators can see the route during the outage that has ended its leadership.
-func (s *Server) onLeaderOrHere(handle http.HandlerFunc) http.HandlerFunc {
+func (s *Server) onLeaderOrLocal(handle http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.leads() {
 			handle(w, r)

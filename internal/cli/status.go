@@ -40,7 +40,7 @@ type statusView struct {
 
 func newStatus(stdout io.Writer) *cobra.Command {
 	cmd := query[*statusView]{
-		use: "status", short: "Show the health and the failover readiness of all routes (exits with 1 if one is not healthy, 2 without a response)",
+		use: "status", short: "Show the health and the failover readiness of all routes (exits with 1 if one is not healthy, 2 if it gets no verdict)",
 		get: getStatus, table: statusRows, verdict: (*statusView).verdict,
 	}.command(stdout)
 	run := cmd.RunE

@@ -13,7 +13,7 @@ export type Code =
   | "foreign_writer"
   | "group_sync_failed"
   | "partition_halted"
-  | "pattern_matches_nothing"
+  | "topic_pattern_suspicious"
   | "routes_unknown"
   | "source_broker_unreachable"
   | "source_diverged"

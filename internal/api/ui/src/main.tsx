@@ -110,7 +110,7 @@ function Page(): JSX.Element {
         )}
       </main>
       <footer>
-        <a href="../api/v1/openapi.yaml">API</a> <a href="../metrics">Metrics</a> <a href="../readyz">Readiness</a> <a href="licenses.txt">Third-party licenses</a>
+        <a href="../api/v1/openapi.yaml">API</a> <a href="../metrics">Metrics</a> <a href="../readyz">Health</a> <a href="licenses.txt">Third-party licenses</a>
         {status && (
           <span>
             {status.role} {status.version}

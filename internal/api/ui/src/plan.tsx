@@ -75,7 +75,7 @@ export function PlanOffsets({ of: p }: { of: Plan }): JSX.Element {
   );
   return (
     <>
-      <Table title="Cutover offsets" head={["Source", "Source offset", "Target", "Target offset", p.kind === "failback" ? "Stranded" : "Missing"]} rows={partitions} />
+      <Table title="Cutover offsets" head={[`On ${p.source}`, `Offset on ${p.source}`, `On ${p.target}`, `Offset on ${p.target}`, p.kind === "failback" ? "Stranded" : "Missing"]} rows={partitions} />
       <Table title="Consumer groups" head={["Group", "Source", "Source offset", "Resumes at", "State"]} rows={groups} />
     </>
   );

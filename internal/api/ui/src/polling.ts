@@ -82,6 +82,9 @@ export function useEvents(routes: string[], limit: number): PollResult<MirrorEve
   return { data: data?.sort((a, b) => Date.parse(b.time) - Date.parse(a.time)), error };
 }
 
+// Of a worker's states in several routes, the first of this list is shown. `causeway workers list` uses the same order.
+const workerStates = ["gone", "draining", "silent", "active", "standby"];
+
 /** Returns the workers, each with its total load from the routes. */
 export function useWorkers(routes: string[]): PollResult<Worker[]> {
   const { data, error } = useLists<Worker>("workers?limit=1000", routes);
@@ -89,7 +92,7 @@ export function useWorkers(routes: string[]): PollResult<Worker[]> {
   const workers = new Map<string, Worker>();
   for (const w of data) {
     const sum = workers.get(w.id) ?? { ...w, partitions: 0, records_per_second: 0, bytes_per_second: 0 };
-    if (sum.state === "standby" || (sum.state === "active" && w.state !== "standby")) sum.state = w.state;
+    if (workerStates.indexOf(w.state) < workerStates.indexOf(sum.state)) sum.state = w.state;
     sum.partitions += w.partitions;
     sum.records_per_second += w.records_per_second;
     sum.bytes_per_second += w.bytes_per_second;

@@ -19,7 +19,7 @@ const eventCodes: Record<string, Code> = {
   partition_halted: "partition_halted",
   transaction_stalled: "transaction_stalled",
   config_conflict: "config_conflict",
-  pattern_matches_nothing: "pattern_matches_nothing",
+  pattern_matches_nothing: "topic_pattern_suspicious",
   acl_sync_failed: "sync_failed",
   group_sync_failed: "group_sync_failed",
   source_written_after_cutover: "source_written_after_cutover",
