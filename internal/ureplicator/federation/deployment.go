@@ -79,15 +79,6 @@ func (e *LiveError) Error() string {
 		e.Deployment, strings.Join(e.Nodes, ", "))
 }
 
-// children returns the names of a znode's children. A missing znode has none.
-func children(ctx context.Context, s *helix.Session, parts ...string) ([]string, error) {
-	names, err := s.Children(ctx, path.Join(parts...), nil)
-	if errors.Is(err, zkconn.ErrNotFound) {
-		return nil, nil
-	}
-	return names, err
-}
-
 // record reads a Helix record. A missing znode gives an empty record.
 func record(ctx context.Context, s *helix.Session, parts ...string) (*helix.Record, error) {
 	r, _, err := s.GetRecord(ctx, path.Join(parts...), nil)

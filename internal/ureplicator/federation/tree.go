@@ -31,7 +31,7 @@ type topicSet map[rest.Pipeline]map[string]controller.SavedTopic
 // only the manager's records show which clusters are in use.
 func (t tree) routes(ctx context.Context) (map[rest.Pipeline][]helix.Cluster, error) {
 	root := t.deployment.controllers().Root()
-	resources, err := children(ctx, t.session, root, idealStates)
+	resources, err := t.session.ChildrenIfExists(ctx, path.Join(root, idealStates))
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (t tree) requireStopped(ctx context.Context) error {
 	}
 	var nodes []string
 	for _, cluster := range clusters {
-		instances, err := children(ctx, t.session, cluster.Root(), "LIVEINSTANCES")
+		instances, err := t.session.ChildrenIfExists(ctx, path.Join(cluster.Root(), "LIVEINSTANCES"))
 		if err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (t tree) topics(ctx context.Context) (topicSet, error) {
 // eachIdealState calls visit for each resource of a cluster. An unreadable record is an error, because skipping it would
 // silently stop the mirroring of a topic.
 func (t tree) eachIdealState(ctx context.Context, cluster helix.Cluster, visit func(string, *helix.Record)) error {
-	names, err := children(ctx, t.session, cluster.Root(), idealStates)
+	names, err := t.session.ChildrenIfExists(ctx, path.Join(cluster.Root(), idealStates))
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (t tree) settings(ctx context.Context, balancing bool) (rest.ManagerSetting
 			*on = value == "enable"
 		}
 	}
-	routes, err := children(ctx, t.session, cluster.Property("pipeline"))
+	routes, err := t.session.ChildrenIfExists(ctx, cluster.Property("pipeline"))
 	if err != nil {
 		return s, err
 	}
@@ -191,7 +191,7 @@ func (t tree) settings(ctx context.Context, balancing bool) (rest.ManagerSetting
 // missingDeployment returns a warning if ZooKeeper has federated deployments, but none with the configured name. The
 // name may have a typing error. It returns "" otherwise.
 func (t tree) missingDeployment(ctx context.Context) (string, error) {
-	roots, err := children(ctx, t.session, "/")
+	roots, err := t.session.ChildrenIfExists(ctx, "/")
 	var others []string
 	for _, root := range roots {
 		if name, ok := strings.CutPrefix(root, managerPrefix); ok {
@@ -268,7 +268,7 @@ func (s store) pending(ctx context.Context) (topicSet, error) {
 		return nil, fmt.Errorf("read the topics of uReplicator's deployment %q: %w", s.deployment, err)
 	}
 	for p, topics := range set {
-		imported, err := children(ctx, s.session, s.path("imported", p.String()))
+		imported, err := s.session.ChildrenIfExists(ctx, s.path("imported", p.String()))
 		if err != nil {
 			return nil, fmt.Errorf("list the imported topics: %w", err)
 		}

@@ -267,8 +267,8 @@ func (t *participantSession) carryOver(ctx context.Context) ([]Op, error) {
 
 func (t *participantSession) carryOverSession(ctx context.Context, former string) error {
 	dir := t.cluster.sessionStates(t.instance, former)
-	names, err := t.session.Children(ctx, dir, nil)
-	if err != nil && !errors.Is(err, ErrNotFound) {
+	names, err := t.session.ChildrenIfExists(ctx, dir)
+	if err != nil {
 		return err
 	}
 	records, err := t.session.getRecords(ctx, dir, names, func(path string, err error) {

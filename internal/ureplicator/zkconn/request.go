@@ -94,6 +94,12 @@ func (s *Session) Children(ctx context.Context, path string, notify Notify) ([]s
 	return names, nil
 }
 
+// ChildrenIfExists is like Children without a watch, but treats a missing znode as one that has no children.
+func (s *Session) ChildrenIfExists(ctx context.Context, path string) ([]string, error) {
+	names, err := s.Children(ctx, path, nil)
+	return names, ignoreDeleted(err)
+}
+
 // watched sends a read request, and registers its watch if notify is not nil.
 func (s *Session) watched(ctx context.Context, op string, key watchKey, notify Notify, call func() error) error {
 	if notify == nil {

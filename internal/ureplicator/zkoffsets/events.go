@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -61,7 +60,7 @@ func (s *Store) trim(ctx context.Context, newest string) {
 
 // eventNames returns the names of the event znodes, oldest first.
 func (s *Store) eventNames(ctx context.Context) ([]string, error) {
-	names, err := s.children(ctx, s.paths.events())
+	names, err := s.session.ChildrenIfExists(ctx, s.paths.events())
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, eventPrefix) })
 	return names, err
 }
@@ -110,13 +109,4 @@ func (s *Store) EventsAfter(ctx context.Context, cursor string) (found [][]byte,
 		return nil
 	})
 	return found, next, err
-}
-
-// children returns the names of a znode's children, or nil if the znode does not exist.
-func (s *Store) children(ctx context.Context, path string) ([]string, error) {
-	names, err := s.session.Children(ctx, path, nil)
-	if errors.Is(err, zkconn.ErrNotFound) {
-		return nil, nil
-	}
-	return names, err
 }

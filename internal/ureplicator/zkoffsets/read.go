@@ -229,11 +229,11 @@ func (s *Store) readTopic(ctx context.Context, topic string) (topicNode, error) 
 func (s *Store) Inventory(ctx context.Context) (all offsets.Inventory, err error) {
 	err = s.read(ctx, "list checkpoints", func(ctx context.Context) error {
 		all = offsets.Inventory{}
-		withOffsets, err := s.children(ctx, s.paths.offsets())
+		withOffsets, err := s.session.ChildrenIfExists(ctx, s.paths.offsets())
 		if err != nil {
 			return err
 		}
-		withCheckpoints, err := s.children(ctx, s.paths.causeway())
+		withCheckpoints, err := s.session.ChildrenIfExists(ctx, s.paths.causeway())
 		if err != nil {
 			return err
 		}
@@ -246,7 +246,7 @@ func (s *Store) Inventory(ctx context.Context) (all offsets.Inventory, err error
 				all.Partitions = append(all.Partitions, route.Partition{Topic: topic, Partition: n})
 			}
 		}
-		all.Documents, err = s.children(ctx, s.paths.documents())
+		all.Documents, err = s.session.ChildrenIfExists(ctx, s.paths.documents())
 		return err
 	})
 	return all, err
@@ -261,7 +261,7 @@ func (s *Store) partitionsOf(ctx context.Context, topic string) ([]int32, error)
 	if stored.err != nil {
 		return nil, stored.err
 	}
-	names, err := s.children(ctx, s.paths.offsetsOf(topic))
+	names, err := s.session.ChildrenIfExists(ctx, s.paths.offsetsOf(topic))
 	numbers := stored.record.Partitions
 	for _, name := range names {
 		if n, err := strconv.ParseInt(name, 10, 32); err == nil && n >= 0 {

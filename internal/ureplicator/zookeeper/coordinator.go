@@ -241,10 +241,7 @@ func (h *Coordinator) Workers(ctx context.Context) (map[string]coordination.Endp
 	if err != nil {
 		return nil, err
 	}
-	names, err := s.Children(ctx, h.cfg.Cluster.Property(propertyNode, workersNode), nil)
-	if errors.Is(err, helix.ErrNotFound) {
-		return map[string]coordination.Endpoint{}, nil
-	}
+	names, err := s.ChildrenIfExists(ctx, h.cfg.Cluster.Property(propertyNode, workersNode))
 	if err != nil {
 		return nil, fmt.Errorf("list the workers' addresses: %w", err)
 	}
