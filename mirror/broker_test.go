@@ -313,7 +313,7 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 	if !r.leads {
 		return h, partitionError(route.Moved, "NOT_LEADER_OR_FOLLOWER")
 	}
-	h.Start, h.ReadFrom, h.Read, h.FromLogOnly = c.start, max(q.From, c.start), true, !h.Known
+	h.Start, h.Read, h.FromLogOnly = c.start, true, !h.Known
 	var previous *stored
 	for _, s := range r.log[:r.hw] {
 		if s.base < c.start {

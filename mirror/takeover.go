@@ -14,7 +14,7 @@ import (
 
 func (l *Lane) viewLocked() takeover.View {
 	return takeover.View{
-		Checkpoint: l.pos.checkpoint, Head: l.out.headSequence(), Next: l.out.ready, Incomplete: l.out.incomplete,
+		Checkpoint: l.pos.checkpoint, Head: l.out.headSequence(), Incomplete: l.out.incomplete,
 		Large: l.mem.held > minFetch,
 	}
 }

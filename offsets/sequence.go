@@ -73,8 +73,7 @@ type QueryResult struct {
 	TimestampsVary bool
 
 	Start, End route.Offset // target log start offset and high watermark; NoOffset if not requested
-	Read       bool         // the log was scanned (QueryLog) from ReadFrom to End
-	ReadFrom   route.Offset
+	Read       bool         // the log was scanned (QueryLog) up to End
 	// Replaced is true if the record at the query's From offset exists and was written by another producer.
 	Replaced bool
 

@@ -60,7 +60,7 @@ func (q query) scanKey() scanKey { return scanKey{q.Query, q.topic, q.leader, q.
 // fill adds the findings of the log scan to a query result. The producer state that the broker reported takes
 // precedence, because the scan does not see records above the high watermark.
 func (f *scanState) fill(h *offsets.QueryResult) {
-	h.Read, h.ReadFrom, h.FromLogOnly, h.Replaced = true, f.from, !h.Known, f.replaced
+	h.Read, h.FromLogOnly, h.Replaced = true, !h.Known, f.replaced
 	if !f.known {
 		return
 	}

@@ -52,7 +52,7 @@ type Config struct {
 // View is a copy of the lane's state that a decision depends on.
 type View struct {
 	Checkpoint offsets.Checkpoint
-	Head, Next int32 // the sequence numbers in the queue: Head is inclusive, Next is exclusive
+	Head       int32 // the first sequence number in the queue
 	Incomplete bool  // records after the checkpoint were dropped from the queue; only the source has them
 	Large      bool  // the queue is large enough that freeing it would help other partitions
 
@@ -62,7 +62,7 @@ type View struct {
 // discard notes that the lane must discard its queued batches and fetch them again (Decision.Refetch). It also updates
 // the view to show an empty queue.
 func (v *View) discard() {
-	v.Head, v.Next, v.Incomplete, v.discarded = v.Checkpoint.Sequence, v.Checkpoint.Sequence, false, true
+	v.Head, v.Incomplete, v.discarded = v.Checkpoint.Sequence, false, true
 }
 
 // Action is what the lane must do after a transition.

@@ -31,7 +31,7 @@ func newRig(t *testing.T, change func(*Config, *offsets.Checkpoint)) *rig {
 	if change != nil {
 		change(&cfg, &c)
 	}
-	view := View{Checkpoint: c, Head: c.Sequence, Next: c.Sequence}
+	view := View{Checkpoint: c, Head: c.Sequence}
 	return &rig{Machine: New(cfg, now, &c), t: t, now: now, view: view}
 }
 
@@ -141,7 +141,7 @@ func TestDroppedRecordsAreRefetchedUnlessTheTargetStillHasThem(t *testing.T) {
 	t.Parallel()
 	for result, refetch := range map[offsets.QueryResult]bool{state(20): false, state(19): true, {}: true, {Known: true, Epoch: 1}: true} {
 		r := newRig(t, nil)
-		r.view.Head, r.view.Next, r.view.Incomplete = 20, 25, true
+		r.view.Head, r.view.Incomplete = 20, true
 		require.Equal(t, refetch, r.respond(result, nil).Refetch, "%+v", result)
 	}
 }
