@@ -134,7 +134,7 @@ const (
 type adminHandler func(http.ResponseWriter, *http.Request, Admin)
 
 // adminRoutes registers the endpoints that only a controller serves.
-func (s *Server) adminRoutes(mux *router) {
+func (s *Server) adminRoutes(all endpoints) {
 	const topic, partition = "/api/v1/topics/{topic}", "/api/v1/topics/{topic}/partitions/{partition}"
 	const promoted = "/api/v1/promotions/{topic}/partitions/{partition}"
 	for pattern, handle := range map[string]adminHandler{
@@ -177,7 +177,7 @@ func (s *Server) adminRoutes(mux *router) {
 		if pattern == "POST /api/v1/restore" {
 			limit = maxBackupBytes
 		}
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		all[pattern] = func(w http.ResponseWriter, r *http.Request) {
 			admin, ok := s.deps.Leadership.Admin()
 			if !ok {
 				s.forward(w, r, s.rejectLeaderless, s.rejectUnreachable)
@@ -185,7 +185,7 @@ func (s *Server) adminRoutes(mux *router) {
 			}
 			r.Body = http.MaxBytesReader(w, r.Body, limit)
 			handle(w, r, admin)
-		})
+		}
 	}
 }
 

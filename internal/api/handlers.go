@@ -18,65 +18,58 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// router is an http.ServeMux that records its patterns, so that a test can compare them with openapi.yaml.
-type router struct {
-	*http.ServeMux
+// endpoints maps the patterns of an http.ServeMux to their handlers. A test compares the patterns with openapi.yaml.
+type endpoints map[string]http.HandlerFunc
 
-	patterns []string
-}
-
-// Handle registers a handler and records its pattern.
-func (r *router) Handle(pattern string, h http.Handler) {
-	r.patterns = append(r.patterns, pattern)
-	r.ServeMux.Handle(pattern, h)
-}
-
-// HandleFunc registers a handler function and records its pattern.
-func (r *router) HandleFunc(pattern string, h func(http.ResponseWriter, *http.Request)) {
-	r.Handle(pattern, http.HandlerFunc(h))
-}
-
-func (s *Server) routes() *router {
-	mux := s.processRoutes()
-	mux.HandleFunc("GET /api/v1/status", s.getStatus)
-	mux.HandleFunc("GET /api/v1/topics", s.onLeaderOrLocal(s.topics))
-	mux.HandleFunc("GET /api/v1/topics/{topic}", s.onLeaderOrLocal(s.topic))
-	mux.HandleFunc("GET /api/v1/partitions", s.onLeaderOrLocal(s.partitions))
-	mux.HandleFunc("GET /api/v1/excluded-topics", s.onLeaderOrLocal(s.excluded))
-	mux.HandleFunc("GET /api/v1/events", s.onLeaderOrLocal(s.events))
-	mux.HandleFunc("GET /api/v1/history", s.onLeaderOrLocal(s.getHistory))
-	mux.HandleFunc("GET /api/v1/wait", s.onLeader(s.wait))
-	mux.HandleFunc("GET /api/v1/config", s.getConfig)
-	if s.deps.Worker != nil {
-		s.workerRoutes(mux)
-	}
-	if s.deps.Translator != nil {
-		mux.HandleFunc("GET /api/v1/offsets/translate", s.onLeader(s.translate(s.deps.Translator, s.admission.scans)))
-	}
-	if s.deps.Leadership != nil {
-		s.adminRoutes(mux)
+func (e endpoints) mux() *http.ServeMux {
+	mux := http.NewServeMux()
+	for pattern, handler := range e {
+		mux.Handle(pattern, handler)
 	}
 	return mux
+}
+
+func (s *Server) routes() endpoints {
+	all := s.processRoutes()
+	all["GET /api/v1/status"] = s.getStatus
+	all["GET /api/v1/topics"] = s.onLeaderOrLocal(s.topics)
+	all["GET /api/v1/topics/{topic}"] = s.onLeaderOrLocal(s.topic)
+	all["GET /api/v1/partitions"] = s.onLeaderOrLocal(s.partitions)
+	all["GET /api/v1/excluded-topics"] = s.onLeaderOrLocal(s.excluded)
+	all["GET /api/v1/events"] = s.onLeaderOrLocal(s.events)
+	all["GET /api/v1/history"] = s.onLeaderOrLocal(s.getHistory)
+	all["GET /api/v1/wait"] = s.onLeader(s.wait)
+	all["GET /api/v1/config"] = s.getConfig
+	if s.deps.Worker != nil {
+		s.workerRoutes(all)
+	}
+	if s.deps.Translator != nil {
+		all["GET /api/v1/offsets/translate"] = s.onLeader(s.translate(s.deps.Translator, s.admission.scans))
+	}
+	if s.deps.Leadership != nil {
+		s.adminRoutes(all)
+	}
+	return all
 }
 
 // processRoutes returns the endpoints that do not belong to one route.
-func (s *Server) processRoutes() *router {
-	mux := &router{ServeMux: http.NewServeMux()}
-	mux.HandleFunc("GET /api/v1/routes", s.listRoutes)
-	mux.HandleFunc("GET /api/v1/routes/{name}", s.getRoute)
-	mux.HandleFunc("POST /api/v1/routes", s.addRoute)
-	mux.HandleFunc("DELETE /api/v1/routes/{name}", s.removeRoute)
-	mux.HandleFunc("GET /api/v1/openapi.yaml", openAPI)
-	mux.HandleFunc("GET "+LogLevelPath, s.getLogLevel)
-	mux.HandleFunc("PUT "+LogLevelPath, s.setLogLevel)
-	mux.HandleFunc("GET "+ProfilePath+"{profile}", s.profile)
-	mux.HandleFunc("GET /healthz", s.healthz)
-	mux.HandleFunc("GET /readyz", s.readyz)
-	mux.HandleFunc("GET /startupz", s.startupz)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.GathererFunc(s.gather), promhttp.HandlerOpts{}))
-	mux.Handle("GET /{$}", http.RedirectHandler("/ui/", http.StatusFound))
-	mux.Handle("GET /ui/", ui())
-	return mux
+func (s *Server) processRoutes() endpoints {
+	return endpoints{
+		"GET /api/v1/routes":               s.listRoutes,
+		"GET /api/v1/routes/{name}":        s.getRoute,
+		"POST /api/v1/routes":              s.addRoute,
+		"DELETE /api/v1/routes/{name}":     s.removeRoute,
+		"GET /api/v1/openapi.yaml":         openAPI,
+		"GET " + LogLevelPath:              s.getLogLevel,
+		"PUT " + LogLevelPath:              s.setLogLevel,
+		"GET " + ProfilePath + "{profile}": s.profile,
+		"GET /healthz":                     s.healthz,
+		"GET /readyz":                      s.readyz,
+		"GET /startupz":                    s.startupz,
+		"GET /metrics":                     promhttp.HandlerFor(prometheus.GathererFunc(s.gather), promhttp.HandlerOpts{}).ServeHTTP,
+		"GET /{$}":                         http.RedirectHandler("/ui/", http.StatusFound).ServeHTTP,
+		"GET /ui/":                         ui().ServeHTTP,
+	}
 }
 
 // totalsOfTopics aggregates partitions, which must be sorted by topic.

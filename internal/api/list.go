@@ -106,11 +106,7 @@ func after[T any](items []keyed[T], p page) ([]keyed[T], error) {
 		return items, nil
 	}
 	if p.sort == "" {
-		at := slices.IndexFunc(items, func(k keyed[T]) bool { return k.key > p.after })
-		if at < 0 {
-			return nil, nil
-		}
-		return items[at:], nil
+		return slices.DeleteFunc(items, func(k keyed[T]) bool { return k.key <= p.after }), nil
 	}
 	at := slices.IndexFunc(items, func(k keyed[T]) bool { return k.key == p.after })
 	if at < 0 {

@@ -204,7 +204,7 @@ func TestOpenAPIMatchesRoutesOfEachRole(t *testing.T) {
 				documented = append(documented, pattern)
 			}
 		}
-		require.ElementsMatch(t, documented, routeOf(serverOf(t, role, leader{fakeAdmin{}}, unchanged)).mux.patterns, role)
+		require.ElementsMatch(t, documented, slices.Collect(maps.Keys(routeOf(serverOf(t, role, leader{fakeAdmin{}}, unchanged)).routes())), role)
 	}
 }
 

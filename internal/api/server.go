@@ -99,7 +99,7 @@ type Server struct {
 	deps      Deps
 	metrics   *metrics
 	admission *admission
-	mux       *router
+	mux       *http.ServeMux
 	guard     *guard
 	audit     *audit
 	cert      *certificate // nil if TLS is disabled
@@ -127,7 +127,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		}
 		watchCertificate(deps.Registry, deps.Identity, s.cert)
 	}
-	s.mux = s.processRoutes()
+	s.mux = s.processRoutes().mux()
 	deps.Registry.MustRegister(statusCollector{s})
 	return s, nil
 }
@@ -139,7 +139,7 @@ func (s *Server) ForRoute(deps Deps) *Server {
 	exportBuildInfo(deps.Registry, deps.Identity)
 	route := *s
 	route.deps, route.history = deps, newHistory()
-	route.mux = route.routes()
+	route.mux = route.routes().mux()
 	return &route
 }
 

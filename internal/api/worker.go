@@ -36,17 +36,17 @@ type LocalWorker interface {
 	Session() string
 }
 
-func (s *Server) workerRoutes(mux *router) {
+func (s *Server) workerRoutes(all endpoints) {
 	worker := s.deps.Worker
-	mux.HandleFunc("GET "+ReportPath, func(w http.ResponseWriter, r *http.Request) { respondIfChanged(w, r, worker.Report()) })
-	mux.HandleFunc("GET "+ConfirmTargetPath, func(w http.ResponseWriter, r *http.Request) {
+	all["GET "+ReportPath] = func(w http.ResponseWriter, r *http.Request) { respondIfChanged(w, r, worker.Report()) }
+	all["GET "+ConfirmTargetPath] = func(w http.ResponseWriter, r *http.Request) {
 		writeResult(w, http.StatusNoContent, nil, worker.ConfirmTarget(r.Context(), r.URL.Query().Get("topic")))
-	})
-	mux.HandleFunc("GET "+WorkerTranslatePath, s.translate(worker, s.admission.workerScans))
-	mux.HandleFunc("POST "+CommitPath, func(w http.ResponseWriter, r *http.Request) {
+	}
+	all["GET "+WorkerTranslatePath] = s.translate(worker, s.admission.workerScans)
+	all["POST "+CommitPath] = func(w http.ResponseWriter, r *http.Request) {
 		worker.CommitCheckpoints(r.Context())
 		w.WriteHeader(http.StatusNoContent)
-	})
+	}
 }
 
 // isForWorker reports whether a request has one of the paths above.
