@@ -38,7 +38,7 @@ type gatewayCommand struct {
 }
 
 func newGateway(stdout, stderr io.Writer) *cobra.Command {
-	c := &gatewayCommand{cfg: defaultGatewayConfig()}
+	c := &gatewayCommand{cfg: gatewayConfig{Proxy: gateway.DefaultConfig(), Listen: ":9092"}}
 	cmd := &cobra.Command{
 		Use: "gateway", Short: "Proxy a Kafka cluster through one host, with a port or a TLS host name per broker", Args: argsFromUsage,
 		Example: `  causeway gateway --upstream kafka-1:9092,kafka-2:9092 --listen :9092 --advertise gate.example.com --port-range 9100-9119
@@ -81,12 +81,15 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	f := config.File{Log: config.Log{Level: c.text("log-level"), Format: c.text("log-format")}}
 	c.cfg.Proxy.Upstream.Name = "upstream"
 	upstreamErr := c.applyCluster(&c.cfg.Proxy.Upstream, "upstream")
-	if err := errors.Join(upstreamErr, c.cfg.Validate(), f.ValidateLog()); err != nil {
+	quotas, quotasErr := c.cfg.quotas()
+	ports, portsErr := c.cfg.brokerPorts()
+	if err := errors.Join(upstreamErr, quotasErr, portsErr, c.cfg.Proxy.Validate(), c.cfg.Proxy.TLS.Check(), f.ValidateLog()); err != nil {
 		return err
 	}
+	c.cfg.Proxy.Connections.Overrides = quotas
 	screen, logs, finish := openConsole(c.text("log-format"), stdout, stderr)
 	defer finish()
-	return serveGateway(ctx, c.cfg, f.Logger("causeway", logs), screen.printf)
+	return serveGateway(ctx, c.cfg, ports, f.Logger("causeway", logs), screen.printf)
 }
 
 // gatewayFile is the gateway's configuration file. Its keys are the flag names with _ instead of -.
@@ -159,27 +162,9 @@ type gatewayConfig struct {
 	AddressQuotas []string // connection quotas for individual clients, as ADDRESS=N
 }
 
-// defaultGatewayConfig returns the defaults. The upstream cluster and the advertised host have no default.
-func defaultGatewayConfig() gatewayConfig {
-	return gatewayConfig{Proxy: gateway.DefaultConfig(), Listen: ":9092"}
-}
-
-// Validate reports all invalid settings at once.
-func (c *gatewayConfig) Validate() error {
-	_, quotasErr := c.quotas()
-	_, portsErr := c.brokerPorts()
-	return errors.Join(quotasErr, portsErr, c.Proxy.Validate(), c.Proxy.TLS.Check())
-}
-
 // serveGateway serves clients until ctx is canceled. Once the ports are open, it calls the function announce to print their
 // addresses.
-func serveGateway(ctx context.Context, cfg gatewayConfig, log hclog.Logger, announce func(format string, args ...any)) error {
-	quotas, quotasErr := cfg.quotas()
-	ports, portsErr := cfg.brokerPorts()
-	if err := errors.Join(quotasErr, portsErr); err != nil {
-		return err
-	}
-	cfg.Proxy.Connections.Overrides = quotas
+func serveGateway(ctx context.Context, cfg gatewayConfig, ports portRange, log hclog.Logger, announce func(format string, args ...any)) error {
 	l, err := cfg.open(ctx, ports)
 	if err != nil {
 		return err
