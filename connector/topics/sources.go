@@ -53,7 +53,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 			topic, _ := m.deps.Handler.Topic(name) // this cannot fail, because the topic is known to map to the target
 			set.err = cmp.Or(set.err, errs[name])
 			set.topics = append(set.topics, topicconfig.Source{
-				Name: name, Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil,
+				Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil,
 			})
 		}
 		sets[target] = set

@@ -90,7 +90,7 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		err = cmp.Or(err, from.failed[topic.Source])
 		t.sourceIDs[topic.Source] = source.ID
 		t.from = append(t.from, topicconfig.Source{
-			Name: topic.Source, Partitions: int32(len(source.Partitions)), Rewritten: topic.Rewritten,
+			Partitions: int32(len(source.Partitions)), Rewritten: topic.Rewritten,
 			Configs: from.settings[topic.Source].Effective,
 		})
 	}

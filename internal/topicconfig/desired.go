@@ -12,7 +12,6 @@ import (
 
 // Source is a source topic that is mirrored into the target topic.
 type Source struct {
-	Name       string
 	Partitions int32
 	Configs    map[string]string
 	// Rewritten is true if a filter or a transform re-encodes the records.

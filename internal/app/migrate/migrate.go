@@ -54,7 +54,7 @@ func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result R
 	}
 	m := &migration{old: old, to: to, result: &result}
 	defer func() { err = errors.Join(err, m.close()) }()
-	err = m.run(ctx, pairs, to)
+	err = m.run(ctx, pairs)
 	return result, err
 }
 
@@ -116,7 +116,7 @@ func (m *migration) close() error {
 
 // run copies every route, and then the list of the routes that were added at run time. A route that has mirrored nothing
 // yet may still have a pause or topics. It is copied only after another route has shown that --from is correct.
-func (m *migration) run(ctx context.Context, pairs []pair, to *config.File) error {
+func (m *migration) run(ctx context.Context, pairs []pair) error {
 	unused, err := m.copyRoutes(ctx, pairs)
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (m *migration) run(ctx context.Context, pairs []pair, to *config.File) erro
 	if _, err = m.copyRoutes(ctx, unused); err != nil {
 		return err
 	}
-	return copyCatalog(ctx, m.old.catalog, m.next.catalog, to)
+	return copyCatalog(ctx, m.old.catalog, m.next.catalog, m.to)
 }
 
 // copyRoutes returns the routes that it has skipped because of ErrNoState.

@@ -37,7 +37,6 @@ type store interface {
 // side is the coordination state and the checkpoint store of one route in one backend.
 type side struct {
 	id          string // of this process
-	log         hclog.Logger
 	file        *config.File
 	location    string // for messages
 	store       store
@@ -113,7 +112,7 @@ func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment
 
 // open connects to the side of the route that f describes. The caller must close the result.
 func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
-	s := &side{id: d.id, log: d.log, file: f, location: location(d.file)}
+	s := &side{id: d.id, file: f, location: location(d.file)}
 	if d.state != nil {
 		stored, err := d.state.OpenRoute(ctx, f, prometheus.NewRegistry(), d.log)
 		if err != nil {

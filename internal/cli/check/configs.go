@@ -32,7 +32,7 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 			configs = topicconfig.Unknown()
 		}
 		sources = append(sources, topicconfig.Source{
-			Name: m.Source, Partitions: m.source.partitions, Configs: configs, Rewritten: m.Records != nil,
+			Partitions: m.source.partitions, Configs: configs, Rewritten: m.Records != nil,
 		})
 		partitions = max(partitions, m.source.partitions)
 	}

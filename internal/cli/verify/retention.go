@@ -69,7 +69,7 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 		var sources []topicconfig.Source
 		for _, s := range sourcesOf[name] {
 			err = cmp.Or(err, sourceErrs[s])
-			sources = append(sources, topicconfig.Source{Name: s, Partitions: source.partitions[s], Configs: sourceConfigs[s]})
+			sources = append(sources, topicconfig.Source{Partitions: source.partitions[s], Configs: sourceConfigs[s]})
 		}
 		if class := cluster.Classify(err); class == cluster.Authorization || class == cluster.Invalid {
 			found.Warnings = append(found.Warnings, fmt.Sprintf("the retention of target topic %s was not compared: %v", name, err))
