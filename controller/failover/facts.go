@@ -99,8 +99,8 @@ func (t *term) mirrorsBack(p *Promotion) bool {
 	return mirrored || reverse.state.Load().promoted[p.TargetTopic] != nil
 }
 
-// statuses returns the status of the partitions of a promoted topic. Their lag is the stranded tail, until a failback or a
-// retirement has shown that tail to the operator.
+// statuses returns the status of the partitions of a promoted topic. Their lag is the stranded tail. That tail is a condition
+// until a failback or a retirement has shown it to the operator.
 func (p *Promotion) statuses(outcome status.Condition) []status.Partition {
 	all := make([]status.Partition, len(p.Partitions))
 	for i := range p.Partitions {
@@ -108,25 +108,19 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Partition {
 		*out = status.UnknownPartition(at.source())
 		out.TargetTopic, out.TargetPartition, out.TopicOrigin = at.TargetTopic, at.TargetPartition, "unknown"
 		out.Position, out.Acked, out.Committed = at.SourceOffset, at.SourceOffset, at.SourceOffset
-		out.SourceEnd, out.TargetEnd = at.SourceEnd, at.TargetOffset
+		out.SourceEnd, out.TargetEnd, out.LagRecords = at.SourceEnd, at.TargetOffset, at.Missing
 		out.Conditions = []status.Condition{outcome.Code.OfPartition(at.source(), outcome.Message).From(outcome.Since)}
 		if p.ReverseRoute == "" && p.Retired.IsZero() {
-			out.LagRecords = at.Missing
 			if at.Missing < 0 {
 				out.Add(status.StrandedUnknown, "")
 			}
 			if at.SourceEnd > at.SourceOffset {
 				out.Add(status.StrandedRecords, fmt.Sprintf("%s has the offsets %d to %d", at.source(), at.SourceOffset, at.SourceEnd-1))
 			}
-		} else {
-			out.LagRecords = 0
 		}
 		if p.written > 0 { // also for a partition that has not grown, because the topic may have gained partitions
 			out.Conditions = append(out.Conditions,
 				status.SourceWrittenAfterCutover.Of(status.ScopeTopic, p.Topic, fmt.Sprintf("topic %s has %d more offsets", p.Topic, p.written)))
-		}
-		if out.LagRecords == 0 { // the age of a stranded record is not measured
-			out.LagBytes, out.RecoveryPointSeconds = 0, 0
 		}
 	}
 	return all

@@ -94,13 +94,14 @@ type Controller struct {
 	configs   *metasync.Syncer  // nil with config.Compat.ClustersOnly
 	inventory *inventory.Job    // nil if cutovers is nil
 
-	created   time.Time
-	recovery  lag.Monitor
-	since     status.Tracker
-	leader    atomic.Pointer[leaderLookup]    // never nil
-	ignored   atomic.Pointer[[]status.Ignore] // never nil
-	draining  atomic.Bool
-	unsettled atomic.Bool // a status has had partitions that their workers had not started at the latest poll
+	created     time.Time
+	recovery    lag.Monitor
+	since       status.Tracker
+	leader      atomic.Pointer[leaderLookup]    // never nil
+	ignored     atomic.Pointer[[]status.Ignore] // never nil
+	draining    atomic.Bool
+	pollSoon    atomic.Bool // the last status had starting or moving partitions, so the workers are polled every second
+	lastVerdict atomic.Pointer[completeVerdict]
 }
 
 // New returns the controller of the route that f.Route describes. The caller must have validated f. New does no network
@@ -251,7 +252,7 @@ func (c *Controller) liveWorkers() (ids []string) {
 // Joined reports whether this controller has seen a leader. It does no I/O.
 func (c *Controller) Joined() bool {
 	_, err := c.Term()
-	return err == nil || !c.leader.Load().seen.IsZero()
+	return err == nil || c.leader.Load().seen
 }
 
 // Follows reports whether another process was the leader at the latest lookup. It does no I/O.
@@ -265,7 +266,7 @@ func (c *Controller) SetDraining() { c.draining.Store(true) }
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	deps := api.Deps{Mirror: c, Leadership: api.Lead(c.Controller), DeadLetters: c, Translator: c}
+	deps := api.Deps{Mirror: c, OnLeaderVerdict: c.remember, Leadership: api.Lead(c.Controller), DeadLetters: c, Translator: c}
 	// A nil pointer in an interface would not compare equal to nil.
 	if c.cutovers != nil {
 		deps.Cutovers = c.cutovers

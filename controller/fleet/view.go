@@ -33,17 +33,26 @@ const (
 
 // The methods in this file collect the facts about the whole route, and leave the verdict to status.Evaluate.
 
+// completeVerdict is a verdict on all partitions, with the time at which this process got it.
+type completeVerdict struct {
+	route *status.Route
+	at    time.Time
+}
+
+// remember keeps a complete verdict for the time without a leader.
+func (c *Controller) remember(r status.Route) { c.lastVerdict.Store(&completeVerdict{&r, time.Now()}) }
+
 // leaderLookup is the result of looking up the leader.
 type leaderLookup struct {
 	found bool
 	err   error
-	seen  time.Time // when the route last had a leader; zero if this process has never seen one
+	seen  bool // the process has found a leader at least once
 }
 
 // watch looks up the leader, and polls the workers while this controller is the leader, until ctx ends.
 func (c *Controller) watch(ctx context.Context) {
 	backoff.Every(ctx, watchInterval, func() {
-		next := leaderLookup{found: true, seen: time.Now()}
+		next := leaderLookup{found: true, seen: true}
 		_, notLeading := c.Term()
 		if notLeading != nil {
 			lookup, cancel := context.WithTimeout(ctx, leaderLookupTimeout)
@@ -54,7 +63,7 @@ func (c *Controller) watch(ctx context.Context) {
 			}
 		}
 		c.leader.Store(&next)
-		if notLeading == nil && (c.unsettled.Swap(false) || time.Since(c.workers.last.Load().at) >= pollInterval-watchInterval/2) {
+		if notLeading == nil && (c.pollSoon.Swap(false) || time.Since(c.workers.last.Load().at) >= pollInterval-watchInterval/2) {
 			_ = c.workers.poll(ctx) // the reports show which workers do not respond
 		}
 	})
@@ -76,10 +85,13 @@ func (c *Controller) Status() *status.Status {
 	c.since.Stamp(now, stamped, f.Expected)
 	f.Process.Conditions, f.Topics.Conditions = stamped[:n], stamped[n:]
 	s := status.Evaluate(&f, now)
+	if !s.Route.Partial {
+		c.remember(s.Route)
+	}
 	if slices.ContainsFunc(s.Route.Conditions, func(one status.Condition) bool {
 		return one.Code == status.PartitionUnknown || one.Code == status.PartitionDraining || one.Code.Entry().State == status.StateStarting
 	}) {
-		c.unsettled.Store(true)
+		c.pollSoon.Store(true)
 	}
 	return s
 }
@@ -109,7 +121,7 @@ func (c *Controller) processConditions() (all []status.Condition) {
 	}
 	_, notLeading := c.Term()
 	switch {
-	case notLeading != nil && leader.seen.IsZero() && time.Since(c.created) < joinGrace:
+	case notLeading != nil && !leader.seen && time.Since(c.created) < joinGrace:
 		message := "waiting for a leader"
 		if problem != nil {
 			message += ": " + problem.Error()
@@ -125,8 +137,8 @@ func (c *Controller) processConditions() (all []status.Condition) {
 
 // addOwnFacts adds what a process that is not the leader knows: the partitions of its own worker.
 func (c *Controller) addOwnFacts(f *status.Facts, known *reports, now time.Time) {
-	if seen := c.leader.Load().seen; seen.Before(now) {
-		f.CompleteAt = seen
+	if last := c.lastVerdict.Load(); last != nil && last.at.Before(now) {
+		f.CompleteAt, f.Last = last.at, last.route
 	}
 	if c.workers.local == nil {
 		return
@@ -310,9 +322,7 @@ func (c *Controller) onlyPromoted(ctx context.Context, topic string) (bool, erro
 	if err := c.cutovers.CheckOldSource(ctx); err != nil || topic != "" {
 		return true, err
 	}
-	return !slices.ContainsFunc(c.Status().Partitions, func(p status.Partition) bool {
-		return p.State != status.StatePromoted && p.State != status.StateRetired
-	}), nil
+	return !slices.ContainsFunc(c.Status().Partitions, func(p status.Partition) bool { return !p.Promoted() }), nil
 }
 
 // hasPromoted reports whether one of the promoted topics matches. It does no I/O.

@@ -172,7 +172,7 @@ func TestConditionsAndExcludedTopicsOfAWorkerReachTheLeader(t *testing.T) {
 	verdict := r.polled().Route
 	outage, _ := status.Find(verdict.Conditions, status.TargetUnreachable)
 	require.Equal(t, []string{"w1"}, outage.Workers)
-	require.Equal(t, []any{status.StateDegraded, "target", int64(-1)}, []any{verdict.State, verdict.Unreachable, verdict.LagRecords})
+	require.Equal(t, []any{status.StateDegraded, int64(-1), -1.0}, []any{verdict.State, verdict.LagRecords, verdict.LagSeconds})
 	require.Equal(t, report.Excluded, r.Excluded())
 }
 
@@ -215,9 +215,9 @@ func TestControllerThatDoesNotLeadNamesTheCause(t *testing.T) {
 	}{
 		{leaderLookup{err: refused}, time.Now().Add(time.Hour), status.RouteStarting},
 		{leaderLookup{err: refused}, before, status.StateUnavailable},
-		{leaderLookup{err: refused, seen: before}, time.Now(), status.StateUnavailable},
-		{leaderLookup{seen: before}, before, status.NoLeader},
-		{leaderLookup{found: true, seen: before}, before, status.PartialView},
+		{leaderLookup{err: refused, seen: true}, time.Now(), status.StateUnavailable},
+		{leaderLookup{seen: true}, before, status.NoLeader},
+		{leaderLookup{found: true, seen: true}, before, status.PartialView},
 	} {
 		r.created = row.created
 		r.leader.Store(&row.lookup)

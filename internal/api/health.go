@@ -30,6 +30,9 @@ const (
 func (s *Server) Status(ctx context.Context) Status {
 	if !s.leads() {
 		if leaders, err := s.statusOfLeader(ctx); err == nil && !leaders.Route.Partial {
+			if s.deps.OnLeaderVerdict != nil {
+				s.deps.OnLeaderVerdict(leaders.Route)
+			}
 			return s.withIdentity(leaders)
 		}
 	}

@@ -139,3 +139,10 @@ func TestStartupProbeNeedsNoTokenAndIgnoresTheVerdict(t *testing.T) {
 	require.Equal(t, http.StatusOK, send(t, s, http.MethodGet, "/startupz").Code)
 	require.Equal(t, http.StatusServiceUnavailable, send(t, s, http.MethodGet, "/readyz").Code)
 }
+
+// The recovery point alerts must not be silent because the few partitions of this process have no lag.
+func TestPartialViewExportsTheRecoveryPointOfTheRouteAsUnknown(t *testing.T) {
+	t.Parallel()
+	metrics := send(t, serverOf(t, "controller", standby{}, withoutLeader), http.MethodGet, "/metrics").Body.String()
+	require.Contains(t, metrics, `causeway_recovery_point_unknown_partitions{route="default"} 1`)
+}

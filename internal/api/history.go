@@ -35,13 +35,6 @@ type sampleValues [5]float64
 
 func unknownSample() sampleValues { return sampleValues{-1, -1, -1, -1, -1} }
 
-func newSample(records, bytes float64, lag int64, lagSeconds, recoveryPoint float64) sampleValues {
-	if lag < 0 && lagSeconds == 0 { // a time above 0 was measured, even if the lag in records is unknown
-		lagSeconds = -1
-	}
-	return sampleValues{records, bytes, float64(lag), lagSeconds, recoveryPoint}
-}
-
 // ring is a ring buffer with the samples of one topic or of the whole route. It is indexed by the tick (the number of
 // the sampling interval) modulo historySamples.
 type ring struct {
@@ -118,10 +111,10 @@ func (h *history) add(at time.Time, total *status.Route, topics []Topic) {
 			h.topics[t.Topic] = &ring{first: h.tick}
 		}
 		if r := h.topics[t.Topic]; r != nil {
-			r.put(h.tick, newSample(t.RecordsPerSecond, t.BytesPerSecond, t.LagRecords, t.LagSeconds, t.RecoveryPointSeconds))
+			r.put(h.tick, sampleValues{t.RecordsPerSecond, t.BytesPerSecond, float64(t.LagRecords), t.LagSeconds, t.RecoveryPointSeconds})
 		}
 	}
-	h.total.put(h.tick, newSample(total.RecordsPerSecond, total.BytesPerSecond, total.LagRecords, total.LagSeconds, total.RecoveryPointSeconds))
+	h.total.put(h.tick, sampleValues{total.RecordsPerSecond, total.BytesPerSecond, float64(total.LagRecords), total.LagSeconds, total.RecoveryPointSeconds})
 }
 
 // read returns the samples of a topic ("" means the whole route) taken at or after since, oldest first. It returns

@@ -118,7 +118,7 @@ func TestUnknownLagIsGapInHistory(t *testing.T) {
 	m.set()
 	for _, lag := range []int64{3, -1, 0} {
 		routeOf(s).history.add(time.Now(), &status.Route{Totals: status.Totals{LagRecords: lag, RecoveryPointSeconds: float64(lag)}},
-			[]Topic{{Topic: "a", LagRecords: lag, RecordsPerSecond: 1}, {Topic: "b", LagRecords: lag, LagSeconds: 2}})
+			[]Topic{{Topic: "a", LagRecords: lag, LagSeconds: float64(min(lag, 0)), RecordsPerSecond: 1}, {Topic: "b", LagRecords: lag, LagSeconds: 2}})
 	}
 	for query, want := range map[string][]float64{
 		"metric=lag_records": {3, -1, 0}, "metric=recovery_point_seconds": {3, -1, 0}, "metric=lag_records&topic=a": {3, -1, 0},

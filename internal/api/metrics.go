@@ -60,7 +60,7 @@ func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 		if routes[i].Status.Role != "worker" {
 			g.verdict(r)
 			if parts := routes[i].Status.partitions; parts != nil {
-				g.partitions(parts)
+				g.partitions(r, parts)
 			}
 		}
 	}
@@ -110,13 +110,13 @@ func (g routeGauges) verdict(r *status.Route) {
 	}
 }
 
-func (g routeGauges) partitions(parts []status.Partition) {
+func (g routeGauges) partitions(r *status.Route, parts []status.Partition) {
 	age := g.of("causeway_recovery_point_seconds",
 		"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.", "topic", "partition")
 	unknown, halted := 0, map[string]float64{}
 	for i := range parts {
 		switch p := &parts[i]; {
-		case p.State == status.StatePromoted || p.State == status.StateRetired: // it is not mirrored, so it has no recovery point
+		case p.Promoted(): // it is not mirrored, so it has no recovery point
 		case p.RecoveryPointSeconds < 0:
 			unknown++
 		default:
@@ -125,6 +125,12 @@ func (g routeGauges) partitions(parts []status.Partition) {
 		if parts[i].State == status.StateHalted {
 			halted[parts[i].Topic]++
 		}
+	}
+	// The partitions of the other processes are in no series, so a series without a topic stands for them.
+	if r.Partial && r.RecoveryPointSeconds >= 0 {
+		age(r.RecoveryPointSeconds, "", "")
+	} else if r.Partial && !r.Promoted {
+		unknown = max(unknown, 1)
 	}
 	g.of("causeway_recovery_point_unknown_partitions", "Partitions whose recovery point is unknown.")(float64(unknown))
 	ofTopic := g.of("causeway_halted_partitions", "Halted partitions of a topic.", "topic")

@@ -1133,6 +1133,7 @@ components:
         failover: {type: string, enum: [ready, ready with limits, not ready, ''], description: The failover readiness. Empty if the route has ended on purpose.}
         failover_possible: {type: boolean, description: 'True if a failover would succeed now, whatever it would leave behind.'}
         partial: {$ref: '#/components/schemas/Partial'}
+        promoted: {type: boolean, description: 'True if all topics are promoted. The route then copies nothing, so it has no recovery point.'}
         state: {$ref: '#/components/schemas/RouteState'}
         summary: {type: string, description: One line about the condition that has set the state.}
         reason: {type: string, description: The summary with the details.}
@@ -1149,7 +1150,7 @@ components:
         spilled_bytes: {type: integer, format: int64, minimum: 0, description: Bytes spilled to disk that have not been written to the target yet.}
         held_back_records: {type: integer, format: int64, minimum: 0, description: Records that open transactions on the source hold back. They are not part of the lag.}
         recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
-        lag_seconds: {type: number, description: The maximum over the partitions.}
+        lag_seconds: {type: number, description: 'The maximum over the partitions, or -1 if it is unknown.'}
         warnings: {type: array, description: One line for each warning and error other than the one in reason., items: {type: string}}
         offsets: {type: object, description: 'With route.preserve_offsets, the number of running partitions for each value of their offsets field.', additionalProperties: {type: integer}}
         padding:
@@ -1198,7 +1199,7 @@ components:
         partition_count: {type: integer}
         states: {type: object, description: The number of partitions in each state., additionalProperties: {type: integer}}
         lag_records: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if the lag of a partition is unknown.'}
-        lag_seconds: {type: number, description: The maximum over the partitions.}
+        lag_seconds: {type: number, description: 'The maximum over the partitions, or -1 if it is unknown.'}
         recovery_point_seconds: {type: number, minimum: -1, description: 'The maximum over the partitions, or -1 if the value of a partition is unknown.'}
         records_per_second: {type: number}
         bytes_per_second: {type: number}

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Config holds the server's timeouts, limits and security settings. The zero value is invalid; start from
@@ -66,6 +67,8 @@ type Deps struct {
 	// Leadership is set if the process has a controller.
 	Leadership Leadership
 	Peers      http.RoundTripper // transport to the leader (see NewPeerTransport); nil means http.DefaultTransport
+	// OnLeaderVerdict, if set, gets each complete verdict that this process reads from the leader.
+	OnLeaderVerdict func(status.Route)
 	// DeadLetters is required if Leadership is set.
 	DeadLetters DeadLetterStore
 	// Groups is nil if consumer group sync is off.

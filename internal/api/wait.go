@@ -51,6 +51,8 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 		current = s.deps.Mirror.Status()
 	}
 	switch {
+	case ok && current.Route.Failover == "": // the route has ended, whatever it has left behind
+		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: -1, Message: "nothing to wait for: " + current.Route.Summary})
 	case ok:
 		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: lag, Warnings: current.Route.Problems()})
 	case err != nil && ctx.Err() == nil:
@@ -70,8 +72,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 // for all routes skips a route that responds with 404, so that status must not mean "not discovered yet".
 func (s *Server) discover(ctx context.Context, topic string, timeout time.Duration) error {
 	current := s.deps.Mirror.Status()
-	ended := current.Route.Failover == "" || current.Route.State == status.StatePromoted // the source may be gone
-	if topic == "" || len(current.Of(topic)) > 0 || current.Route.Partial || ended {
+	if topic == "" || len(current.Of(topic)) > 0 || current.Route.Partial || current.Route.Promoted {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, lookupTimeout))

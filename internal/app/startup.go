@@ -24,7 +24,7 @@ func (p *Process) awaitStartup(ctx context.Context) {
 	}
 }
 
-// startupObstacle returns what keeps the first route from having started, or "".
+// startupObstacle returns why a route has not started yet, or "" if all have.
 func (rs *Routes) startupObstacle(ctx context.Context) string {
 	l := rs.listed.Load()
 	for i := range l.routes {
@@ -49,11 +49,9 @@ func (r *Route) startupObstacle(ctx context.Context) string {
 	if r.Controller != nil {
 		joined = joined && r.Controller.Joined()
 	}
-	if obstacle := unreached(r.source, status.SourceUnknown); obstacle != "" {
-		// After a failover of all topics, the old source may be gone for good.
-		if state := r.server.Status(ctx).Route.State; state != status.StatePromoted && state != status.StateRetired {
-			return obstacle
-		}
+	// After a failover of all topics, the old source may be gone for good.
+	if obstacle := unreached(r.source, status.SourceUnknown); obstacle != "" && !r.server.Status(ctx).Route.Promoted {
+		return obstacle
 	}
 	if !joined {
 		return "the process has not joined its deployment: " + r.mirror.Status().Route.Reason

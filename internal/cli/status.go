@@ -140,8 +140,10 @@ func verdictRows(t *table, info *api.RouteInfo) {
 		t.row("delivery", "at-least-once: records can be stored twice after a failure")
 	}
 	offsetRows(t, &r.Totals)
-	t.row("lag", lagText(r.LagRecords, 0))
-	t.row("recovery point", recoveryPointText(r.RecoveryPointSeconds))
+	if !r.Promoted {
+		t.row("lag", lagText(r.LagRecords, 0))
+		t.row("recovery point", recoveryPointText(r.RecoveryPointSeconds))
+	}
 	if r.HeldBackRecords > 0 {
 		t.row("held back", human.Plural(r.HeldBackRecords, "record")+" blocked by open transactions on the source")
 	}

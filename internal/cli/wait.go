@@ -167,7 +167,7 @@ func (w *waitCommand) waitForTopics(ctx context.Context, c *client.Client, topic
 		case err != nil:
 			return nil, err
 		default:
-			result.topics = append(result.topics, topic)
+			result.topics, result.Message = append(result.topics, topic), response.Message
 			result.LagRecords, result.Warnings = max(result.LagRecords, response.LagRecords), response.Warnings
 		}
 	}
@@ -200,7 +200,7 @@ func caughtUpRows(t *table, results []routed[caughtUp]) {
 		if r.LagRecords > 0 {
 			text = human.Plural(r.LagRecords, "record") + " behind"
 		}
-		t.row(prefix + text + " the source as of " + r.requested.Format(time.TimeOnly))
+		t.row(prefix + cmp.Or(r.Message, text+" the source as of "+r.requested.Format(time.TimeOnly)))
 		for _, warning := range r.Warnings {
 			t.row(prefix + "warning: " + warning)
 		}

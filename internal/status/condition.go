@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -123,7 +124,7 @@ func (c *Condition) add(other *Condition) {
 			c.Subjects = append(c.Subjects, subject)
 		}
 	}
-	c.Workers, c.Message = append(c.Workers, other.Workers...), cmp.Or(c.Message, other.Message)
+	c.Workers, c.Message = slices.Compact(append(c.Workers, other.Workers...)), cmp.Or(c.Message, other.Message)
 	if c.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(c.Since) {
 		c.Since = other.Since
 	}
@@ -132,6 +133,9 @@ func (c *Condition) add(other *Condition) {
 // summary names the subjects of a condition. Without subjects, it states how long the problem has lasted.
 func (c *Condition) summary(now time.Time) string {
 	text := c.Code.Entry().Summary
+	if len(c.Workers) > 0 {
+		text += " (worker " + strings.Join(c.Workers, ", ") + ")"
+	}
 	switch {
 	case c.Count > 1:
 		return fmt.Sprintf("%s (%s and %s more)", text, c.Subjects[0], human.Count(c.Count-1))

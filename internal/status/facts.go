@@ -26,9 +26,10 @@ type Facts struct {
 	// Expected lists the partitions that the route must have, sorted by topic and partition. Each has its owner, the
 	// conditions and the offsets that the controller knows, and the recovery point.
 	Expected []Partition
-	// CompleteAt is the last time at which a leader was known to have all partitions and all reports. On the leader it is
-	// the time that is passed to Evaluate. If it is earlier, the view is partial.
+	// CompleteAt is the last time at which the process had a verdict on all partitions. On the leader it is the time that
+	// is passed to Evaluate. If it is earlier, the view is partial, and Last is that verdict or nil.
 	CompleteAt time.Time
+	Last       *Route
 	// Reports has the latest report of each live worker, by ID. A worker that has never responded has an empty report.
 	Reports map[string]*Report
 }
@@ -162,6 +163,9 @@ func (p *Partition) Add(code Code, message string) {
 func (p *Partition) Halt() *Condition {
 	return first(p.Conditions, func(e *Entry) bool { return e.State == StateHalted || e.State == StateStopped })
 }
+
+// Promoted reports whether the partition is no longer mirrored because of a cutover. It needs the result of Evaluate.
+func (p *Partition) Promoted() bool { return p.State == StatePromoted || p.State == StateRetired }
 
 // Troubled reports whether one of the partition's conditions keeps it from being shown as mirroring.
 func (p *Partition) Troubled() bool { return first(p.Conditions, changesState) != nil }

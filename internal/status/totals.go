@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -31,16 +32,23 @@ type PaddingTotals struct {
 	SecondsRemaining float64 `json:"seconds_remaining"` // the longest known estimate, or -1
 }
 
-// Sum returns the totals of partitions that Evaluate has returned. Without partitions, the lag is unknown.
+// Sum returns the totals of partitions that Evaluate has returned. Promoted partitions have no recovery point, and
+// their stranded records count as lag until they are failed back or retired. A total that covers no partition is unknown.
 func Sum(parts []Partition) Totals {
 	t := Totals{Partitions: map[State]int{}, Offsets: map[string]int{}}
-	lagKnown, pointKnown := len(parts) > 0, len(parts) > 0
+	var lags []int64
+	var points []float64
 	for i := range parts {
 		p := &parts[i]
 		t.Partitions[p.State]++
-		lagKnown, pointKnown = lagKnown && p.LagRecords >= 0, pointKnown && p.RecoveryPointSeconds >= 0
-		t.LagRecords += p.LagRecords
-		t.LagSeconds, t.RecoveryPointSeconds = max(t.LagSeconds, p.LagSeconds), max(t.RecoveryPointSeconds, p.RecoveryPointSeconds)
+		if !p.Promoted() {
+			points = append(points, p.RecoveryPointSeconds)
+		}
+		if !p.Promoted() || Has(p.Conditions, FailedOver) {
+			lags = append(lags, p.LagRecords)
+			t.LagRecords += p.LagRecords
+		}
+		t.LagSeconds = max(t.LagSeconds, p.LagSeconds)
 		t.HeldBackRecords += p.HeldBackRecords
 		t.RecordsPerSecond += p.RecordsPerSecond
 		t.BytesPerSecond += p.BytesPerSecond
@@ -59,11 +67,11 @@ func Sum(parts []Partition) Totals {
 			t.Padding.SecondsRemaining = max(t.Padding.SecondsRemaining, p.Padding.SecondsRemaining)
 		}
 	}
-	if !lagKnown {
-		t.LagRecords = -1
+	if len(lags) == 0 || slices.Min(lags) < 0 {
+		t.LagRecords, t.LagSeconds = -1, cmp.Or(t.LagSeconds, -1)
 	}
-	if !pointKnown {
-		t.RecoveryPointSeconds = -1
+	if t.RecoveryPointSeconds = -1; len(points) > 0 && slices.Min(points) >= 0 {
+		t.RecoveryPointSeconds = slices.Max(points)
 	}
 	return t
 }

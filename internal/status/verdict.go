@@ -35,7 +35,8 @@ type Status struct {
 	Route      Route
 	Partitions []Partition // sorted by topic and partition
 
-	own []Condition // the conditions that may keep the route or a topic from being caught up, apart from those of partitions
+	// dataPath has the conditions that may keep the route or a topic from being caught up, apart from those of partitions.
+	dataPath []Condition
 }
 
 // Route is the verdict on a route, with its totals.
@@ -53,6 +54,8 @@ type Route struct {
 	FailoverPossible bool `json:"failover_possible"`
 	// Partial is true if the status covers only the partitions of the process that has computed it.
 	Partial bool `json:"partial"`
+	// Promoted is true if all topics are promoted. The route then copies nothing, so it has no recovery point.
+	Promoted bool `json:"promoted,omitempty"`
 
 	State State `json:"state"`
 	// Summary, Reason and Remedy describe the condition that has set the state. Reason adds the details to Summary.
@@ -64,26 +67,24 @@ type Route struct {
 
 	Warnings    []string `json:"warnings"`              // the other warnings and errors, one line each
 	Paused      bool     `json:"paused,omitempty"`      // an operator has paused the route; State may name a problem instead
-	Unreachable string   `json:"unreachable,omitempty"` // "source" or "target"
+	Unreachable string   `json:"unreachable,omitempty"` // "source" or "target", unless only some workers cannot reach it
 
 	Totals
 }
 
 // Evaluate derives the status of a route from the facts. It does not change them.
 func Evaluate(f *Facts, now time.Time) *Status {
-	own, features := f.conditions(now)
-	s := &Status{Partitions: make([]Partition, len(f.Expected)), own: own}
-	all, workers := slices.Concat(own, features), make(map[string][]Condition, len(f.Reports))
+	dataPath, sync := f.conditions(now)
+	s := &Status{Partitions: make([]Partition, len(f.Expected)), dataPath: dataPath}
+	all, ofWorker := slices.Concat(dataPath, sync), make(map[string][]Condition, len(f.Reports))
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
-		idle := !slices.ContainsFunc(f.Expected, func(p Partition) bool { return p.Worker == id })
-		for _, c := range f.Reports[id].Current(now, WorkerUnresponsive) {
-			if state := c.Code.Entry().State; idle && id != f.Self && (state == StateStarting || state == StateDraining) {
-				continue // a worker that joins or leaves without partitions has no effect on the route
-			}
-			if c.Scope == ScopeRoute {
-				c.Workers, workers[id] = []string{id}, append(workers[id], c)
-			} else {
-				s.own = append(s.own, c)
+		reported := f.workerConditions(id, now)
+		ofWorker[id] = inScope(reported, ScopeRoute)
+		for _, c := range withoutConsequences(reported, ofWorker[id]) {
+			if c.Scope != ScopeRoute {
+				s.dataPath = append(s.dataPath, c)
+			} else if Has(inScope(dataPath, ScopeRoute), c.Code) {
+				continue // the condition is not limited to this worker
 			}
 			all = append(all, c)
 		}
@@ -91,31 +92,48 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	for i := range f.Expected {
 		p := &s.Partitions[i]
 		*p = f.partition(&f.Expected[i], now)
-		p.derive(workers[p.Worker])
-		all = append(all, p.Conditions...)
+		p.derive(ofWorker[p.Worker])
+		all = append(all, withoutConsequences(p.Conditions, ofWorker[p.Worker])...)
 	}
 	if len(f.Expected) == 0 {
 		all = append(all, NothingMirrored.OfRoute(""))
 	}
+	all = slices.DeleteFunc(all, f.ignores)
 	r := &s.Route
-	r.Conditions, r.Totals = withoutConsequences(Group(slices.DeleteFunc(all, f.ignores), now)), Sum(s.Partitions)
-	s.judge()
+	r.Conditions, r.Totals = Group(withoutConsequences(all, ofWholeRoute(all)), now), Sum(s.Partitions)
+	s.setVerdict()
 	if now.After(f.CompleteAt) {
-		r.LagRecords, r.RecoveryPointSeconds = -1, f.partialRecoveryPoint(r.RecoveryPointSeconds, now)
+		r.LagRecords, r.LagSeconds, r.RecoveryPointSeconds = -1, -1, f.partialRecoveryPoint(s, now)
 	}
 	_, blocked := s.Obstacle("")
 	r.CaughtUp = !blocked && r.LagRecords == 0
-	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(slices.Concat(s.own, features), blocksFailover)
+	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(slices.Concat(s.dataPath, sync), blocksFailover)
 	return s
+}
+
+// workerConditions returns the conditions of a worker's report. Those of the route are limited to that worker, unless the
+// process sees no other worker than its own.
+func (f *Facts) workerConditions(id string, now time.Time) (conditions []Condition) {
+	idle := !slices.ContainsFunc(f.Expected, func(p Partition) bool { return p.Worker == id })
+	for _, c := range f.Reports[id].Current(now, WorkerUnresponsive) {
+		if state := c.Code.Entry().State; idle && id != f.Self && (state == StateStarting || state == StateDraining) {
+			continue // a worker that joins or leaves without partitions has no effect on the route
+		}
+		if c.Scope == ScopeRoute && (id != f.Self || len(f.Reports) > 1) {
+			c.Workers = []string{id}
+		}
+		conditions = append(conditions, c)
+	}
+	return conditions
 }
 
 // OfWorker returns the status of the partitions of one worker, for a process that cannot see the rest of the route. The
 // report must be new.
 func OfWorker(id string, report *Report, now time.Time) *Status {
-	none := Observed(now) // the report has the conditions of the clusters, and the rest is for the leader to check
+	good := Observed(now) // the report has the conditions of the clusters, and the rest is for the leader to check
 	report.ValidUntil = now
 	return Evaluate(&Facts{
-		Process: Observed(now, WorkerView.OfRoute("")), Source: none, Target: none, Topics: none, Groups: none, Inventory: none,
+		Process: Observed(now, WorkerView.OfRoute("")), Source: good, Target: good, Topics: good, Groups: good, Inventory: good,
 		Self: id, Expected: report.Expected(id), CompleteAt: now, Reports: map[string]*Report{id: report},
 	}, now)
 }
@@ -132,17 +150,18 @@ func blocksFailover(c Condition) bool {
 	return c.Code == TargetPartitionOffline || c.Scope == ScopeRoute && slices.Contains(needed, c.Code)
 }
 
-// conditions returns the conditions of all observations other than the reports. Those of the optional features are
-// separate, because they have no effect on whether the route has caught up.
-func (f *Facts) conditions(now time.Time) (own, features []Condition) {
-	own = slices.Concat(f.Process.Current(now, RouteStarting), f.Target.Current(now, TargetUnknown))
+// conditions returns the conditions of all observations other than the reports. Those of the sync features and of the
+// inventory are separate, because they have no effect on whether the route has caught up.
+func (f *Facts) conditions(now time.Time) (dataPath, sync []Condition) {
+	dataPath = slices.Concat(f.Process.Current(now, RouteStarting), f.Target.Current(now, TargetUnknown))
 	if now.After(f.CompleteAt) {
-		own = append(own, PartialView.OfRoute("").From(f.CompleteAt))
+		dataPath = append(dataPath, PartialView.OfRoute("").From(f.CompleteAt))
+		if f.Last != nil { // only the leader reads the promotions
+			dataPath = append(dataPath, slices.DeleteFunc(slices.Clone(f.Last.Conditions), func(c Condition) bool { return !promotesRoute(c) })...)
+		}
 	}
-	if slices.ContainsFunc(f.Process.Conditions, func(c Condition) bool {
-		return c.Scope == ScopeRoute && (c.Code == FailedOver || c.Code == FailedBack || c.Code == Retired)
-	}) {
-		return own, nil // all topics are promoted, so the old source may be gone for good
+	if slices.ContainsFunc(dataPath, promotesRoute) {
+		return dataPath, nil // the old source may be gone for good
 	}
 	// Nothing can be read from an unreachable source. What was current when the outage began is the best evidence that a
 	// failover can have, so it does not expire during the outage.
@@ -150,17 +169,22 @@ func (f *Facts) conditions(now time.Time) (own, features []Condition) {
 	if outage, down := Find(f.Source.Conditions, SourceUnreachable); down && !outage.Since.IsZero() && outage.Since.Before(now) {
 		sourceReadAt = outage.Since
 	}
-	own = slices.Concat(own, f.Source.Current(now, SourceUnknown), f.Topics.Current(sourceReadAt, TopicsUnknown))
-	return own, slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
+	dataPath = slices.Concat(dataPath, f.Source.Current(now, SourceUnknown), f.Topics.Current(sourceReadAt, TopicsUnknown))
+	return dataPath, slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
 }
 
-// partialRecoveryPoint returns the recovery point of a partial view. Nothing is known about the other partitions since
-// the view was last complete, so every record that was written since then may be missing.
-func (f *Facts) partialRecoveryPoint(seen float64, now time.Time) float64 {
-	if seen < 0 || f.CompleteAt.IsZero() {
+// promotesRoute reports whether a condition states that all topics of the route are promoted.
+func promotesRoute(c Condition) bool {
+	return c.Scope == ScopeRoute && (c.Code == FailedOver || c.Code == FailedBack || c.Code == Retired)
+}
+
+// partialRecoveryPoint returns the recovery point of a partial view. The partitions of other processes may have copied
+// nothing since the last complete verdict.
+func (f *Facts) partialRecoveryPoint(s *Status, now time.Time) float64 {
+	if f.Last == nil || f.Last.RecoveryPointSeconds < 0 || len(s.Partitions) > 0 && s.Route.RecoveryPointSeconds < 0 {
 		return -1
 	}
-	return max(seen, now.Sub(f.CompleteAt).Seconds())
+	return max(s.Route.RecoveryPointSeconds, f.Last.RecoveryPointSeconds+now.Sub(f.CompleteAt).Seconds())
 }
 
 // partition combines what the controller knows about a partition with the report of its owner.
@@ -209,7 +233,7 @@ func (r *Report) Find(source route.Partition) *Partition {
 
 // Derive sets the fields of the partitions that Evaluate would set, for a worker that looks at its own report.
 func (r *Report) Derive() {
-	ofWorker := slices.DeleteFunc(slices.Clone(r.Conditions), func(c Condition) bool { return c.Scope != ScopeRoute })
+	ofWorker := inScope(r.Conditions, ScopeRoute)
 	for i := range r.Partitions {
 		p := &r.Partitions[i]
 		if !p.Copying && !p.Troubled() {
@@ -224,26 +248,29 @@ func (p *Partition) derive(ofWorker []Condition) {
 	p.State, p.Reason, p.Risk, p.Throttled = StateMirroring, "", "", ""
 	outage, own := first(ofWorker, concernsRecords), first(p.Conditions, changesState)
 	shown := cmp.Or(own, outage, first(p.Conditions, func(*Entry) bool { return true }))
-	if own != nil && outage != nil && slices.Contains(outage.Code.Entry().Explains, own.Code) {
+	if own != nil && outage != nil && outage.explains(own) {
 		shown = outage
 	}
 	if shown != nil {
 		e := shown.Code.Entry()
 		p.State, p.Reason = cmp.Or(e.State, StateMirroring), cmp.Or(shown.Message, e.Summary)
 	}
-	doubt := first(p.Conditions, concernsRecords)
-	if doubt != nil && p.Copying {
-		p.Risk = doubt.String()
+	risk := first(p.Conditions, concernsRecords)
+	if risk != nil && p.Copying {
+		p.Risk = risk.String()
 	}
 	if c, found := Find(p.Conditions, Throttled); found {
 		p.Throttled = c.Message
 	}
 	// During an outage, the offsets are old. The checkpoint of a partition that is not being copied may belong to another
 	// target or to a deleted topic, so it does not prove that the lag is 0.
-	if outage != nil || doubt != nil && !p.Copying && p.LagRecords == 0 {
+	if outage != nil || risk != nil && !p.Copying && p.LagRecords == 0 {
 		p.LagRecords, p.LagBytes = -1, -1
 	}
-	p.obstacle = cmp.Or(doubt, outage)
+	if p.LagRecords < 0 && p.LagSeconds == 0 { // a time above 0 was measured, even if the lag in records is unknown
+		p.LagSeconds = -1
+	}
+	p.obstacle = cmp.Or(risk, outage)
 }
 
 func changesState(e *Entry) bool    { return e.State != "" }
@@ -259,18 +286,35 @@ func first(conditions []Condition, matches func(*Entry) bool) (found *Condition)
 	return found
 }
 
-// withoutConsequences removes the conditions that a condition of the whole route explains.
-func withoutConsequences(grouped []Condition) []Condition {
-	causes := slices.DeleteFunc(slices.Clone(grouped), func(c Condition) bool { return c.Scope != ScopeRoute })
-	return slices.DeleteFunc(grouped, func(c Condition) bool {
-		return slices.ContainsFunc(causes, func(cause Condition) bool {
-			return (cause.Code != c.Code || c.Scope != ScopeRoute) && slices.Contains(cause.Code.Entry().Explains, c.Code)
-		})
+func inScope(conditions []Condition, scope Scope) []Condition {
+	return slices.DeleteFunc(slices.Clone(conditions), func(c Condition) bool { return c.Scope != scope })
+}
+
+// ofWholeRoute returns the conditions that are limited neither to subjects nor to workers.
+func ofWholeRoute(conditions []Condition) []Condition {
+	return slices.DeleteFunc(inScope(conditions, ScopeRoute), func(c Condition) bool { return len(c.Workers) > 0 })
+}
+
+// withoutConsequences returns the conditions that none of the causes explains.
+func withoutConsequences(conditions, causes []Condition) []Condition {
+	return slices.DeleteFunc(slices.Clone(conditions), func(c Condition) bool {
+		return slices.ContainsFunc(causes, func(cause Condition) bool { return cause.explains(&c) })
 	})
 }
 
-// judge sets the verdict from the route's conditions.
-func (s *Status) judge() {
+// detectionDelay is how much later than its consequences an outage may be noticed.
+const detectionDelay = 30 * time.Second
+
+// explains reports whether another condition is only a consequence of c. An error does not explain an older problem.
+// Otherwise an outage of the source would improve the readiness of a route whose discovery has failed for a day.
+func (c *Condition) explains(other *Condition) bool {
+	e := c.Code.Entry()
+	older := e.Severity == Error && !other.Since.IsZero() && other.Since.Before(c.Since.Add(-detectionDelay))
+	return !older && slices.Contains(e.Explains, other.Code) && (c.Code != other.Code || other.Scope != ScopeRoute)
+}
+
+// setVerdict sets the verdict from the route's conditions.
+func (s *Status) setVerdict() {
 	r := &s.Route
 	r.Healthy, r.Failover, r.State, r.Warnings = true, Ready, StateMirroring, []string{}
 	for i := range r.Conditions {
@@ -282,30 +326,31 @@ func (s *Status) judge() {
 		case c.Severity == Info:
 		case r.Healthy:
 			r.Healthy = false
-			s.show(c)
+			s.setHeadline(c)
 		default:
 			r.Warnings = append(r.Warnings, c.String())
 		}
 	}
-	for _, code := range []Code{Retired, FailedBack} {
-		if c, ended := Find(r.Conditions, code); ended && c.Scope == ScopeRoute && r.Healthy {
+	whole := ofWholeRoute(r.Conditions)
+	if i := slices.IndexFunc(whole, promotesRoute); i >= 0 {
+		if r.Promoted = true; r.Healthy { // retired or failed back
 			r.Failover = ""
-			s.show(&c)
+			s.setHeadline(&whole[i])
 		}
 	}
 	r.Partial, r.Paused = Has(r.Conditions, PartialView) || Has(r.Conditions, WorkerView), Has(r.Conditions, RoutePaused)
-	if Has(r.Conditions, SourceUnreachable) {
+	if Has(whole, SourceUnreachable) {
 		r.Unreachable = "source"
-	} else if Has(r.Conditions, TargetUnreachable) {
+	} else if Has(whole, TargetUnreachable) {
 		r.Unreachable = "target"
 	}
 }
 
-// show makes a condition the headline. A condition of some partitions or of some workers only degrades the route.
-func (s *Status) show(c *Condition) {
+// setHeadline makes a condition the headline. A condition of some partitions or of some workers only degrades the route.
+func (s *Status) setHeadline(c *Condition) {
 	r := &s.Route
 	r.State, r.Summary, r.Reason, r.Remedy = c.Code.Entry().State, c.Summary, c.String(), c.Remedy
-	whole := c.Scope == ScopeRoute && Has(s.own, c.Code) || r.Partitions[r.State] == len(s.Partitions)
+	whole := c.Scope == ScopeRoute && Has(s.dataPath, c.Code) || r.Partitions[r.State] == len(s.Partitions)
 	if r.State == "" || !whole && r.State != StateStarting {
 		r.State = StateDegraded
 	}
@@ -323,7 +368,7 @@ func (r *Route) Problems() []string {
 // whatever its offsets show. For example, a partition whose source log was truncated has no lag, but it is halted.
 func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
 	var relevant []Condition
-	for _, c := range s.own {
+	for _, c := range s.dataPath {
 		if topic == "" || c.Scope != ScopeTopic || slices.Contains(c.Subjects, topic) {
 			relevant = append(relevant, c)
 		}
@@ -335,11 +380,12 @@ func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
 	for i := range parts {
 		if p := &parts[i]; p.obstacle != nil {
 			relevant = append(relevant, *p.obstacle)
-		} else if p.LagRecords < 0 {
+		} else if p.LagRecords < 0 && !p.Promoted() {
 			relevant = append(relevant, PartitionUnknown.OfPartition(p.Source(), "its lag has not been measured"))
 		}
 	}
-	if c := first(withoutConsequences(Group(relevant, time.Time{})), concernsRecords); c != nil {
+	relevant = Group(relevant, time.Time{})
+	if c := first(withoutConsequences(relevant, inScope(relevant, ScopeRoute)), concernsRecords); c != nil {
 		return *c, true
 	}
 	return Condition{}, false

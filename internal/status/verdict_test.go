@@ -59,7 +59,7 @@ func randomFacts(r *rand.Rand) *Facts {
 	f := goodFacts()
 	for range r.IntN(4) {
 		code, since := pick(r, Catalogue()).Code, now.Add(-time.Duration(r.IntN(600))*time.Second)
-		report := f.Reports[pick(r, []string{"a", "b"})]
+		report := f.Reports[pick(r, slices.Sorted(maps.Keys(f.Reports)))]
 		reported, expected := &report.Partitions[r.IntN(len(topics))], &f.Expected[r.IntN(len(f.Expected))]
 		switch _, o := f.pickObservation(r); r.IntN(8) {
 		case 0:
@@ -86,7 +86,7 @@ func randomFacts(r *rand.Rand) *Facts {
 
 // weaken removes a fact or makes it older, and returns what it has done.
 func weaken(r *rand.Rand, f *Facts) string {
-	age, worker := time.Duration(r.IntN(900))*time.Second, pick(r, []string{"a", "b"})
+	age, worker := time.Duration(r.IntN(900))*time.Second, pick(r, slices.Sorted(maps.Keys(f.Reports)))
 	switch name, o := f.pickObservation(r); r.IntN(8) {
 	case 0:
 		*o = Observation{}
@@ -102,7 +102,11 @@ func weaken(r *rand.Rand, f *Facts) string {
 		}
 		return fmt.Sprint("age the view by ", age)
 	case 4:
-		f.CompleteAt = time.Time{}
+		if r.IntN(2) == 0 {
+			f.CompleteAt, f.Last = time.Time{}, nil
+			return "remove the last complete verdict"
+		}
+		f.loseLeader(now.Add(-time.Nanosecond))
 		return "remove the leader"
 	case 5:
 		p := &f.Expected[r.IntN(len(f.Expected))]
@@ -116,6 +120,17 @@ func weaken(r *rand.Rand, f *Facts) string {
 		f.Reports[worker].Observation = Observation{}
 		return "remove the report of " + worker
 	}
+}
+
+// loseLeader leaves only what process a knows if it got its last complete verdict at the given time.
+func (f *Facts) loseLeader(at time.Time) {
+	if !now.After(f.CompleteAt) {
+		f.Last = &Evaluate(f, now).Route
+		f.CompleteAt = at
+	}
+	f.Self, f.Topics, f.Groups, f.Inventory = "a", Observation{}, Observation{}, Observation{}
+	f.Expected = slices.DeleteFunc(f.Expected, func(p Partition) bool { return p.Worker != "a" })
+	delete(f.Reports, "b")
 }
 
 // badness lists every part of the verdict as a number. A higher number is worse.
@@ -213,8 +228,8 @@ func TestTheReasonNamesTheOutageAndNotItsConsequence(t *testing.T) {
 	t.Parallel()
 	f, since := goodFacts(), now.Add(-130*time.Second)
 	f.Target.Conditions = []Condition{TargetUnreachable.OfRoute("connection refused").From(since)}
+	f.loseLeader(since)
 	f.Process.Conditions = []Condition{NoLeader.OfRoute(""), StateUnavailable.OfRoute("")}
-	f.CompleteAt = since
 	r := Evaluate(f, now).Route
 	if r.Summary != "target unreachable for 2 min" || Has(r.Conditions, NoLeader) || !r.Partial || r.RecoveryPointSeconds != 130 || r.FailoverPossible {
 		t.Fatalf("%+v", r)
@@ -289,5 +304,56 @@ func TestTheRecoveryPointOfARouteIsTheWorstOne(t *testing.T) {
 	f.Expected[2].RecoveryPointSeconds = -1
 	if got := Evaluate(f, now).Route.RecoveryPointSeconds; got != -1 {
 		t.Errorf("with an unknown value: got %v", got)
+	}
+}
+
+func TestAnOutageDoesNotHideAnOlderProblem(t *testing.T) {
+	t.Parallel()
+	f, outage := goodFacts(), now.Add(-time.Minute)
+	f.Source.Conditions = []Condition{SourceUnreachable.OfRoute("").From(outage)}
+	f.Topics.Conditions = []Condition{DiscoveryFailed.OfRoute("").From(outage.Add(-time.Second))}
+	if r := Evaluate(f, now).Route; Has(r.Conditions, DiscoveryFailed) || r.Failover != ReadyWithLimits {
+		t.Errorf("discovery fails since the outage: %+v", r)
+	}
+	f.Topics.Conditions[0].Since = now.Add(-24 * time.Hour)
+	if r := Evaluate(f, now).Route; !Has(r.Conditions, DiscoveryFailed) || r.Failover != NotReady {
+		t.Errorf("discovery has failed for a day: %+v", r)
+	}
+}
+
+// The failover command refuses while the leader reaches the source, so the status must not suggest it.
+func TestTheOutageOfOneWorkerIsNotAnOutageOfTheRoute(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Reports["b"].Conditions = []Condition{SourceUnreachable.OfRoute("")}
+	f.Reports["b"].Partitions[0].Add(SourceFailing, "")
+	f.Groups.Conditions = []Condition{GroupSyncFailed.OfRoute("")}
+	r := Evaluate(f, now).Route
+	if r.Healthy || r.Unreachable != "" || !slices.Equal(r.Conditions[0].Workers, []string{"b"}) ||
+		!Has(r.Conditions, GroupSyncFailed) || Has(r.Conditions, SourceFailing) {
+		t.Errorf("one worker: %+v", r)
+	}
+	f.Source.Conditions = []Condition{SourceUnreachable.OfRoute("")}
+	if r = Evaluate(f, now).Route; r.Unreachable != "source" || len(r.Conditions) != 1 || len(r.Conditions[0].Workers) > 0 {
+		t.Errorf("the leader too: %+v", r)
+	}
+}
+
+func TestARetiredRouteHasNoLagAndNeedsNoSource(t *testing.T) {
+	t.Parallel()
+	f := goodFacts()
+	f.Process.Conditions, f.Source.Conditions = []Condition{Retired.OfRoute("")}, []Condition{SourceUnreachable.OfRoute("")}
+	for i := range f.Expected {
+		f.Expected[i] = UnknownPartition(f.Expected[i].Source())
+		f.Expected[i].Add(Retired, "")
+	}
+	r := Evaluate(f, now).Route
+	if !r.Healthy || !r.Promoted || r.CaughtUp || r.LagRecords >= 0 || r.LagSeconds >= 0 || r.RecoveryPointSeconds >= 0 {
+		t.Errorf("with a leader: %+v", r)
+	}
+	f.loseLeader(now.Add(-time.Second))
+	f.Process.Conditions = []Condition{NoLeader.OfRoute("")}
+	if r = Evaluate(f, now).Route; r.Healthy || !r.Promoted || Has(r.Conditions, SourceUnreachable) {
+		t.Errorf("during an election: %+v", r)
 	}
 }

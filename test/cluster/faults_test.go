@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -110,7 +111,7 @@ func TestZooKeeperOutages(t *testing.T) {
 	require.Eventually(t, func() bool { return w.states(t)["suspended"] == partitions }, session, 10*time.Millisecond, "the worker keeps mirroring although its session may have expired")
 	code, body := get(t, w.api(t)+"/readyz")
 	require.Equal(t, 503, code)
-	require.Contains(t, body, "suspended")
+	require.Contains(t, body, status.WorkerSuspended.Entry().Summary)
 	require.NoError(t, proxy.Heal())
 	w.caughtUp(t, topic, partitions)
 	w.ready(t)

@@ -66,6 +66,7 @@ export interface Route {
   failover: FailoverVerdict | ""; // empty if the route has ended on purpose
   failover_possible: boolean;
   partial: boolean; // covers only the partitions of the process that has responded
+  promoted?: boolean; // all topics are promoted, so the route has no recovery point
   state: State;
   summary: string;
   remedy: string;

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import type { Route, RouteInfo, Worker } from "./api";
 import { bytesPerSecond, count, perSecond, plural, records } from "./format";
 import { Badge } from "./components";
-import { partitionCount, promoted } from "./health";
+import { partitionCount } from "./health";
 import type { PollResult } from "./polling";
 
 const maxWorkers = 6;
@@ -43,7 +43,7 @@ function Cluster({ route, role, name, note }: { route: Route; role: "source" | "
   const down = route.unreachable === role;
   return (
     <div class={down ? "cluster bad" : "cluster"}>
-      <small>{promoted(route) && role === "source" ? "old source" : role}</small>
+      <small>{route.promoted && role === "source" ? "old source" : role}</small>
       <strong>{name}</strong>
       <span>{down ? "✕ unreachable" : note}</span>
     </div>
@@ -51,14 +51,14 @@ function Cluster({ route, role, name, note }: { route: Route; role: "source" | "
 }
 
 function lagLabel(route: Route): string {
-  if (promoted(route)) return "promoted";
+  if (route.promoted) return "promoted";
   if (route.caught_up) return "caught up";
   if (route.lag_records > 0) return records(route.lag_records) + " behind";
   return route.lag_records < 0 ? "lag unknown" : "may lack records";
 }
 
 function Arrow({ route, text, label }: { route: Route; text: string; label: string }): JSX.Element {
-  if (promoted(route)) return <div class="arrow quiet">not mirrored</div>;
+  if (route.promoted) return <div class="arrow quiet">not mirrored</div>;
   return (
     <div class={route.bytes_per_second > 0 && !route.unreachable ? "arrow flows" : "arrow"} role="img" aria-label={label}>
       <span>{text}</span>

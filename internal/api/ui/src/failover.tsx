@@ -7,7 +7,7 @@ import { Badge, Panel, Placeholder, Stat } from "./components";
 import { type CutoverRequest, type Kind, type Plan, type Promotion, type Readiness, save, saveStranded } from "./cutover";
 import { ActionButton } from "./dialog";
 import { clock, exact, firstNames, plural, records, recoveryPoint } from "./format";
-import { ConditionLine, headline, promoted, sourceIsDown } from "./health";
+import { ConditionLine, headline, sourceIsDown } from "./health";
 import { Login } from "./login";
 import { Explained, PlanOffsets, PlanSummary, Table, exactGroups, planTitle } from "./plan";
 import { usePoll } from "./polling";
@@ -56,8 +56,8 @@ const verdicts = {
 };
 
 function ReadinessPanel({ route }: { route: Route }): JSX.Element {
-  const { data: r, error } = usePoll<Readiness>(promoted(route) || route.partial ? null : "readiness", readinessPollMs, clusterTimeoutMs);
-  if (promoted(route) || route.failover === "") {
+  const { data: r, error } = usePoll<Readiness>(route.promoted || route.partial ? null : "readiness", readinessPollMs, clusterTimeoutMs);
+  if (route.promoted || route.failover === "") {
     return (
       <Panel title="Nothing to fail over" id="readiness">
         <p class="quiet">All topics are promoted, so this route no longer copies them.</p>
@@ -119,7 +119,7 @@ function useRequest(): { busy: boolean; run: (request: () => Promise<void>) => v
 function CutoverForm({ route }: { route: Route }): JSX.Element {
   // The action follows the state of the route only until the operator has used the form.
   const [chosen, setKind] = useState<Kind>();
-  const kind = chosen ?? (promoted(route) ? "failback" : sourceIsDown(route) ? "failover" : "promote");
+  const kind = chosen ?? (route.promoted ? "failback" : sourceIsDown(route) ? "failover" : "promote");
   // The request is kept with its plan, so that the confirmation starts exactly the cutover that is shown.
   const [shown, setShown] = useState<{ request: CutoverRequest; plan: Plan }>();
   const { busy, run, problem } = useRequest();

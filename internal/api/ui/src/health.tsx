@@ -30,13 +30,10 @@ export const summaryOf = (r: Route): string => r.summary || (r.healthy ? `health
 
 const has = (r: Route, code: Code): boolean => r.conditions.some((c) => c.code === code);
 
-/** Reports whether all topics are promoted. Such a route copies nothing, so it has no lag and no recovery point. */
-export const promoted = (r: Route): boolean => r.failover === "" || r.conditions.some((c) => c.code === "failed_over" && c.scope === "route");
-
 const sourceOutages: Code[] = ["source_unreachable", "source_broker_unreachable", "source_partition_offline"];
 
 /** Reports whether the route has a condition whose remedy names a failover. */
-export const sourceIsDown = (r: Route): boolean => sourceOutages.some((code) => has(r, code));
+export const sourceIsDown = (r: Route): boolean => r.conditions.some((c) => sourceOutages.includes(c.code) && !c.workers);
 
 /** One line that says what happened and what to do. It appears on every view. The children are collapsed. */
 function Banner(p: { level: Level; summary: string; remedy?: string; actions?: ComponentChildren; more?: string; children?: ComponentChildren }): JSX.Element {

@@ -5,7 +5,7 @@ import type { List, Partition, RouteInfo, Topic, Worker } from "./api";
 import { Chart } from "./chart";
 import { capabilities, retryPartition } from "./actions";
 import { bytes, bytesPerSecond, count, duration, perSecond, records, recoveryPoint } from "./format";
-import { partitionCount, promoted } from "./health";
+import { partitionCount } from "./health";
 import { type PollResult, useEvents, usePoll } from "./polling";
 import { EventLine, Stat, Placeholder, Panel, StateBar } from "./components";
 import { RouteDiagram } from "./diagram";
@@ -21,7 +21,7 @@ export function Overview({ info, workers }: { info: RouteInfo; workers: PollResu
       <Panel title="Route" id="route">
         <RouteDiagram info={info} workers={workers} />
         <dl class="stats">
-          {promoted(route) ? (
+          {route.promoted ? (
             <Stat name="Recovery point" value="none" note="this route copies nothing" />
           ) : (
             <>
@@ -38,7 +38,7 @@ export function Overview({ info, workers }: { info: RouteInfo; workers: PollResu
               note={route.padding.seconds_remaining >= 0 ? `about ${duration(route.padding.seconds_remaining)}` : undefined}
             />
           )}
-          {route.offsets && !promoted(route) && (
+          {route.offsets && !route.promoted && (
             <Stat
               name="Identical offsets"
               value={`${count(route.offsets.identical ?? 0)} of ${count(partitionCount(route))}`}
@@ -67,7 +67,7 @@ export function Overview({ info, workers }: { info: RouteInfo; workers: PollResu
       <div class="columns">
         <Panel title="Partitions" id="partitions">
           <StateBar of={route.partitions} />
-          {!promoted(route) && (route.lag_records < 0 ? <p class="quiet">The lag is unknown.</p> : <HighestLag />)}
+          {!route.promoted && (route.lag_records < 0 ? <p class="quiet">The lag is unknown.</p> : <HighestLag />)}
         </Panel>
         <Panel title="Recent events" id="recent" aside={<a href="#/events">All events</a>}>
           {events.data && events.data.length > 0 ? (

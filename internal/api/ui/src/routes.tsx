@@ -4,7 +4,7 @@ import { type RouteInfo, type RouteList, selectedRoute } from "./api";
 import { Badge, Panel } from "./components";
 import { type Action, ActionButton } from "./dialog";
 import { bytesPerSecond, count, recoveryPoint } from "./format";
-import { headline, levelOf, levelSymbols, promoted, summaryOf, worstFirst } from "./health";
+import { headline, levelOf, levelSymbols, summaryOf, worstFirst } from "./health";
 import { RouteMap, direction } from "./map";
 import { type ViewLocation, routeLink, selectRoute, setQuery } from "./router";
 import { RunbookLink } from "./runbook";
@@ -119,10 +119,10 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
                 <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.code} route={r.name} />
               </td>
               <td data-label="Recovery point" class="number">
-                {promoted(route) ? "–" : recoveryPoint(route.recovery_point_seconds)}
+                {route.promoted ? "–" : recoveryPoint(route.recovery_point_seconds)}
               </td>
               <td data-label="Lag" class="number">
-                {promoted(route) ? "–" : count(route.lag_records)}
+                {route.promoted ? "–" : count(route.lag_records)}
               </td>
               <td data-label="Throughput" class="number">
                 {bytesPerSecond(route.bytes_per_second)}
