@@ -1,6 +1,9 @@
 package faults_test
 
 import (
+	"bytes"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -12,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -91,11 +95,28 @@ func (g *securedCluster) issueClientCerts(t *testing.T, ca *testkit.Authority, l
 // certificate.
 func (g *securedCluster) switchBrokerCert(t *testing.T, name string) {
 	t.Helper()
-	path := g.path(name)
+	path, before := g.path(name), g.servedCert(t)
 	changed, err := g.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "listener.name.proxied.ssl.keystore.location", Value: &path}}, 0)
 	require.NoError(t, err)
 	require.NoError(t, changed[0].Err, changed[0].ErrMessage)
+	// The broker applies the change after its response. A connection that is opened before keeps the old certificate.
+	require.Eventually(t, func() bool { return !bytes.Equal(before, g.servedCert(t)) }, 30*time.Second, 20*time.Millisecond)
 	g.Broker(0).Proxy().Cut()
+}
+
+// servedCert returns the certificate that the broker presents to a new connection.
+func (g *securedCluster) servedCert(t *testing.T) (der []byte) {
+	t.Helper()
+	dialer := tls.Dialer{Config: &tls.Config{
+		InsecureSkipVerify: true, //nolint:gosec // the certificate is only read
+		VerifyConnection: func(s tls.ConnectionState) error {
+			der = s.PeerCertificates[0].Raw
+			return errors.New("the rest of the handshake is not needed")
+		},
+	}}
+	_, err := dialer.DialContext(t.Context(), "tcp", g.Broker(0).Proxy().Addr())
+	assert.NotEmpty(t, der, err)
+	return der
 }
 
 func (g *securedCluster) allow(t *testing.T, b *kadm.ACLBuilder) {

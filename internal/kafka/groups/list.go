@@ -54,8 +54,12 @@ func (c *Client) List(ctx context.Context) (Listing, error) { return c.list(ctx,
 // silently omit groups that the principal may not describe. If the list is empty, Groups therefore checks the ACL and
 // returns an authorization error if it is missing.
 func (c *Client) Groups(ctx context.Context, prefix string) ([]string, error) {
-	listing, err := c.list(ctx, map[string]int32{})
-	if err = cmp.Or(err, listing.Err); err != nil {
+	var listing Listing
+	err := awaitCoordinator(ctx, func() (err error) {
+		listing, err = c.list(ctx, map[string]int32{})
+		return cmp.Or(err, listing.Err)
+	})
+	if err != nil {
 		return nil, err
 	}
 	maps.DeleteFunc(listing.Groups, func(name string, _ Listed) bool { return !strings.HasPrefix(name, prefix) })

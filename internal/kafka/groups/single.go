@@ -24,7 +24,7 @@ const coordinatorWait = 10 * time.Second
 // onCoordinator calls send with a connection to the group's coordinator. It retries while the coordinator is moving or
 // loading. action describes the call in the error message, and operation is the ACL that the call needs on the group.
 func (c *Client) onCoordinator(ctx context.Context, action, operation, group string, send func(*wire.Conn) error) error {
-	try := func() error {
+	err := awaitCoordinator(ctx, func() error {
 		broker, err := c.coordinatorOf(ctx, operation, group)
 		if err != nil {
 			return err
@@ -35,17 +35,22 @@ func (c *Client) onCoordinator(ctx context.Context, action, operation, group str
 		}
 		defer c.release(broker, conn)
 		return c.observe(ctx, broker, send(conn))
+	})
+	if err != nil {
+		return fmt.Errorf("%s of group %s: %w", action, group, err)
 	}
+	return nil
+}
+
+// awaitCoordinator repeats a request for up to coordinatorWait while a group coordinator is moving or loading.
+func awaitCoordinator(ctx context.Context, try func() error) error {
 	wait, deadline := backoff.New(100*time.Millisecond, time.Second), time.Now().Add(coordinatorWait)
 	for {
 		err := try()
-		if err == nil {
-			return nil
-		}
 		retriable := errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorNotAvailable) ||
 			errors.Is(err, kerr.CoordinatorLoadInProgress)
 		if !retriable || time.Now().After(deadline) || wait.Wait(ctx) != nil {
-			return fmt.Errorf("%s of group %s: %w", action, group, err)
+			return err
 		}
 	}
 }
