@@ -178,22 +178,27 @@ func removeMisspelledTopic(t *testing.T, in *incident) {
 	}
 }
 
-// revokeWrite gives the target topics ACLs for everything but Write. A topic without any ACL is open to everybody.
+// revokeWrite denies Write to the mirror. The target topics stay open to all others, so that the inventory has no item.
 func revokeWrite(t *testing.T, in *incident) {
 	t.Helper()
-	allow(t, in, kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpAlter, kadm.OpAlterConfigs)
+	createACLs(t, in, onTargetTopics(in).Allow("User:*").Operations(kadm.OpAll))
+	createACLs(t, in, onTargetTopics(in).Deny("User:ANONYMOUS").Operations(kadm.OpWrite))
 	produce(t, in.source, in.topic, []byte("an order that the mirror may not write"))
 }
 
 func grantWrite(t *testing.T, in *incident) {
 	t.Helper()
-	allow(t, in, kadm.OpWrite)
+	_, err := kadm.NewClient(in.target.Client(t)).DeleteACLs(t.Context(), onTargetTopics(in).Deny().DenyHosts().Operations(kadm.OpWrite))
+	require.NoError(t, err)
 }
 
-func allow(t *testing.T, in *incident, operations ...kadm.ACLOperation) {
+func onTargetTopics(in *incident) *kadm.ACLBuilder {
+	return kadm.NewACLs().Topics(in.targetTopics()...).ResourcePatternType(kadm.ACLPatternLiteral)
+}
+
+func createACLs(t *testing.T, in *incident, acls *kadm.ACLBuilder) {
 	t.Helper()
-	acls := kadm.NewACLs().Topics(in.targetTopics()...).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:ANONYMOUS")
-	created, err := kadm.NewClient(in.target.Client(t)).CreateACLs(t.Context(), acls.Operations(operations...))
+	created, err := kadm.NewClient(in.target.Client(t)).CreateACLs(t.Context(), acls)
 	require.NoError(t, err)
 	for _, acl := range created {
 		require.NoError(t, acl.Err, acl.ErrMessage)
