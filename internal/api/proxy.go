@@ -138,6 +138,9 @@ func (s *Server) waitTime(r *http.Request) (wait time.Duration) {
 		wait = s.cfg.MaxWait // a stream is closed after this time, and the client reconnects with Last-Event-ID
 	case path == "/api/v1/sync/plan":
 		wait = SyncPlanTimeout
+	case path == "/api/v1/readiness", strings.HasPrefix(path, "/api/v1/cutovers"), strings.HasPrefix(path, "/api/v1/promotions"),
+		strings.HasPrefix(path, "/api/v1/groups/") && isWrite(r.Method):
+		wait = cutoverTimeout
 	}
 	return wait
 }

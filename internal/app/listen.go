@@ -87,7 +87,7 @@ func deploymentAt(ctx context.Context, s config.Server) string {
 		return ""
 	}
 	request.Close = true
-	response, err := api.NewPeerTransport(s.TLS.CAFile, "").RoundTrip(request)
+	response, err := api.NewPeerTransport(s.TLS.CAFile, s.TLS.PeerName).RoundTrip(request)
 	if err != nil {
 		return ""
 	}

@@ -32,7 +32,8 @@ func newDeadLettersList(stdout io.Writer) *cobra.Command {
 			set.StringVar(&filter, "filter", "", "show only dead letters whose reason or target topic contains this text")
 		},
 		get: func(ctx context.Context, c *client.Client, args []string) ([]deadletter.Letter, error) {
-			letters, err := client.All[deadletter.Letter](ctx, c, "/api/v1/dead-letters/"+url.PathEscape(args[0]), url.Values{"filter": {filter}})
+			path := "/api/v1/dead-letters/" + url.PathEscape(args[0])
+			letters, err := client.All[deadletter.Letter](ctx, c.Waiting(logScanTimeout), path, url.Values{"filter": {filter}})
 			return letters, c.ExplainRole(ctx, err)
 		},
 		table: func(t *table, letters []routed[deadletter.Letter]) {
