@@ -190,7 +190,7 @@ await check("an unknown lag is not shown as 0", CLUSTER, "topics/topic-0006", as
 });
 
 await check("keyboard navigation", CLUSTER, "", async (page) => {
-  await see(page, "Halted partitions");
+  await see(page, "Recent events");
   const focused = () => page.evaluate(() => document.activeElement.textContent.trim());
   await page.keyboard.press("Tab");
   assert.equal(await focused(), "Skip to content");

@@ -77,6 +77,7 @@ func TestQuickStartWithAndWithoutAStateDirectory(t *testing.T) {
 			t.Parallel()
 			topic, name, listen := kafkatest.Name(t, "invoices"), kafkatest.Name(t, "mirror"), freeAddress(t)
 			source.CreateTopic(t, topic, 2, nil)
+			source.CreateTopic(t, topic+".eu", 1, nil) // for the second pattern
 			s := newSite(t, "../README.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0],
 				"orders", topic, "payments", topic, "billing", name)
 			s.environ = append(s.environ, "CAUSEWAY_API=http://"+listen)
