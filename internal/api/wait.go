@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -115,6 +116,8 @@ func whyNotCaughtUp(s *status.Status, topic, finding string) string {
 		cause = obstacle.String()
 		if typo, found := status.Find(s.Route.Conditions, status.TopicPatternSuspicious); found && obstacle.Code == status.NothingMirrored {
 			cause += ": " + typo.Message
+		} else if topic == "" && !s.Route.Healthy && !strings.HasPrefix(s.Route.Summary, obstacle.Code.Entry().Summary) {
+			cause = s.Route.Summary + "; " + cause // the headline of `causeway status`
 		}
 	}
 	for i, parts := 0, s.Of(topic); cause == "" && i < len(parts); i++ {

@@ -174,6 +174,9 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 	partitions, caughtUp := 0, true
 	for i := range routes {
 		r := &routes[i]
+		if r.Healthy && (r.Promoted || len(r.Partitions) == 0) {
+			continue // the route has ended, or other processes have its partitions
+		}
 		if total.LagRecords >= 0 && r.LagRecords >= 0 {
 			total.LagRecords += r.LagRecords
 		} else {
@@ -182,6 +185,9 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 		total.RecordsPerSecond += r.RecordsPerSecond
 		total.BytesPerSecond += r.BytesPerSecond
 		partitions, caughtUp = partitions+partitionCount(r), caughtUp && r.CaughtUp
+	}
+	if partitions == 0 {
+		total.LagRecords, caughtUp = -1, false
 	}
 	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", headline(shown), human.Plural(partitions, "partition"),
 		countText(total.LagRecords), compactNumber(total.RecordsPerSecond), human.Throughput(total.BytesPerSecond))

@@ -71,6 +71,21 @@
   failover: not ready
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
     nothing_mirrored]
+- code: source_partition_offline
+  severity: error
+  summary: source partitions have no leader
+  remedy: >-
+    Repair the source cluster. If it cannot be repaired, run `causeway failover --force`.
+  state: degraded
+  records: true
+  failover: not ready
+- code: target_partition_offline
+  severity: error
+  summary: target partitions have no leader
+  remedy: >-
+    Repair the target cluster. Mirroring resumes by itself.
+  state: degraded
+  failover: not ready
 - code: source_broker_unreachable
   severity: error
   summary: a source broker is unreachable
@@ -347,21 +362,6 @@
   failover: not ready
 
 # Records that are not being copied.
-- code: source_partition_offline
-  severity: error
-  summary: source partitions have no leader
-  remedy: >-
-    Repair the source cluster. If it cannot be repaired, run `causeway failover --force`.
-  state: degraded
-  records: true
-  failover: not ready
-- code: target_partition_offline
-  severity: error
-  summary: target partitions have no leader
-  remedy: >-
-    Repair the target cluster. Mirroring resumes by itself.
-  state: degraded
-  failover: not ready
 - code: topic_missing
   severity: error
   summary: a configured topic is not mirrored

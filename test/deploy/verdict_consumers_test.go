@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -120,13 +121,13 @@ func (d *mirrorDeployment) awaitHealthy(t *testing.T, first status.Code) {
 	d.requireStarted(t)
 }
 
-// awaitBalance waits until Prometheus is ready, and each process owns a partition of each route. No partition moves
-// after that.
-func (d *mirrorDeployment) awaitBalance(t *testing.T) {
+// spreadPartitions gives each process a partition of each route, and waits until Prometheus is ready. The partitions are
+// pinned, because the leader only balances the total of all routes.
+func (d *mirrorDeployment) spreadPartitions(t *testing.T) {
 	t.Helper()
 	eventually(t, "Prometheus is ready", func() bool { code, _ := get(t, d.prometheus.prometheus+"/-/ready"); return code == http.StatusOK })
 	for _, name := range d.routes {
-		await(t, time.Now().Add(healthyWithin), "balance of route "+name, func() error {
+		await(t, time.Now().Add(healthyWithin), "owners of route "+name, func() error {
 			var list partitionList
 			if err := d.processes[0].read(t, "/api/v1/partitions?route="+name, &list); err != nil {
 				return err
@@ -135,6 +136,10 @@ func (d *mirrorDeployment) awaitBalance(t *testing.T) {
 			for _, p := range list.Items {
 				if p.Copying {
 					owners[p.Worker] = true
+				}
+				if len(d.processes) > 1 { // this fails until the worker has joined
+					n := strconv.Itoa(int(p.Partition))
+					d.processes[0].command(t, "partitions", "move", "--route", name, "--topic", p.Topic, "--partition", n, "--worker", "mirror-"+n)
 				}
 			}
 			return equal(fmt.Sprintf("the number of owners of %+v", list.Items), len(owners), len(d.processes))

@@ -55,8 +55,8 @@ func startBrokers(t *testing.T, brokers int) *kafkatest.Cluster {
 	config := map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
 	}
-	if brokers == 1 { // a busy machine must not fence the only broker
-		config["broker.session.timeout.ms"] = "60000"
+	if brokers == 1 { // A busy machine must not fence the only broker. A restart waits for this timeout.
+		config["broker.session.timeout.ms"] = "15000"
 	}
 	return kafkatest.Start(t, kafkatest.Options{Brokers: brokers, Config: config})
 }

@@ -87,7 +87,7 @@ func TestEveryConsumerOfTheVerdictAgrees(t *testing.T) {
 				in := newIncident(t, &f, stable)
 				in.each(t, "before", func(t *testing.T, d *mirrorDeployment) {
 					t.Helper()
-					d.awaitBalance(t)
+					d.spreadPartitions(t)
 					d.awaitHealthy(t, "")
 				})
 				markHealthy()
