@@ -109,7 +109,7 @@ func (r *recoveryFixture) targetEnd() int {
 func (r *recoveryFixture) requireCheckpointMissing(targetEnd int) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool { return slices.Contains(eventTypes(r.events, r.part), events.CheckpointMissing) }, 60*time.Second, 5*time.Millisecond)
-	require.EqualValues(r.t, status.StateHalted, stateOf(r.c, r.part).State)
+	require.Equal(r.t, status.StateHalted, stateOf(r.c, r.part).State)
 	require.Equal(r.t, targetEnd, r.targetEnd())
 }
 

@@ -23,7 +23,7 @@ func TestOversizedBatchIsReportedWithItsSizeAndTheLimit(t *testing.T) {
 	s := shown(r.lane)
 	require.Equal(t, status.StateHalted, s.State)
 	require.Equal(t, "MESSAGE_TOO_LARGE: target partition u-0 rejected the record at offset 2 of source partition t-0 ("+
-		strconv.Itoa(int(size))+" bytes): the broker reports that the batch exceeds the topic's max.message.bytes, which was 5000 when last read; "+
+		strconv.Itoa(size)+" bytes): the broker reports that the batch exceeds the topic's max.message.bytes, which was 5000 when last read; "+
 		"raise max.message.bytes on the target topic, or set route.on.oversized to skip or dead-letter", s.Reason)
 }
 

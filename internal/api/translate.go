@@ -43,6 +43,7 @@ func translationLister() lister[Translation] {
 
 // translate returns the handler of GET /api/v1/offsets/translate. The response is always a list, even for a single offset.
 func (s *Server) translate(translator Translator, limit scans) http.HandlerFunc {
+	//nolint:contextcheck // the request carries the context
 	return func(w http.ResponseWriter, r *http.Request) { s.translateWith(w, r, translator, limit) }
 }
 

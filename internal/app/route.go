@@ -96,7 +96,7 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 			r.backend.HoldUntil(r.Controller.Elected())
 		}
 	}
-	p.buildRouteServer(r)
+	p.buildRouteServer(r) //nolint:contextcheck // each request has its own context
 	return r, nil
 }
 

@@ -18,12 +18,13 @@ func serveRoutes(t *testing.T, responses map[string]string) string {
 	t.Helper()
 	return "--api=" + serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, found := responses[strings.TrimSpace(strings.TrimPrefix(r.URL.Path, "/api/v1/")+" "+r.URL.Query().Get("route"))]
-		if !found {
+		switch {
+		case !found:
 			w.WriteHeader(http.StatusNotFound)
 			body = `{"code":"not_found","message":"not here"}`
-		} else if strings.HasPrefix(body, `{"code"`) {
+		case strings.HasPrefix(body, `{"code"`):
 			w.WriteHeader(http.StatusServiceUnavailable)
-		} else if r.URL.Query().Has("since") && r.URL.Query().Get("since") != "0" {
+		case r.URL.Query().Has("since") && r.URL.Query().Get("since") != "0":
 			body = `{"items":[]}`
 		}
 		_, _ = io.WriteString(w, body)

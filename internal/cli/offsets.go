@@ -110,8 +110,8 @@ func newOffsetsExport(stdout io.Writer) *cobra.Command {
 
 // export returns the committed offsets, and the number of partitions that have none.
 func export(ctx context.Context, c *client.Client, topic string) (saved exportFile, unknown int, err error) {
-	var status api.Status
-	if err = c.Get(ctx, "/api/v1/status", nil, &status); err != nil {
+	var current api.Status
+	if err = c.Get(ctx, "/api/v1/status", nil, &current); err != nil {
 		return saved, 0, err
 	}
 	parts, err := partitionsOf(ctx, c, topic, "")
@@ -121,7 +121,7 @@ func export(ctx context.Context, c *client.Client, topic string) (saved exportFi
 	if c.Partial() { // an import would leave out the other partitions without an error
 		return saved, 0, errors.New("no offsets were exported: " + partialView)
 	}
-	saved = exportFile{Version: exportVersion, Route: status.Route.Name, Time: time.Now().UTC().Truncate(time.Second), Offsets: []committedOffset{}}
+	saved = exportFile{Version: exportVersion, Route: current.Route.Name, Time: time.Now().UTC().Truncate(time.Second), Offsets: []committedOffset{}}
 	for i := range parts {
 		if p := &parts[i]; p.Committed >= 0 {
 			saved.Offsets = append(saved.Offsets, exportEntry(p))

@@ -26,10 +26,11 @@ func TestRunbookMatchesTheCatalogue(t *testing.T) {
 	have := readFile(t, runbookPath)
 	head, _, found := strings.Cut(have, codesHeading)
 	require.True(t, found)
-	want := head + codesHeading + paragraph(codesIntro)
+	parts := []string{head, codesHeading, paragraph(codesIntro)}
 	for i := range Catalogue() {
-		want += section(&Catalogue()[i])
+		parts = append(parts, section(&Catalogue()[i]))
 	}
+	want := strings.Join(parts, "")
 	if *update {
 		require.NoError(t, os.WriteFile(runbookPath, []byte(want), 0o600))
 		return

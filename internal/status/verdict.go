@@ -79,11 +79,11 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	all, ofWorker := slices.Concat(dataPath, sync), make(map[string][]Condition, len(f.Reports))
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
 		reported := f.workerConditions(id, now)
-		ofWorker[id] = inScope(reported, ScopeRoute)
+		ofWorker[id] = withoutSubjects(reported)
 		for _, c := range withoutConsequences(reported, ofWorker[id]) {
 			if c.Scope != ScopeRoute {
 				s.dataPath = append(s.dataPath, c)
-			} else if Has(inScope(dataPath, ScopeRoute), c.Code) {
+			} else if Has(withoutSubjects(dataPath), c.Code) {
 				continue // the condition is not limited to this worker
 			}
 			all = append(all, c)
@@ -233,7 +233,7 @@ func (r *Report) Find(source route.Partition) *Partition {
 
 // Derive sets the fields of the partitions that Evaluate would set, for a worker that looks at its own report.
 func (r *Report) Derive() {
-	ofWorker := inScope(r.Conditions, ScopeRoute)
+	ofWorker := withoutSubjects(r.Conditions)
 	for i := range r.Partitions {
 		p := &r.Partitions[i]
 		if !p.Copying && !p.Troubled() {
@@ -286,13 +286,14 @@ func first(conditions []Condition, matches func(*Entry) bool) (found *Condition)
 	return found
 }
 
-func inScope(conditions []Condition, scope Scope) []Condition {
-	return slices.DeleteFunc(slices.Clone(conditions), func(c Condition) bool { return c.Scope != scope })
+// withoutSubjects returns the conditions whose scope is the route.
+func withoutSubjects(conditions []Condition) []Condition {
+	return slices.DeleteFunc(slices.Clone(conditions), func(c Condition) bool { return c.Scope != ScopeRoute })
 }
 
 // ofWholeRoute returns the conditions that are limited neither to subjects nor to workers.
 func ofWholeRoute(conditions []Condition) []Condition {
-	return slices.DeleteFunc(inScope(conditions, ScopeRoute), func(c Condition) bool { return len(c.Workers) > 0 })
+	return slices.DeleteFunc(withoutSubjects(conditions), func(c Condition) bool { return len(c.Workers) > 0 })
 }
 
 // withoutConsequences returns the conditions that none of the causes explains.
@@ -385,7 +386,7 @@ func (s *Status) Obstacle(topic string) (obstacle Condition, found bool) {
 		}
 	}
 	relevant = Group(relevant, time.Time{})
-	if c := first(withoutConsequences(relevant, inScope(relevant, ScopeRoute)), concernsRecords); c != nil {
+	if c := first(withoutConsequences(relevant, withoutSubjects(relevant)), concernsRecords); c != nil {
 		return *c, true
 	}
 	return Condition{}, false

@@ -29,13 +29,22 @@ func New(tb testing.TB, cfg api.Config, deps api.Deps) *api.Server {
 // oneRoute implements api.Routes for a route that cannot be changed.
 type oneRoute struct{ api.HostedRoute }
 
+// Hosted implements api.Routes.
 func (o *oneRoute) Hosted() []api.HostedRoute { return []api.HostedRoute{o.HostedRoute} }
 
+// Clusters implements api.Routes.
 func (o *oneRoute) Clusters() []string {
 	return slices.Compact(slices.Sorted(slices.Values([]string{o.Source, o.Target})))
 }
 
-func (*oneRoute) Problem() error                               { return nil }
-func (*oneRoute) Refresh(context.Context) error                { return nil }
+// Problem implements api.Routes.
+func (*oneRoute) Problem() error { return nil }
+
+// Refresh implements api.Routes.
+func (*oneRoute) Refresh(context.Context) error { return nil }
+
+// Add implements api.Routes.
 func (*oneRoute) Add(context.Context, control.RouteSpec) error { return control.ErrUnsupported }
-func (*oneRoute) Remove(context.Context, string) error         { return control.ErrUnsupported }
+
+// Remove implements api.Routes.
+func (*oneRoute) Remove(context.Context, string) error { return control.ErrUnsupported }

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -100,7 +99,9 @@ func (g *securedCluster) switchBrokerCert(t *testing.T, name string) {
 	require.NoError(t, err)
 	require.NoError(t, changed[0].Err, changed[0].ErrMessage)
 	// The broker applies the change after its response. A connection that is opened before keeps the old certificate.
-	require.Eventually(t, func() bool { return !bytes.Equal(before, g.servedCert(t)) }, 30*time.Second, 20*time.Millisecond)
+	for deadline := time.Now().Add(30 * time.Second); bytes.Equal(before, g.servedCert(t)); sleep(t, 20*time.Millisecond) {
+		require.True(t, time.Now().Before(deadline), "the broker still presents its old certificate")
+	}
 	g.Broker(0).Proxy().Cut()
 }
 
@@ -108,14 +109,14 @@ func (g *securedCluster) switchBrokerCert(t *testing.T, name string) {
 func (g *securedCluster) servedCert(t *testing.T) (der []byte) {
 	t.Helper()
 	dialer := tls.Dialer{Config: &tls.Config{
-		InsecureSkipVerify: true, //nolint:gosec // the certificate is only read
+		InsecureSkipVerify: true, // the certificate is only read
 		VerifyConnection: func(s tls.ConnectionState) error {
 			der = s.PeerCertificates[0].Raw
 			return errors.New("the rest of the handshake is not needed")
 		},
 	}}
 	_, err := dialer.DialContext(t.Context(), "tcp", g.Broker(0).Proxy().Addr())
-	assert.NotEmpty(t, der, err)
+	require.NotEmpty(t, der, err)
 	return der
 }
 

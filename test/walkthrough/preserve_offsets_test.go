@@ -32,17 +32,17 @@ func TestPreserveOffsets(t *testing.T) {
 	// With such small batches, the padding cannot finish before the kill.
 	target.CreateTopic(t, topic, 1, map[string]string{"max.message.bytes": "150"})
 	mirror := s.start(t, "mirror", s.tagged(t, "start", 1)[0][0])
-	status := func() (route status.Route) {
+	current := func() (route status.Route) {
 		var body api.Status
 		_, text := fetch(t, http.MethodGet, "http://"+address+"/api/v1/status", "")
 		_ = json.Unmarshal([]byte(text), &body) // the process may still be starting
 		return body.Route
 	}
 	require.Eventually(t, func() bool {
-		p := status().Padding
+		p := current().Padding
 		return p != nil && p.Offsets == start && p.RemainingOffsets < start && p.SecondsRemaining > 0
 	}, waitTimeout, pollInterval)
-	require.Eventually(t, func() bool { return status().RecoveryPointSeconds > 0 }, waitTimeout, pollInterval, "the records wait for the padding")
+	require.Eventually(t, func() bool { return current().RecoveryPointSeconds > 0 }, waitTimeout, pollInterval, "the records wait for the padding")
 	s.do(t, s.tagged(t, "watch", 1)[0])
 	for _, path := range []string{"/readyz", "/api/v1/wait?timeout=10ms"} {
 		code, body := fetch(t, http.MethodGet, "http://"+address+path, "")
@@ -52,7 +52,7 @@ func TestPreserveOffsets(t *testing.T) {
 
 	target.SetTopicConfig(t, topic, "max.message.bytes", "1048588")
 	require.NoError(t, mirror.Start())
-	require.Eventually(t, func() bool { return status().Offsets["identical"] == 1 }, 3*waitTimeout, pollInterval)
+	require.Eventually(t, func() bool { return current().Offsets["identical"] == 1 }, 3*waitTimeout, pollInterval)
 	verify := s.tagged(t, "verify", 1)[0]
 	s.do(t, verify)
 	require.Empty(t, s.blocks, "commands that no test runs")
@@ -69,7 +69,7 @@ func TestPreserveOffsets(t *testing.T) {
 	for range 2 {
 		kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 1, First: 1000, TxnRecords: 1})
 	}
-	require.Eventually(t, func() bool { return status().Offsets["different"] == 1 }, waitTimeout, pollInterval)
+	require.Eventually(t, func() bool { return current().Offsets["different"] == 1 }, waitTimeout, pollInterval)
 	s.runToCompletion(t, verify[0])
 	run := func(command string, more ...string) (int, string) {
 		cmd := exec.CommandContext(t.Context(), s.binary(t, "causeway"), append([]string{

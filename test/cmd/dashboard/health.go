@@ -17,27 +17,27 @@ func label(text, color string) object { return object{"text": text, "color": col
 func mappings(labels object) []object { return []object{{"type": "value", "options": labels}} }
 
 // byRoute returns a panel that shows one value for each route.
-func byRoute(title, unit, expr, help string, labels object, steps ...object) panel {
+func byRoute(title, unit, expr, help string, labels object) panel {
 	labels["-1"], labels["-2"] = label("unknown", "red"), label("route has ended", "blue")
 	return panel{
-		kind: "stat", title: title, help: help, unit: unit, width: 8, height: 5, labels: labels, steps: steps,
+		kind: "stat", title: title, help: help, unit: unit, width: 8, height: 5, labels: labels,
+		steps:   []object{baseColor("text")}, // also the color of "No data"
 		queries: []query{{expr + " or " + unknown, "{{route}}"}},
 	}
 }
 
 // health is the first row. It shows the verdict, the failover readiness, the recovery point and the conditions.
 func health() row {
-	neutral := from(nil, "text") // also the color of "No data"
 	return row{"Status", []panel{
 		byRoute("Verdict", "none", "min by (route) (causeway_route_healthy"+ofRoute+")",
 			"The verdict that `causeway status` shows. It is unknown if no controller of the route is scraped.",
-			object{"0": label("not healthy", "red"), "1": label("healthy", "green")}, neutral),
+			object{"0": label("not healthy", "red"), "1": label("healthy", "green")}),
 		byRoute("Failover readiness", "none", "min by (route) (causeway_route_failover_ready"+ofRoute+") or "+ended,
 			"`causeway failover --dry-run` lists what a failover would not cover. Alert: CausewayFailoverNotReady.",
-			object{"0": label("not ready, or with limits", "orange"), "1": label("ready", "green")}, neutral),
+			object{"0": label("not ready, or with limits", "orange"), "1": label("ready", "green")}),
 		byRoute("Recovery point", "s", ended+" or -1 * group by (route) (causeway_recovery_point_unknown_partitions"+ofRoute+" > 0)"+
 			" or max by (route) (causeway_recovery_point_seconds"+ofRoute+")",
-			"The age of the oldest source record that is not yet on the target. Alert: CausewayRecoveryPointHigh.", object{}, neutral),
+			"The age of the oldest source record that is not yet on the target. Alert: CausewayRecoveryPointHigh.", object{}),
 		{
 			kind: "table", title: "Conditions", unit: "short", width: 16, height: height, valueTitle: "subjects",
 			help:    "Each code links to its entry in the runbook. `causeway status` shows the subjects and the messages.",

@@ -67,8 +67,8 @@ func (p panel) absent(text string) panel {
 	return p
 }
 
-// from returns a color threshold that starts at value.
-func from(value any, color string) object { return object{"value": value, "color": color} }
+// baseColor returns a color threshold that applies to all values.
+func baseColor(color string) object { return object{"value": nil, "color": color} }
 
 // rows returns the dashboard's rows in display order.
 func rows() []row {
@@ -77,9 +77,9 @@ func rows() []row {
 
 func overview() row {
 	return row{"Overview", []panel{
-		stat("Lag", "short", "sum(causeway_lag_records"+ofRoute+")", "Records that the target has not acknowledged yet, in the partitions that scraped workers report.", from(nil, "blue")),
-		stat("Records per second", "short", "sum(rate(causeway_records_total"+ofRoute+rate+"))", "Records acknowledged by the target.", from(nil, "blue")),
-		stat("Bytes per second", "Bps", "sum(rate(causeway_bytes_total"+ofRoute+rate+"))", "Size of the mirrored batches on the wire, after compression.", from(nil, "blue")),
+		stat("Lag", "short", "sum(causeway_lag_records"+ofRoute+")", "Records that the target has not acknowledged yet, in the partitions that scraped workers report.", baseColor("blue")),
+		stat("Records per second", "short", "sum(rate(causeway_records_total"+ofRoute+rate+"))", "Records acknowledged by the target.", baseColor("blue")),
+		stat("Bytes per second", "Bps", "sum(rate(causeway_bytes_total"+ofRoute+rate+"))", "Size of the mirrored batches on the wire, after compression.", baseColor("blue")),
 		graph("Conditions over time", "short", "The number of subjects of each condition.", query{conditions, "{{code}} ({{route}})"}).absent(noneReported),
 		graph("Partitions by state", "short", "Number of partitions in each state, as reported by the workers.", query{"sum by (state) (causeway_partitions" + ofRoute + ")", "{{state}}"}).stack(),
 		graph("Lag by route", "short", "The controller's series also includes partitions that no worker is mirroring.",
