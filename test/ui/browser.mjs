@@ -245,7 +245,7 @@ await check("a source outage shows no lag, and leads to the failover", HEALTHY, 
 });
 
 await check("a route that has failed over is not green, and can be retired", HEALTHY, "", async (page) => {
-  await changeRoute(page, { ...problem("promoted", "failed_over", "warning", "failed over, not replicated"), lag_records: 0, recovery_point_seconds: 0 });
+  await changeRoute(page, { ...problem("promoted", "failed_over", "warning", "failed over, not replicated"), promoted: true, lag_records: 0, recovery_point_seconds: -1 });
   await page.locator(".health.warn", { hasText: "Failed over, not replicated" }).waitFor();
   await page.locator(".stat", { hasText: /Recovery point\s*none/ }).waitFor();
   assert.equal(await page.locator(".good, .arrow.flows").or(page.getByText("caught up")).count(), 0);
