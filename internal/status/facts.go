@@ -133,7 +133,9 @@ type Partition struct {
 	OffsetsReason string           `json:"offsets_reason,omitempty"` // why the offsets are not identical
 	Padding       *PaddingProgress `json:"padding,omitempty"`        // nil unless the target partition is being padded
 
-	obstacle *Condition // why the partition is not caught up, whatever its lag; set by Evaluate
+	// Evaluate sets these two fields.
+	obstacle *Condition // why the partition is not caught up, whatever its lag
+	promoted bool
 }
 
 // UnknownPartition returns the status of a partition about which nothing is known.
@@ -165,7 +167,7 @@ func (p *Partition) Halt() *Condition {
 }
 
 // Promoted reports whether the partition is no longer mirrored because of a cutover. It needs the result of Evaluate.
-func (p *Partition) Promoted() bool { return p.State == StatePromoted || p.State == StateRetired }
+func (p *Partition) Promoted() bool { return p.promoted }
 
 // Troubled reports whether one of the partition's conditions keeps it from being shown as mirroring.
 func (p *Partition) Troubled() bool { return first(p.Conditions, changesState) != nil }

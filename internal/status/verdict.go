@@ -174,9 +174,9 @@ func (f *Facts) conditions(now time.Time) (dataPath, sync []Condition) {
 }
 
 // promotesRoute reports whether a condition states that all topics of the route are promoted.
-func promotesRoute(c Condition) bool {
-	return c.Scope == ScopeRoute && (c.Code == FailedOver || c.Code == FailedBack || c.Code == Retired)
-}
+func promotesRoute(c Condition) bool { return c.Scope == ScopeRoute && isPromotion(c.Code) }
+
+func isPromotion(c Code) bool { return c == FailedOver || c == FailedBack || c == Retired }
 
 // partialRecoveryPoint returns the recovery point of a partial view. The partitions of other processes may have copied
 // nothing since the last complete verdict.
@@ -202,6 +202,7 @@ func (f *Facts) partition(expected *Partition, now time.Time) Partition {
 	}
 	p.Copying, p.Conditions = reported != nil && reported.Copying, slices.Clone(p.Conditions)
 	for _, c := range expected.Conditions {
+		p.promoted = p.promoted || isPromotion(c.Code)
 		if !Has(p.Conditions, c.Code) {
 			p.Conditions = append(p.Conditions, c)
 		}

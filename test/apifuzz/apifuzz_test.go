@@ -134,7 +134,8 @@ func TestClusterMatchesOpenAPI(t *testing.T) {
 	awaitReady(t, worker)
 	awaitReady(t, controller)
 	l.fuzz(t, worker, "--include-by", "/x-roles/0 == worker", "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
-	// The root path belongs to uReplicator's REST API, and only workers translate offsets and commit checkpoints.
-	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges+"|^(translateOffsets|commitCheckpoints)$")
+	// The root path belongs to uReplicator's REST API, and only workers translate offsets and serve /api/v1/worker/.
+	const ofWorkers = "|^(translateOffsets|translateOffsetOnWorker|commitCheckpoints|confirmTarget|getWorkerReport)$"
+	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges+ofWorkers)
 	l.fuzz(t, controller, "--include-operation-id-regex", routeChanges)
 }

@@ -11,8 +11,9 @@ type Runner interface {
 // Main runs a package's tests and fails if they leak goroutines. All exceptions must be listed here, with a reason.
 func Main(m Runner) {
 	goleak.VerifyTestMain(m,
-		// kfake deadlocks and leaks this goroutine if it is closed while a control function sleeps.
+		// kfake deadlocks in one of these functions if it is closed while a control function sleeps.
 		goleak.IgnoreAnyFunction("github.com/twmb/franz-go/pkg/kfake.(*Cluster).continueSleptControl"),
+		goleak.IgnoreAnyFunction("github.com/twmb/franz-go/pkg/kfake.(*Cluster).tryControl"),
 		// sarama's metrics registry starts one meter goroutine for the whole process and offers no way to stop it.
 		goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"),
 	)
