@@ -21,7 +21,8 @@ import (
 func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	acls := indexACLs(f.source.acls)
 	isClient := f.mayUseMirroredTopics(acls)
-	found := slices.Concat(f.uncoveredGroups(cfg.Groups), f.uncoveredConfigs(cfg.Configs), f.uncoveredACLs(acls, isClient), f.uncoveredUsers(isClient))
+	found := slices.Concat(f.uncoveredGroups(cfg.Groups), f.uncoveredConfigs(cfg.Configs),
+		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient))
 	for part, err := range f.unread {
 		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, part, err.Error()))
 	}
@@ -184,6 +185,88 @@ func (f *facts) restrictsOpenTopic(target aclIndex, topic string) bool {
 	}
 	return !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic) || !allowsAll(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic) ||
 		f.source.noAuthorizer && !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "*")
+}
+
+// deniedOnTarget returns the DENY ACLs of the target that override access which the source allows.
+func (f *facts) deniedOnTarget(source aclIndex, isClient func(string) bool) (found []status.Condition) {
+	if f.unread[partACLs] != nil {
+		return nil
+	}
+	check := func(deny, renamed cluster.Binding, allowed []cluster.Binding, matters func(principal string) bool) {
+		if slices.ContainsFunc(allowed, func(allow cluster.Binding) bool {
+			lost, overlaps := overridden(allow, renamed)
+			return overlaps && lost.Principal != f.principal && matters(lost.Principal) && !source.covers(lost)
+		}) {
+			found = append(found, status.AccessDeniedOnTarget.Of(status.ScopeResource, deny.String(), ""))
+		}
+	}
+	denies := slices.DeleteFunc(slices.Clone(f.target.acls), func(b cluster.Binding) bool {
+		return !b.Deny || b.Operation == kmsg.ACLOperationClusterAction || b.Resource == kmsg.ACLResourceTypeGroup && selection.OwnGroup(b.Name)
+	})
+	target := indexACLs(denies)
+	checkUsed := func(kind kmsg.ACLResourceType, name, targetName string) {
+		for _, deny := range target.on(kind, targetName) {
+			renamed, allowed := deny, source.on(kind, name)
+			if renamed.Name, renamed.Prefixed = name, false; len(allowed) == 0 { // it is in use without an ACL, so it is open
+				allowed = allowAll(kind)
+			}
+			check(deny, renamed, allowed, func(string) bool { return true })
+		}
+	}
+	for _, t := range f.topics {
+		checkUsed(kmsg.ACLResourceTypeTopic, t.Source, t.Target)
+	}
+	for name := range f.groups {
+		checkUsed(kmsg.ACLResourceTypeGroup, name, name)
+	}
+	for _, deny := range denies {
+		switch {
+		case deny.Resource == kmsg.ACLResourceTypeTopic, source.covers(deny):
+		case f.source.noAuthorizer && deny.Resource != kmsg.ACLResourceTypeGroup: // it is unknown which of these resources are in use
+			check(deny, deny, allowAll(deny.Resource), isClient)
+		default:
+			check(deny, deny, f.source.acls, isClient)
+		}
+	}
+	return found
+}
+
+func allowAll(kind kmsg.ACLResourceType) []cluster.Binding {
+	return []cluster.Binding{{Resource: kind, Name: "*", Principal: cluster.AnyPrincipal, Host: cluster.AnyHost, Operation: kmsg.ACLOperationAll}}
+}
+
+// overridden returns the part of a DENY ACL that takes away access which an ALLOW ACL grants, and false if there is none.
+func overridden(allow, deny cluster.Binding) (lost cluster.Binding, overlaps bool) {
+	lost = deny
+	if _, isPattern := deny.Prefix(); isPattern && deny.Matches(allow.Name) {
+		lost.Name, lost.Prefixed = allow.Name, allow.Prefixed
+	}
+	if deny.Principal == cluster.AnyPrincipal {
+		lost.Principal = allow.Principal
+	}
+	if deny.Host == cluster.AnyHost {
+		lost.Host = allow.Host
+	}
+	if deny.Operation == kmsg.ACLOperationAll {
+		lost.Operation = allow.Operation
+	}
+	needed := lost
+	if needed.Deny = false; lost.Operation == implied(allow.Operation) {
+		needed.Operation = allow.Operation
+	}
+	return lost, allow.Resource == deny.Resource && allow.Matches(lost.Name) && allow.Includes(needed)
+}
+
+// implied returns the operation that Kafka also allows if it allows op, or op itself.
+func implied(op kmsg.ACLOperation) kmsg.ACLOperation {
+	switch op {
+	case kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter:
+		return kmsg.ACLOperationDescribe
+	case kmsg.ACLOperationAlterConfigs:
+		return kmsg.ACLOperationDescribeConfigs
+	default:
+		return op
+	}
 }
 
 func (f *facts) uncoveredUsers(isClient func(string) bool) (found []status.Condition) {

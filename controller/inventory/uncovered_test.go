@@ -74,12 +74,22 @@ func TestUncoveredItems(t *testing.T) {
 	}
 	const writes, transacts = "allow app write topic orders", "allow app write transactional_id tx*"
 	open, locked := func(f *facts) { f.source.noAuthorizer = true }, []string{item(status.ACLNotOnTarget, "orders")}
-	differs := []string{item(status.ConfigDiffers, "orders")}
-	for name, tc := range map[string]struct {
+	type testCase struct {
 		change                   func(*facts)
 		source, target, withheld []string
 		want                     []string
-	}{
+	}
+	// denies returns a case in which the target has the ALLOW ACLs that it needs, and one DENY ACL.
+	denies := func(line string, overrides bool, change func(*facts), source ...string) testCase {
+		tc := testCase{change: change, source: source, target: []string{line, "allow * all topic *", "allow * all group *", "allow * all transactional_id *"}}
+		if overrides {
+			tc.want = []string{item(status.AccessDeniedOnTarget, acls(line)[0].String())}
+		}
+		return tc
+	}
+	billing := reads("billing", false, 5)
+	differs := []string{item(status.ConfigDiffers, "orders")}
+	for name, tc := range map[string]testCase{
 		"nothing":                               {},
 		"unselected group":                      {change: reads("audit", false, 5), want: []string{item(status.GroupNotSelected, "audit")}},
 		"share group that a pattern selects":    {change: reads("billing", true, 5), want: []string{item(status.ShareGroupNotSynced, "billing")}},
@@ -126,6 +136,26 @@ func TestUncoveredItems(t *testing.T) {
 			source: []string{writes}, change: func(f *facts) { f.unread = map[string]error{partACLs: errors.ErrUnsupported} },
 			want: []string{item(status.InventoryIncomplete, partACLs)},
 		},
+
+		"target denies the same access":          denies("deny app write topic copy", true, nil, writes),
+		"target denies all by prefix":            denies("deny * all topic co*", true, nil, writes),
+		"target denies the implied Describe":     denies("deny app describe topic *", true, nil, writes),
+		"target denies a part of a broad ACL":    denies("deny app read topic copy", true, nil, "allow * all topic ord*"),
+		"target denies one transactional ID":     denies("deny app write transactional_id tx1", true, nil, writes, transacts),
+		"target denies a shorter prefix":         denies("deny * all transactional_id t*", true, nil, writes, transacts),
+		"target denies an open topic":            denies("deny app read topic copy", true, nil),
+		"target denies an open group":            denies("deny app read group bill*", true, billing),
+		"target denies an open source's IDs":     denies("deny app write transactional_id tx", true, open),
+		"target denies another operation":        denies("deny app read topic copy", false, nil, writes),
+		"target denies another principal":        denies("deny other write topic copy", false, nil, writes),
+		"target denies another topic":            denies("deny app write topic orders", false, nil, writes),
+		"target denies another ID":               denies("deny app write transactional_id t", false, nil, writes, transacts),
+		"target denies the mirror":               denies("deny mirror read topic copy", false, open),
+		"target denies a client of other topics": denies("deny app all transactional_id *", false, nil, "allow app write topic clicks", transacts),
+		"target has a marker":                    denies("deny __causeway describe group __causeway.acls-from.a", false, open, "allow * all group *"),
+		"both deny a topic":                      denies("deny app all topic copy", false, nil, "allow * read topic *", "deny app all topic orders"),
+		"both deny a group":                      denies("deny app read group b*", false, billing, "allow * all group *", "deny app read group b*"),
+		"target denies more than the source":     denies("deny app all topic copy", true, nil, "allow * all topic *", "deny app write topic orders"),
 
 		"users and quotas": {change: users, source: []string{"allow other read topic clicks"}, want: []string{
 			item(status.ScramUserMissing, "app"), item(status.QuotaMissing, "user=app"), item(status.QuotaMissing, "client-id=<default>"),

@@ -50,7 +50,8 @@
     itself. If the source is lost, run `causeway failover --dry-run` and then `causeway failover`.
   details: >-
     Consumer groups keep their last synced offsets on the target. The recovery point shows how much a
-    [failover](disaster-recovery.md#fail-over) could lose. Credential files are read again for each connection.
+    [failover](disaster-recovery.md#fail-over) could lose. Credential files are read again for each connection. If the
+    summary names processes, another process still reaches the source. Repair their connection, or stop them.
   state: degraded
   records: true
   failover: ready with limits
@@ -697,6 +698,13 @@
   details: >-
     If the subject is a topic, the source has no ACL for it, and the target restricts it. Grant the applications their
     ACLs on the target. Then add `acl_not_on_target:TOPIC` to `route.readiness.ignore`.
+  failover: not ready
+  ignorable: true
+- code: access_denied_on_target
+  severity: info
+  summary: DENY ACLs on the target override access that the source allows
+  remedy: >-
+    Delete the DENY ACLs on the target, or add them to `route.readiness.ignore`. A failover does not delete them.
   failover: not ready
   ignorable: true
 - code: scram_user_missing

@@ -120,6 +120,7 @@ const (
 	InventoryIncomplete   Code = "inventory_incomplete"
 	ShareGroupNotSynced   Code = "share_group_not_synced"
 	GroupLacksCommit      Code = "group_lacks_commit"
+	AccessDeniedOnTarget  Code = "access_denied_on_target"
 	ACLNotOnTarget        Code = "acl_not_on_target"
 	ScramUserMissing      Code = "scram_user_missing"
 	GroupNotSelected      Code = "group_not_selected"
