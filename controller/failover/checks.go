@@ -2,6 +2,7 @@ package failover
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -223,8 +224,12 @@ func (f *findings) warnAboutMissingRecords(o *observation) {
 // checkFailover checks that the source is unreachable and that the target is reachable.
 func checkFailover(o *observation) *findings {
 	f := &findings{}
-	if o.source.err == nil {
-		f.add(rule{code: status.SourceReachable, effect: refuses, forceable: true}, "")
+	if reachable := (rule{code: status.SourceReachable, effect: refuses, forceable: true}); o.source.err == nil {
+		f.add(reachable, "")
+	} else if worker := o.status.SourceReachedBy; worker != "" && !errors.Is(o.source.err, errNotRead) {
+		reachable.remedy = "Repair the leader's connection to the source, or stop the leader so that another process leads. " +
+			"To leave the source anyway, run `causeway failover --force`."
+		f.add(reachable, "worker "+worker+" reaches it, but the leader does not")
 	}
 	f.checkTarget(o)
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {

@@ -337,3 +337,17 @@ func TestStrandedTailIsReadInPages(t *testing.T) {
 	}
 	require.Equal(t, [][]route.Offset{{1, 8}, {9, 10}}, pages)
 }
+
+func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
+	t.Parallel()
+	blockers := func(reachedBy string, sourceErr error, force bool) []Finding {
+		o := &observation{status: &status.Status{SourceReachedBy: reachedBy}, source: &logs{err: sourceErr}, target: &logs{}}
+		return checkFailover(o).list(waits, fails, force)
+	}
+	refused := blockers("b", context.DeadlineExceeded, false)
+	require.Len(t, refused, 1)
+	require.Equal(t, status.SourceReachable, refused[0].Code)
+	require.Empty(t, blockers("b", context.DeadlineExceeded, true))
+	require.Empty(t, blockers("", context.DeadlineExceeded, false))
+	require.Empty(t, blockers("b", errNotRead, false), "a failover that has started does not depend on the source")
+}

@@ -77,8 +77,8 @@ func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
 	}
 	r.Totals.setPartitions(partitionsOf(promoted))
 	r.RecoveryPointRecords, r.RecoveryPointSeconds = r.Totals.Missing, status.Sum(reported).RecoveryPointSeconds
-	r.SourceReachable, r.GroupSync, r.Groups = o.source.err == nil, synced != nil, []Group{}
-	groups := groupsOf(synced, o.topics, r.SourceReachable)
+	r.SourceReachable, r.GroupSync, r.Groups = o.source.err == nil || o.status.SourceReachedBy != "", synced != nil, []Group{}
+	groups := groupsOf(synced, o.topics, o.source.err == nil)
 	r.Totals.setGroups(groups)
 	for _, g := range groups {
 		if g.Partitions = nil; g.State != string(groupsync.Exact) {

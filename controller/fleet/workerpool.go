@@ -91,7 +91,7 @@ type report struct {
 
 func newReport(from status.Report) *report {
 	r := &report{Report: from, at: time.Now()}
-	r.ValidUntil = r.at.Add(maxReportAge)
+	r.ReceivedAt, r.ValidUntil = r.at, r.at.Add(maxReportAge)
 	for i := range r.Partitions {
 		if p := &r.Partitions[i]; p.SpilledBytes > 0 {
 			r.spilled = append(r.spilled, p.Source())

@@ -1173,7 +1173,7 @@ components:
         scope: {type: string, enum: [deployment, route, topic, partition, group, resource]}
         subjects: {type: array, description: 'The affected topics, partitions, groups or resources; at most 100.', items: {type: string}}
         count: {type: integer, description: The number of all subjects.}
-        workers: {type: array, description: The workers to which a condition of the route is limited., items: {type: string}}
+        workers: {type: array, description: The processes to which a condition of the route is limited., items: {type: string}}
         since: {type: string, format: date-time}
         message: {type: string, description: The details. May be empty.}
         summary: {type: string}

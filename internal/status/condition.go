@@ -35,7 +35,7 @@ type Condition struct {
 	// Subjects names at most MaxSubjects topics, partitions or groups. Count is the number of all subjects.
 	Subjects []string `json:"subjects,omitempty"`
 	Count    int      `json:"count,omitempty"`
-	// Workers names the workers to which a condition of the route is limited.
+	// Workers names the processes to which a condition of the route is limited. One of them may be the leader.
 	Workers []string `json:"workers,omitempty"`
 	// Since is when the condition began. A [Tracker] sets it if the component does not know it.
 	Since time.Time `json:"since,omitzero"`
@@ -124,7 +124,9 @@ func (c *Condition) add(other *Condition) {
 			c.Subjects = append(c.Subjects, subject)
 		}
 	}
-	c.Workers, c.Message = slices.Compact(append(c.Workers, other.Workers...)), cmp.Or(c.Message, other.Message)
+	c.Workers = append(c.Workers, other.Workers...)
+	slices.Sort(c.Workers)
+	c.Workers, c.Message = slices.Compact(c.Workers), cmp.Or(c.Message, other.Message)
 	if c.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(c.Since) {
 		c.Since = other.Since
 	}
@@ -134,7 +136,7 @@ func (c *Condition) add(other *Condition) {
 func (c *Condition) summary(now time.Time) string {
 	text := c.Code.Entry().Summary
 	if len(c.Workers) > 0 {
-		text += " (worker " + strings.Join(c.Workers, ", ") + ")"
+		text += " (process " + strings.Join(c.Workers, ", ") + ")"
 	}
 	switch {
 	case c.Count > 1:

@@ -61,6 +61,9 @@ func (o *Observation) Current(at time.Time, unknown Code) []Condition {
 type Report struct {
 	Observation
 
+	// ReceivedAt is when the process that evaluates the report got it from the worker. It is zero if there was no response.
+	ReceivedAt time.Time `json:"-"`
+
 	Partitions []Partition `json:"partitions"` // sorted by topic and partition
 	Excluded   []Excluded  `json:"excluded"`   // assigned topics that the worker does not copy
 }

@@ -34,6 +34,8 @@ const (
 type Status struct {
 	Route      Route
 	Partitions []Partition // sorted by topic and partition
+	// SourceReachedBy names a worker that reaches the source during an outage that this process sees. It is empty otherwise.
+	SourceReachedBy string
 
 	// dataPath has the conditions that may keep the route or a topic from being caught up, apart from those of partitions.
 	dataPath []Condition
@@ -67,15 +69,16 @@ type Route struct {
 
 	Warnings    []string `json:"warnings"`              // the other warnings and errors, one line each
 	Paused      bool     `json:"paused,omitempty"`      // an operator has paused the route; State may name a problem instead
-	Unreachable string   `json:"unreachable,omitempty"` // "source" or "target", unless only some workers cannot reach it
+	Unreachable string   `json:"unreachable,omitempty"` // "source" or "target", unless only some processes cannot reach it
 
 	Totals
 }
 
 // Evaluate derives the status of a route from the facts. It does not change them.
 func Evaluate(f *Facts, now time.Time) *Status {
-	dataPath, sync := f.conditions(now)
-	s := &Status{Partitions: make([]Partition, len(f.Expected)), dataPath: dataPath}
+	reachedBy := f.sourceReachedBy(now)
+	dataPath, sync := f.conditions(now, reachedBy != "")
+	s := &Status{Partitions: make([]Partition, len(f.Expected)), SourceReachedBy: reachedBy, dataPath: dataPath}
 	all, ofWorker := slices.Concat(dataPath, sync), make(map[string][]Condition, len(f.Reports))
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
 		reported := f.workerConditions(id, now)
@@ -83,7 +86,7 @@ func Evaluate(f *Facts, now time.Time) *Status {
 		for _, c := range withoutConsequences(reported, ofWorker[id]) {
 			if c.Scope != ScopeRoute {
 				s.dataPath = append(s.dataPath, c)
-			} else if Has(withoutSubjects(dataPath), c.Code) {
+			} else if Has(ofWholeRoute(dataPath), c.Code) {
 				continue // the condition is not limited to this worker
 			}
 			all = append(all, c)
@@ -109,6 +112,24 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	r.CaughtUp = !blocked && r.LagRecords == 0
 	r.FailoverPossible = r.Failover != "" && !r.Partial && !slices.ContainsFunc(slices.Concat(s.dataPath, sync), blocksFailover)
 	return s
+}
+
+// outageNoticedWithin is the time after which every worker has noticed an outage of a whole cluster. A worker probes the
+// cluster every 2 seconds, and reports an outage after 5 seconds without a response.
+const outageNoticedWithin = 10 * time.Second
+
+// sourceReachedBy returns Status.SourceReachedBy. An earlier report or an expired one proves nothing, and would block the
+// failover after a real outage.
+func (f *Facts) sourceReachedBy(now time.Time) string {
+	outage, down := Find(f.Source.Conditions, SourceUnreachable)
+	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
+		r := f.Reports[id]
+		if down && id != f.Self && !now.After(r.ValidUntil) && r.ReceivedAt.After(outage.Since.Add(outageNoticedWithin)) &&
+			!Has(r.Conditions, SourceUnreachable) && !Has(r.Conditions, SourceUnknown) {
+			return id
+		}
+	}
+	return ""
 }
 
 // workerConditions returns the conditions of a worker's report. Those of the route are limited to that worker, unless the
@@ -151,8 +172,9 @@ func blocksFailover(c Condition) bool {
 }
 
 // conditions returns the conditions of all observations other than the reports. Those of the sync features and of the
-// inventory are separate, because they have no effect on whether the route has caught up.
-func (f *Facts) conditions(now time.Time) (dataPath, sync []Condition) {
+// inventory are separate, because they have no effect on whether the route has caught up. With sourceIsUp, an outage
+// of the source is limited to this process.
+func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Condition) {
 	dataPath = slices.Concat(f.Process.Current(now, RouteStarting), f.Target.Current(now, TargetUnknown))
 	if now.After(f.CompleteAt) {
 		dataPath = append(dataPath, PartialView.OfRoute("").From(f.CompleteAt))
@@ -165,11 +187,15 @@ func (f *Facts) conditions(now time.Time) (dataPath, sync []Condition) {
 	}
 	// Nothing can be read from an unreachable source. What was current when the outage began is the best evidence that a
 	// failover can have, so it does not expire during the outage.
-	sourceReadAt := now
-	if outage, down := Find(f.Source.Conditions, SourceUnreachable); down && !outage.Since.IsZero() && outage.Since.Before(now) {
-		sourceReadAt = outage.Since
+	source, sourceReadAt := slices.Clone(f.Source.Current(now, SourceUnknown)), now
+	for i := range source {
+		if c := &source[i]; c.Code == SourceUnreachable && sourceIsUp {
+			c.Workers = []string{f.Self}
+		} else if c.Code == SourceUnreachable && !c.Since.IsZero() && c.Since.Before(sourceReadAt) {
+			sourceReadAt = c.Since
+		}
 	}
-	dataPath = slices.Concat(dataPath, f.Source.Current(now, SourceUnknown), f.Topics.Current(sourceReadAt, TopicsUnknown))
+	dataPath = slices.Concat(dataPath, source, f.Topics.Current(sourceReadAt, TopicsUnknown))
 	return dataPath, slices.Concat(f.Groups.Current(sourceReadAt, GroupsUnknown), f.Inventory.Current(sourceReadAt, InventoryUnknown))
 }
 

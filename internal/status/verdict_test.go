@@ -57,6 +57,7 @@ func (f *Facts) pickObservation(r *rand.Rand) (string, *Observation) {
 // randomFacts adds a few problems to good facts. With many problems, every verdict would be the worst one.
 func randomFacts(r *rand.Rand) *Facts {
 	f := goodFacts()
+	f.Reports["b"].ReceivedAt = now.Add(-time.Duration(r.IntN(600)) * time.Second)
 	for range r.IntN(4) {
 		code, since := pick(r, Catalogue()).Code, now.Add(-time.Duration(r.IntN(600))*time.Second)
 		report := f.Reports[pick(r, slices.Sorted(maps.Keys(f.Reports)))]
@@ -336,6 +337,35 @@ func TestTheOutageOfOneWorkerIsNotAnOutageOfTheRoute(t *testing.T) {
 	f.Source.Conditions = []Condition{SourceUnreachable.OfRoute("")}
 	if r = Evaluate(f, now).Route; r.Unreachable != "source" || len(r.Conditions) != 1 || len(r.Conditions[0].Workers) > 0 {
 		t.Errorf("the leader too: %+v", r)
+	}
+}
+
+func TestTheOutageOfTheLeaderIsNotAnOutageOfTheRouteWhileAWorkerReachesTheSource(t *testing.T) {
+	t.Parallel()
+	since := now.Add(-time.Minute)
+	outage := []Condition{SourceUnreachable.OfRoute("").From(since)}
+	for name, row := range map[string]struct {
+		change    func(b *Report)
+		reachedBy string
+	}{
+		"b reaches the source":        {func(*Report) {}, "b"},
+		"b has the outage too":        {func(b *Report) { b.Conditions = outage }, ""},
+		"b is starting":               {func(b *Report) { b.Conditions = []Condition{SourceUnknown.OfRoute("")} }, ""},
+		"b may not have noticed yet":  {func(b *Report) { b.ReceivedAt = since.Add(7 * time.Second) }, ""},
+		"b has stopped responding":    {func(b *Report) { b.ValidUntil = now.Add(-time.Second) }, ""},
+		"b has never sent its report": {func(b *Report) { b.ReceivedAt = time.Time{} }, ""},
+	} {
+		f := goodFacts()
+		f.Self, f.Source.Conditions, f.Reports["a"].Conditions = "a", outage, outage
+		f.Groups.Conditions = []Condition{GroupSyncFailed.OfRoute("")}
+		f.Reports["a"].ReceivedAt, f.Reports["b"].ReceivedAt = now, now
+		row.change(f.Reports["b"])
+		s, limited := Evaluate(f, now), row.reachedBy != ""
+		c, _ := Find(s.Route.Conditions, SourceUnreachable)
+		if s.SourceReachedBy != row.reachedBy || s.Route.Healthy || limited != (s.Route.Unreachable == "") ||
+			limited != slices.Equal(c.Workers, []string{"a"}) || limited != Has(s.Route.Conditions, GroupSyncFailed) {
+			t.Errorf("%s: %+v", name, s.Route)
+		}
 	}
 }
 
