@@ -497,3 +497,24 @@ func (s *spy) Campaign(ctx context.Context, lead func(context.Context, coordinat
 		return lead(ctx, c)
 	})
 }
+
+// Regression test: the coordinator of a route campaigns again in each term of the deployment. The second campaign
+// registered the metrics again, and the process panicked.
+func TestCoordinatorCampaignsAgain(t *testing.T) {
+	t.Parallel()
+	r, cfg := newFixture(t), helix.DefaultControllerConfig()
+	cfg.ZooKeeper, cfg.Cluster, cfg.Name = r.zookeeper, r.cluster, "c1"
+	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
+	t.Cleanup(h.Close)
+	var terms []int
+	for campaign := range 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		require.NoError(t, h.Campaign(ctx, func(context.Context, coordination.Cluster) error {
+			terms = append(terms, campaign)
+			cancel()
+			return nil
+		}))
+		cancel()
+	}
+	require.Equal(t, []int{0, 1}, terms)
+}

@@ -38,6 +38,9 @@ type Coordinator struct {
 	log     hclog.Logger
 	reg     prometheus.Registerer
 
+	// onElected is the argument of the current Campaign. Only Campaign writes it, before it starts the first term.
+	onElected func(context.Context, coordination.Cluster) error
+
 	connecting chan struct{} // a lock that allows one goroutine at a time to connect; empty while the lock is held
 
 	mu         sync.Mutex
@@ -83,17 +86,18 @@ const (
 	setUpTimeout = 10 * time.Second
 )
 
-// Campaign implements coordination.Coordinator.
+// Campaign implements coordination.Coordinator. It may be called again after it has returned.
 func (h *Coordinator) Campaign(ctx context.Context, lead func(ctx context.Context, c coordination.Cluster) error) error {
 	if err := h.awaitSetUp(ctx); err != nil {
 		return err
 	}
-	c := helix.NewController(h.cfg, helix.ControllerDeps{Log: h.log, Registerer: h.reg, Lead: func(ctx context.Context, t *helix.Term) error {
-		return h.lead(ctx, t, lead)
-	}})
 	h.mu.Lock()
-	h.controller = c
+	if h.controller == nil { // all campaigns share one controller, because its metrics can be registered only once
+		h.controller = helix.NewController(h.cfg, helix.ControllerDeps{Log: h.log, Registerer: h.reg, Lead: h.lead})
+	}
+	c := h.controller
 	h.mu.Unlock()
+	h.onElected = lead
 	return c.Run(ctx)
 }
 
@@ -178,7 +182,7 @@ func (h *Coordinator) liveSession() *helix.Session {
 }
 
 // lead runs one term of leadership.
-func (h *Coordinator) lead(ctx context.Context, t *helix.Term, lead func(ctx context.Context, c coordination.Cluster) error) error {
+func (h *Coordinator) lead(ctx context.Context, t *helix.Term) error {
 	c := newCluster(t, h.cfg.Cluster, h.log)
 	if err := c.prepare(ctx); err != nil {
 		return err
@@ -191,7 +195,7 @@ func (h *Coordinator) lead(ctx context.Context, t *helix.Term, lead func(ctx con
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	jobs.Go(func() { c.follow(ctx) })
-	return lead(ctx, c)
+	return h.onElected(ctx, c)
 }
 
 // publishAddress writes the address of this process's API to an ephemeral znode. It replaces any znode that is left
