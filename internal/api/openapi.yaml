@@ -1337,6 +1337,7 @@ components:
         topic: {type: string}
         lag_records: {type: integer, format: int64, description: 'The remaining lag, or -1 if it is unknown.'}
         warnings: {type: array, description: Topics and patterns that are ignored or match nothing. Absent if there are none., items: {type: string}}
+        partial: {type: boolean, description: 'True if a worker has responded for its own partitions. Other partitions may lag or be missing.'}
     NewTopic:
       type: object
       required: [topic]

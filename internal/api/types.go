@@ -86,6 +86,7 @@ type WaitResponse struct {
 	Topic      string   `json:"topic"`
 	LagRecords int64    `json:"lag_records"`
 	Warnings   []string `json:"warnings,omitempty"` // configured topics and patterns that have no effect
+	Partial    bool     `json:"partial,omitempty"`  // see List.Partial
 }
 
 // Readiness is the response of GET /readyz and GET /startupz.

@@ -55,7 +55,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 	case ok && current.Route.Failover == "": // the route has ended, whatever it has left behind
 		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: -1, Message: "nothing to wait for: " + current.Route.Summary})
 	case ok:
-		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: lag, Warnings: current.Route.Problems()})
+		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: lag, Warnings: current.Route.Problems(), Partial: current.Route.Partial})
 	case err != nil && ctx.Err() == nil:
 		writeError(w, http.StatusServiceUnavailable, "unavailable", whyNotCaughtUp(current, topic, err.Error()))
 	default:

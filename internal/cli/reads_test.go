@@ -303,6 +303,9 @@ func TestAPartialViewIsMarked(t *testing.T) {
 	require.Regexp(t, `(?m)^note +the view is partial`, exits(t, exitFailure, "status", at))
 	exits(t, exitFailure, "status --route default", at)
 	exits(t, exitFailure, "offsets export", at)
+	for _, line := range []string{"wait", "wait --route default", "wait --topic orders"} {
+		require.Contains(t, exits(t, exitFailure, line, at), partialView, line)
+	}
 	for _, line := range []string{"topics list", "topics describe orders", "partitions list", "offsets show"} {
 		code, stdout, stderr := command(t.Context(), append(words(line), at, "-o", "json")...)
 		require.Equal(t, exitOK, code, stderr)

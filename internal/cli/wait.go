@@ -34,6 +34,9 @@ const (
 // because the mirror must query the source's log end offsets before it can respond.
 const singleCheckTimeout = 2 * time.Second
 
+var errPartialWait = errors.New(partialView +
+	"; its own partitions have caught up, but other partitions may lag or be missing; set --api to a controller")
+
 type waitCommand struct {
 	cmd      *cobra.Command
 	out      output
@@ -118,6 +121,9 @@ func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (foun
 	}
 	var topics []string
 	for i := range found.items {
+		if found.items[i].item.Partial {
+			return found, fmt.Errorf("route %s: %w", found.items[i].route, errPartialWait)
+		}
 		topics = append(topics, found.items[i].item.topics...)
 	}
 	for _, pattern := range w.patterns {
@@ -169,6 +175,7 @@ func (w *waitCommand) waitForTopics(ctx context.Context, c *client.Client, topic
 		default:
 			result.topics, result.Message = append(result.topics, topic), response.Message
 			result.LagRecords, result.Warnings = max(result.LagRecords, response.LagRecords), response.Warnings
+			result.Partial = result.Partial || response.Partial
 		}
 	}
 	return missing, nil
