@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
@@ -51,10 +52,19 @@ type leaderLookup struct {
 
 // watch looks up the leader, and polls the workers while this controller is the leader, until ctx ends.
 func (c *Controller) watch(ctx context.Context) {
+	var polls sync.WaitGroup
+	defer polls.Wait()
+	// A poll blocks while the backend hangs. It must not delay the lookup, whose error names that outage.
+	polls.Go(func() {
+		backoff.Every(ctx, watchInterval, func() {
+			if _, err := c.Term(); err == nil && (c.pollSoon.Swap(false) || time.Since(c.workers.last.Load().at) >= pollInterval-watchInterval/2) {
+				_ = c.workers.poll(ctx) // the reports show which workers do not respond
+			}
+		})
+	})
 	backoff.Every(ctx, watchInterval, func() {
 		next := leaderLookup{found: true, seen: true}
-		_, notLeading := c.Term()
-		if notLeading != nil {
+		if _, notLeading := c.Term(); notLeading != nil {
 			lookup, cancel := context.WithTimeout(ctx, leaderLookupTimeout)
 			defer cancel()
 			leader, err := c.Leader(lookup)
@@ -63,9 +73,6 @@ func (c *Controller) watch(ctx context.Context) {
 			}
 		}
 		c.leader.Store(&next)
-		if notLeading == nil && (c.pollSoon.Swap(false) || time.Since(c.workers.last.Load().at) >= pollInterval-watchInterval/2) {
-			_ = c.workers.poll(ctx) // the reports show which workers do not respond
-		}
 	})
 }
 
@@ -121,7 +128,8 @@ func (c *Controller) processConditions() (all []status.Condition) {
 	}
 	_, notLeading := c.Term()
 	switch {
-	case notLeading != nil && !leader.seen && time.Since(c.created) < joinGrace:
+	// A process that has never seen a leader may not have joined the election, so it cannot tell that there is no leader.
+	case notLeading != nil && !leader.seen && (problem == nil || time.Since(c.created) < joinGrace):
 		message := "waiting for a leader"
 		if problem != nil {
 			message += ": " + problem.Error()

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -217,6 +218,7 @@ func TestControllerThatDoesNotLeadNamesTheCause(t *testing.T) {
 		{leaderLookup{err: refused}, before, status.StateUnavailable},
 		{leaderLookup{err: refused, seen: true}, time.Now(), status.StateUnavailable},
 		{leaderLookup{seen: true}, before, status.NoLeader},
+		{leaderLookup{}, before, status.RouteStarting}, // the process has not joined, so another process may lead
 		{leaderLookup{found: true, seen: true}, before, status.PartialView},
 	} {
 		r.created = row.created
@@ -227,6 +229,31 @@ func TestControllerThatDoesNotLeadNamesTheCause(t *testing.T) {
 		require.Equal(t, []any{true, false, int64(-1)}, []any{s.Route.Partial, s.Route.Healthy, s.Route.LagRecords}, row.want)
 		require.Equal(t, status.StateMirroring, s.Partitions[0].State, "the worker of the process still copies")
 	}
+}
+
+// hangingDirectory does not respond, like a ZooKeeper that hangs.
+type hangingDirectory struct {
+	coordination.Coordinator
+
+	asked chan struct{}
+}
+
+func (d hangingDirectory) Workers(ctx context.Context) (map[string]coordination.Endpoint, error) {
+	backoff.Wake(d.asked)
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// Regression test: a poll that waited for ZooKeeper stopped the lookups of the leader, so the status named no cause.
+func TestLeaderIsLookedUpWhileAPollHangs(t *testing.T) {
+	t.Parallel()
+	r, directory := newViewRig(t), hangingDirectory{asked: make(chan struct{}, 1)}
+	r.workers.directory = directory
+	resign := r.run(r.Run)
+	r.run(func(ctx context.Context) error { r.watch(ctx); return nil })
+	<-directory.asked
+	resign()
+	require.Eventually(t, func() bool { return status.Has(r.Status().Route.Conditions, status.NoLeader) }, 15*time.Second, 10*time.Millisecond)
 }
 
 // incompleteRoutes is a list of routes that cannot be read.

@@ -211,6 +211,20 @@ func TestRequestsReturn503WithoutAReachableLeader(t *testing.T) {
 	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 }
 
+func TestLeaderNamesAZooKeeperThatHangs(t *testing.T) {
+	address, chroot, _ := strings.Cut(newChroot(t), "/")
+	proxy, err := kafkatest.NewProxy(address)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	p := launch(t, proxy.Addr()+"/"+chroot, "mirrors", "c1")
+	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	proxy.Blackhole()
+	p.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"state_unavailable"`)
+	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "ZooKeeper "+proxy.Addr())
+	require.NoError(t, proxy.Heal())
+	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+}
+
 func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
 	z := kafkatest.StartZooKeeper(t)
 	require.NoError(t, z.Kill())

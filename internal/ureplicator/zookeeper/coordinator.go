@@ -218,6 +218,14 @@ func publishAddress(ctx context.Context, s *helix.Session, at, address string) e
 
 // Leader implements coordination.Coordinator.
 func (h *Coordinator) Leader(ctx context.Context) (coordination.Leader, error) {
+	leader, err := h.lookUpLeader(ctx)
+	if err != nil {
+		err = fmt.Errorf("look up the leader in ZooKeeper %s: %w", h.cfg.ZooKeeper, err)
+	}
+	return leader, err
+}
+
+func (h *Coordinator) lookUpLeader(ctx context.Context) (coordination.Leader, error) {
 	h.mu.Lock()
 	c, connErr := h.controller, h.connErr
 	h.mu.Unlock()
