@@ -209,7 +209,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	oneCluster := wire.SameCluster(source, target)
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
-			a.exclude(name, status.ReplicationLoop.Haltf("topic %s would be copied onto itself, because the source and the target are the same cluster; check the bootstrap servers or rename the topic", name))
+			a.exclude(name, status.SameCluster.Haltf("topic %s would be mirrored onto itself in cluster %s", name, source.ClusterID))
 		} else if err := target.Topics[t.Mapping.Target].Err; cluster.Classify(err) == cluster.Authorization {
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}

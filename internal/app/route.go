@@ -51,6 +51,8 @@ type Route struct {
 	server         *api.Server
 	checked        chan struct{} // closed when the route check has passed and the spill directory is open
 	ready          chan struct{} // if not nil, the API holds its requests until it is closed
+	selfCopyErr    error         // the result of selfCopy at selfCopyAt; only awaitStartup uses these two fields
+	selfCopyAt     time.Time
 }
 
 // buildRoute builds the route that f.Route describes, for any roles and any backend. It does no network I/O, because a

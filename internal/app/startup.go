@@ -2,15 +2,22 @@ package app
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// startupInterval is the time between two checks of a process that has not finished starting.
-const startupInterval = 200 * time.Millisecond
+const (
+	// startupInterval is the time between two checks of a process that has not finished starting.
+	startupInterval = 200 * time.Millisecond
+	// selfCopyInterval is how long a result of selfCopy is reused, because that check may list all topics.
+	selfCopyInterval = 5 * time.Second
+)
 
 // awaitStartup runs until all routes have reached their clusters and joined the deployment, or until ctx ends. The result
 // is the readiness of a pod, and never changes again. A rollout with a wrong address therefore stops at its first pod,
@@ -50,13 +57,49 @@ func (r *Route) startupObstacle(ctx context.Context) string {
 		joined = joined && r.Controller.Joined()
 	}
 	// After a failover of all topics, the old source may be gone for good.
-	if obstacle := unreached(r.source, status.SourceUnknown); obstacle != "" && !r.server.Status(ctx).Route.Promoted {
-		return obstacle
+	sourceObstacle := unreached(r.source, status.SourceUnknown)
+	if sourceObstacle != "" && !r.server.Status(ctx).Route.Promoted {
+		return sourceObstacle
 	}
 	if !joined {
 		return "the process has not joined its deployment: " + r.mirror.Status().Route.Reason
 	}
+	if sourceObstacle != "" {
+		return ""
+	}
+	if time.Since(r.selfCopyAt) > selfCopyInterval {
+		r.selfCopyErr, r.selfCopyAt = r.selfCopy(ctx), time.Now()
+	}
+	if r.selfCopyErr != nil {
+		return r.selfCopyErr.Error()
+	}
 	return ""
+}
+
+// selfCopy returns an error if the route would mirror a topic onto itself, or if that cannot be checked. The partitions
+// of such a topic halt, but they may start only after the probe has passed, or in another process.
+func (r *Route) selfCopy(ctx context.Context) error {
+	if r.source == nil || r.target == nil || r.handler == nil {
+		return nil
+	}
+	sourceID, sourceErr := r.source.Control.ClusterID(ctx)
+	targetID, targetErr := r.target.Control.ClusterID(ctx)
+	if err := errors.Join(sourceErr, targetErr); err != nil || sourceID != targetID {
+		return err
+	}
+	source, sourceErr := r.source.Control.Metadata(ctx)
+	target, targetErr := r.target.Control.Metadata(ctx)
+	if err := errors.Join(sourceErr, targetErr); err != nil || !wire.SameCluster(source, target) {
+		return err
+	}
+	filter, _ := r.file.Load().Filter() // ValidateRoute has already reported any error
+	for name, t := range source.Topics {
+		mapped, _ := r.handler.Sources(name) // discovery skips the route's own target topics
+		if filter.SkipReason(name, t.Internal) == "" && r.handler.TargetName(name) == name && len(mapped) == 0 {
+			return fmt.Errorf("the source and target addresses lead to the same cluster, so topic %s would be mirrored onto itself", name)
+		}
+	}
+	return nil
 }
 
 // unreached returns why a cluster is not known to respond, or "". The cluster is nil if the configuration does not name it.

@@ -3,11 +3,16 @@ package app
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func (p running) probe(t *testing.T, path string) int {
@@ -45,4 +50,32 @@ func TestStartupProbeWaitsForTheClustersAndIgnoresALaterOutage(t *testing.T) {
 	await("/readyz", http.StatusServiceUnavailable)
 	require.Equal(t, http.StatusOK, p.probe(t, "/startupz"))
 	require.Equal(t, http.StatusServiceUnavailable, stuck.probe(t, "/startupz"), "its source has never responded")
+}
+
+// The proxy advertises its own address, like a second listener of the source. Only the IDs show that it is one cluster.
+func TestStartupProbeFailsIfTopicsWouldBeMirroredOntoThemselves(t *testing.T) {
+	t.Parallel()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	listener, err := kafkatest.NewProxy(c.ListenAddrs()[0])
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, listener.Close()) })
+	listener.AdvertiseInsteadOf(int(netip.MustParseAddrPort(c.ListenAddrs()[0]).Port()))
+	start := func(rename string) running {
+		f := unreachable(t)
+		f.Route.Source.Bootstrap, f.Route.Target.Bootstrap, f.Route.Topics.Rename = c.ListenAddrs(), []string{listener.Addr()}, rename
+		p, err := launch(t, f, bothRoles())
+		require.NoError(t, err)
+		return p
+	}
+	wrong := start("{topic}")
+	require.Eventually(t, func() bool {
+		w := httptest.NewRecorder()
+		wrong.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/readyz", http.NoBody))
+		return strings.Contains(w.Body.String(), status.SameCluster.Entry().Summary)
+	}, 20*time.Second, 20*time.Millisecond)
+	renamed := start("copy.{topic}")
+	require.Eventually(t, func() bool { return renamed.probe(t, "/startupz") == http.StatusOK }, time.Minute, 20*time.Millisecond)
+	require.Equal(t, http.StatusServiceUnavailable, wrong.probe(t, "/startupz"))
 }

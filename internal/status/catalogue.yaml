@@ -327,6 +327,18 @@
   records: true
   failover: not ready
   errors: [INVALID_PRODUCER_EPOCH, LAST_BATCH_MISSING]
+- code: same_cluster
+  severity: error
+  summary: halted, because the source and target addresses lead to the same cluster
+  remedy: >-
+    Both addresses lead to one cluster, so the topic would be mirrored onto itself. Correct the bootstrap servers of the
+    target or the source, and restart the process. To mirror within one cluster, set `route.topics.rename`.
+  details: >-
+    Two addresses lead to one cluster if they report the same cluster ID, and also the same broker address or topic ID.
+    A cluster that was started from a copy of the source's disks therefore counts as the source.
+  state: halted
+  records: true
+  failover: not ready
 - code: replication_loop
   severity: error
   summary: halted, because the topic would be mirrored in a loop

@@ -62,6 +62,7 @@ const (
 	TargetTopicUnusable  Code = "target_topic_unusable"
 	CheckpointMissing    Code = "checkpoint_missing"
 	CheckpointUnusable   Code = "checkpoint_unusable"
+	SameCluster          Code = "same_cluster"
 	ReplicationLoop      Code = "replication_loop"
 	RouteConflict        Code = "route_conflict"
 	ConfigurationInvalid Code = "configuration_invalid"

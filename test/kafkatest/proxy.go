@@ -32,7 +32,7 @@ type Proxy struct {
 
 	newest     map[int16]int16 // guarded by mu; see LimitVersions
 	observe    func(kmsg.Key)  // see CountRequests
-	brokerPort int             // guarded by mu; see advertiseInsteadOf
+	brokerPort int             // guarded by mu; see AdvertiseInsteadOf
 }
 
 // Directions of a proxied connection.

@@ -36,10 +36,10 @@ func (p *Proxy) CountRequests(keys ...kmsg.Key) *atomic.Int64 {
 	return count
 }
 
-// advertiseInsteadOf makes the proxy replace the broker's port with the proxy's port in responses. Clients then keep
+// AdvertiseInsteadOf makes the proxy replace the broker's port with the proxy's port in responses. Clients then keep
 // using the proxy, although the broker does not advertise the proxy's address. This works for plaintext connections
 // only.
-func (p *Proxy) advertiseInsteadOf(port int) {
+func (p *Proxy) AdvertiseInsteadOf(port int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.brokerPort = port
@@ -48,7 +48,7 @@ func (p *Proxy) advertiseInsteadOf(port int) {
 // rewriter modifies one response frame, including its size prefix. version is the API version of the request.
 type rewriter func(frame []byte, version int16) []byte
 
-// rewriting wraps both ends of a connection to modify responses as configured by LimitVersions and advertiseInsteadOf.
+// rewriting wraps both ends of a connection to modify responses as configured by LimitVersions and AdvertiseInsteadOf.
 func (p *Proxy) rewriting(client, server net.Conn) (c, s net.Conn) {
 	rewriters := map[kmsg.Key]rewriter{}
 	p.mu.Lock()

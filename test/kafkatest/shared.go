@@ -49,7 +49,7 @@ func Shared(t testing.TB, version string) *Cluster {
 	c := &Cluster{opts: Options{Version: version, Brokers: 1}}
 	b := &Broker{cluster: c, port: s.Port}
 	b.proxy = testProxy(t, b.Addr())
-	b.proxy.advertiseInsteadOf(s.Port)
+	b.proxy.AdvertiseInsteadOf(s.Port)
 	c.brokers = []*Broker{b}
 	if s.ZooKeeperPort != 0 {
 		c.zk = &ZooKeeper{port: s.ZooKeeperPort}

@@ -60,14 +60,20 @@ func (o Operations) Denies(op kmsg.ACLOperation) bool {
 	return o != UnknownOperations && o&(1<<op) == 0
 }
 
-// SameCluster reports whether source and target have the same cluster ID and at least one broker in common. The ID
-// alone is not enough, because clusters that were created from the same image can share it.
+// SameCluster reports whether source and target have the same cluster ID, and a broker address or a topic ID in common.
+// The cluster ID alone is not enough, because clusters that were created from the same image can share it. The broker
+// addresses differ if the responses come from two listeners.
 func SameCluster(source, target *Metadata) bool {
 	if source.ClusterID == "" || source.ClusterID != target.ClusterID {
 		return false
 	}
 	for id, b := range source.Brokers {
 		if other, ok := target.Brokers[id]; ok && other.Addr == b.Addr {
+			return true
+		}
+	}
+	for name, t := range source.Topics {
+		if t.ID != (route.TopicID{}) && t.ID == target.Topics[name].ID {
 			return true
 		}
 	}
