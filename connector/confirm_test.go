@@ -1,17 +1,21 @@
 package connector_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -68,11 +72,62 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 			_, ok, err := l.connector.WaitCaughtUp(t.Context(), "orders", 0)
 			require.Equal(t, test.ok, ok, err)
 			require.Equal(t, test.ok, err == nil, err)
+			require.Equal(t, !test.ok, l.reports(status.TargetDeletedRecords))
 
 			latest, err := control.ParseOffsetSpec("latest")
 			require.NoError(t, err)
 			require.NoError(t, l.connector.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
 			caughtUp(t, l.connector, "orders") // the operator has accepted the loss
+			require.False(t, l.reports(status.TargetDeletedRecords))
 		})
 	}
+}
+
+func (l *configFixture) reports(code status.Code) bool {
+	return status.Has(l.connector.Partitions()[0].Conditions, code)
+}
+
+func (l *configFixture) awaitReport(code status.Code, want bool) {
+	l.t.Helper()
+	require.Eventually(l.t, func() bool { return l.reports(code) == want }, 10*time.Second, 5*time.Millisecond)
+}
+
+// newQuietTopic mirrors a topic that has one record.
+func newQuietTopic(t *testing.T) *configFixture {
+	t.Helper()
+	l := newConfigFixture(t)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...))
+	require.NoError(t, err)
+	t.Cleanup(cl.Close)
+	produce(t, cl, &kgo.Record{Topic: "orders", Value: []byte("x")})
+	l.mirror(nil)
+	caughtUp(t, l.connector, "orders")
+	return l
+}
+
+func TestPeriodicCheckReportsDeletedRecordsWhileTheSourceRetainsThem(t *testing.T) {
+	t.Parallel()
+	l := newQuietTopic(t)
+	require.NoError(t, l.target.DeleteRecords("orders-copy", 0, 1))
+	l.awaitReport(status.TargetDeletedRecords, true)
+	require.NoError(t, l.source.DeleteRecords("orders", 0, 1))
+	l.awaitReport(status.TargetDeletedRecords, false)
+}
+
+func TestPeriodicCheckReportsThatTheTargetDeniesIt(t *testing.T) {
+	t.Parallel()
+	l := newQuietTopic(t)
+	var allowed atomic.Bool
+	l.target.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		l.target.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{
+			Topic: "orders-copy", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: kerr.TopicAuthorizationFailed.Code}},
+		}}
+		return resp, nil, !allowed.Load()
+	})
+	l.awaitReport(status.TargetFailing, true)
+	allowed.Store(true)
+	l.awaitReport(status.TargetFailing, false)
 }

@@ -46,6 +46,7 @@ type partition struct {
 	removed        chan struct{} // closed when the partition has left this worker
 
 	divergenceReported bool // offsets_diverged was emitted
+	targetCheck        targetCheck
 
 	// These fields are used only until the partition is running.
 	resume       recovery.Partition

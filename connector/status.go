@@ -71,6 +71,9 @@ func (c *Connector) statusLocked(p *partition) (s status.Partition) {
 	if p.lane != nil {
 		s = p.lane.Status()
 		c.addOffsetsLocked(&s, p)
+		if check := &p.targetCheck; check.code != "" && check.targetEnd == s.TargetEnd {
+			s.Add(check.code, check.message)
+		}
 	} else {
 		s = status.UnknownPartition(p.source)
 		s.TargetTopic, s.TargetPartition, s.SourceTopicID, s.LastError = p.target.Topic, p.target.Partition, p.sourceID, p.reason

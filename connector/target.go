@@ -9,8 +9,10 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -106,7 +108,7 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	return now.Configs != nil && (now.KeepsTimestamps() != was.KeepsTimestamps() || now.BatchLimit() != was.BatchLimit())
 }
 
-// checkTargetLoss finds the partitions whose target topic was deleted, recreated or truncated.
+// checkTargetLoss finds the partitions whose target topic was deleted, recreated, truncated or emptied.
 //
 // A partition whose target has a different topic ID is restarted, which applies the target_lost policy immediately. A
 // missing topic or a short log can also be caused by a broker with stale metadata. In those two cases the worker checks
@@ -126,7 +128,8 @@ func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, 
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
-		if p := checked[position.Source]; errors.Is(err, recovery.ErrTargetRecreated) {
+		p := checked[position.Source]
+		if c.recordTargetCheck(p, position, err); errors.Is(err, recovery.ErrTargetRecreated) {
 			c.mu.Lock()
 			c.drainLocked(ctx, p)
 			c.mu.Unlock()
@@ -136,12 +139,37 @@ func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, 
 	}
 }
 
+// targetCheck is the latest result of the check for data loss. It holds only until the target acknowledges another batch.
+type targetCheck struct {
+	targetEnd route.Offset
+	expired   bool        // see recovery.AckedPosition
+	code      status.Code // empty if there is no problem, or if the lane reports it
+	message   string
+}
+
+// recordTargetCheck keeps a result of the check for data loss, so that the status agrees with WaitCaughtUp.
+func (c *Connector) recordTargetCheck(p *partition, at recovery.AckedPosition, err error) {
+	result := targetCheck{targetEnd: at.TargetEnd, expired: at.Expired}
+	switch {
+	case errors.Is(err, recovery.ErrTargetEmptied):
+		result.code, result.message = status.TargetDeletedRecords, err.Error()
+	case cluster.Classify(err) == cluster.Authorization: // an idle partition sends no other request that would show this
+		result.code, result.message = status.TargetFailing, err.Error()
+	case err != nil:
+		return // an outage has its own condition, and does not show that an earlier problem has ended
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.targetCheck = result
+}
+
 // position returns the acknowledged source and target offsets of a running partition.
 func (p *partition) position() recovery.AckedPosition {
 	copied := p.lane.HasCopied() // read first, so that it is never true for older offsets
 	s := p.lane.Status()
 	return recovery.AckedPosition{
 		Source: p.source, Target: p.target, TargetID: p.planned.ID, SourceEnd: s.Acked, TargetEnd: s.TargetEnd, Copied: copied,
+		SourceStart: s.SourceStart, Expired: p.targetCheck.expired && p.targetCheck.targetEnd == s.TargetEnd,
 	}
 }
 

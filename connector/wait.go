@@ -61,7 +61,7 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	}
 	// Check the target for data loss now, so that lost records are not reported as copied. For an idle partition, the
 	// loss would otherwise be found only at the next periodic check.
-	err = c.targetLoss.Confirm(ctx, c.acknowledgedPositions(leaders), leaders)
+	err = c.confirmTarget(ctx, leaders)
 	return remainingLag, err == nil, err
 }
 
@@ -76,17 +76,31 @@ func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) 
 	return 0
 }
 
-// acknowledgedPositions returns the acknowledged source and target offsets of the partitions. It omits partitions whose
-// target partition is empty.
-func (c *Connector) acknowledgedPositions(sources map[route.Partition]int32) (positions []recovery.AckedPosition) {
+// confirmTarget runs the periodic check for data loss now, for partitions of one topic, and returns the first error. It
+// omits partitions whose target partition is empty.
+func (c *Connector) confirmTarget(ctx context.Context, sources map[route.Partition]int32) error {
+	var positions []recovery.AckedPosition
+	checked := map[route.Partition]*partition{}
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	for source := range sources {
 		if p := c.parts[source]; p != nil && p.lane != nil {
-			positions = append(positions, p.position())
+			checked[source], positions = p, append(positions, p.position())
 		}
 	}
-	return slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 })
+	c.mu.Unlock()
+	if positions = slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 }); len(positions) == 0 {
+		return nil
+	}
+	target, err := c.target.Metadata(ctx, positions[0].Target.Topic)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
+		if c.recordTargetCheck(checked[position.Source], position, err); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // backlog counts the records of a topic that the target has not acknowledged yet, up to a fixed end offset in each

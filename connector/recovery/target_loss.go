@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector/topics"
@@ -24,6 +23,9 @@ var (
 	ErrTargetLost = errors.New("the target no longer has all records that it acknowledged")
 	// ErrTargetRecreated means that the target topic has a new topic ID. It wraps ErrTargetLost.
 	ErrTargetRecreated = fmt.Errorf("was recreated: %w", ErrTargetLost)
+	// ErrTargetEmptied means that the target's log starts after the last acknowledged record, and that retention does not
+	// explain it. The end of the log is intact, so the partition can continue.
+	ErrTargetEmptied = errors.New("has deleted all copied records")
 )
 
 // AckedPosition holds the acknowledged source and target offsets of one partition.
@@ -31,7 +33,11 @@ type AckedPosition struct {
 	Source, Target       route.Partition
 	TargetID             route.TopicID
 	SourceEnd, TargetEnd route.Offset // the offsets after the last acknowledged record
+	SourceStart          route.Offset // the last known log start offset, or -1
 	Copied               bool         // the current lane has copied records
+	// Expired is true if retention is known to have deleted all records before TargetEnd. Compare sets it. A caller that
+	// passes it back saves the requests that would prove it again.
+	Expired bool
 }
 
 // LossChecker checks that the target still has the records that it acknowledged. An idle partition sends no request that
@@ -48,9 +54,9 @@ type LossChecker struct {
 	DropLoops     bool // the route skips source batches that another route has copied there
 }
 
-// Compare checks that the target still has the acknowledged records of each position. If records are missing, it yields
-// the position with an error that wraps ErrTargetLost. If a position cannot be checked, it yields the position with a
-// different error. Problems that are visible in the metadata are yielded first, before Compare waits for the partition
+// Compare checks that the target still has the acknowledged records of each position, and yields each position once. If
+// records are missing, the error wraps ErrTargetLost or ErrTargetEmptied. Any other error means that the position could
+// not be checked. Problems that are visible in the metadata are yielded first, before Compare waits for the partition
 // leaders.
 //
 // The positions must be read before the call, so that a batch that is acknowledged in the meantime is not reported as
@@ -67,18 +73,30 @@ func (c LossChecker) Compare(ctx context.Context, target *wire.Metadata, positio
 			}
 		}
 		ends, _ := c.Target.ListOffsets(ctx, leaders, wire.AtEnd, false) // each partition has its own error
+		var intact []AckedPosition
 		for _, p := range listed {
 			var err error
-			if end := ends[p.Target]; end.Err != nil {
+			switch end := ends[p.Target]; {
+			case end.Err != nil:
 				err = fmt.Errorf("target: list the log end offset of %s: %w", p.Target, end.Err)
-			} else if end.Offset < p.TargetEnd {
+			case end.Offset < p.TargetEnd:
 				err = fmt.Errorf("target partition %s ends at offset %d instead of %d: %w", p.Target, end.Offset, p.TargetEnd, ErrTargetLost)
+			case p.shouldHaveRecords() && !c.DropLoops: // with DropLoops, a record on the source may never have been copied
+				intact = append(intact, p)
+				continue
 			}
-			if err != nil && !yield(p, err) {
+			if !yield(p, err) {
 				return
 			}
 		}
+		c.compareStarts(ctx, intact, leaders, yield)
 	}
+}
+
+// shouldHaveRecords reports whether the source may still have a record that was copied. It is false for the usual idle
+// partition, which is empty on both clusters.
+func (p AckedPosition) shouldHaveRecords() bool {
+	return p.TargetEnd > 0 && p.SourceStart < p.SourceEnd && !p.Expired
 }
 
 // leader returns the leader of a position's target partition, if the partition still exists in the same topic.
@@ -96,89 +114,65 @@ func (c LossChecker) leader(topic wire.TopicMetadata, p AckedPosition) (int32, e
 	return broker, nil
 }
 
-// Confirm verifies that the target still has all acknowledged records of the given partitions. Records that retention
-// has deleted do not count as lost. Confirm returns nil only if the verification succeeds. All positions must belong to
-// one source topic, and the caller passes the leaders of that topic's partitions.
-func (c LossChecker) Confirm(ctx context.Context, positions []AckedPosition, sourceLeaders map[route.Partition]int32) error {
-	if len(positions) == 0 {
-		return nil
-	}
-	target, err := c.Target.Metadata(ctx, positions[0].Target.Topic)
-	if err != nil {
-		return fmt.Errorf("target: %w", err)
-	}
-	for _, err := range c.Compare(ctx, target, positions) {
-		return err
-	}
-	leaders := map[route.Partition]int32{}
+// compareStarts is the part of Compare that finds the target partitions without any acknowledged record. A partition
+// that has lost only some records is not reported, because the two clusters never delete their segments at the same time.
+func (c LossChecker) compareStarts(ctx context.Context, positions []AckedPosition, all map[route.Partition]int32, yield func(AckedPosition, error) bool) {
+	leaders, emptied := map[route.Partition]int32{}, map[string][]AckedPosition{}
 	for _, p := range positions {
-		leaders[p.Target], _ = topics.Leader(target.Topics[p.Target.Topic], p.Target) // Compare has already checked that the leader exists
+		leaders[p.Target] = all[p.Target]
 	}
 	starts, _ := c.Target.ListOffsets(ctx, leaders, wire.AtStart, false) // each partition has its own error
-	var emptied []AckedPosition
 	for _, p := range positions {
-		switch start := starts[p.Target]; {
-		case start.Err != nil:
-			return fmt.Errorf("target: list the log start offset of %s: %w", p.Target, start.Err)
-		case start.Offset >= p.TargetEnd:
-			emptied = append(emptied, p)
+		var err error
+		if start := starts[p.Target]; start.Err != nil {
+			err = fmt.Errorf("target: list the log start offset of %s: %w", p.Target, start.Err)
+		} else if start.Offset >= p.TargetEnd {
+			emptied[p.Source.Topic] = append(emptied[p.Source.Topic], p)
+			continue
+		}
+		if !yield(p, err) {
+			return
 		}
 	}
-	return c.confirmExpired(ctx, emptied, sourceLeaders)
+	for topic, parts := range emptied {
+		firsts, failure := c.firstUnexpired(ctx, topic)
+		for _, p := range parts {
+			first, listed := firsts[p.Source]
+			err := cmp.Or(failure, first.Err)
+			if err != nil {
+				err = fmt.Errorf("source: find the oldest retained record of %s: %w", p.Source, err)
+			} else if listed && first.Offset >= 0 && first.Offset < p.SourceEnd {
+				err = c.confirmNotCopied(ctx, p, first.Offset)
+			}
+			if p.Expired = err == nil; !yield(p, err) {
+				return
+			}
+		}
+	}
 }
 
 // retentionClockSkew is how far the clock of a target broker may be ahead of the worker's clock.
 const retentionClockSkew = time.Minute
 
-// confirmExpired handles target partitions that no longer have any acknowledged record. It verifies that retention has
-// deleted the records.
+// firstUnexpired returns the first offset of each source partition that the target's retention must keep. The result is
+// empty if the target may delete all records.
 //
-// Retention and DeleteRecords both advance the log start offset and leave the log end offset unchanged, so Compare sees
-// neither. The target's offsets do not show which of the two has happened. The source does: if it still has a copied
-// record that is younger than the retention time, the target should have that record too.
-func (c LossChecker) confirmExpired(ctx context.Context, emptied []AckedPosition, sourceLeaders map[route.Partition]int32) error {
-	if len(emptied) == 0 || c.DropLoops { // with DropLoops, a record on the source may never have been copied
-		return nil
-	}
-	// The usual case is an idle topic that is empty on both clusters. The retention configs are not needed for that
-	// case.
-	emptied, _, err := c.withRecordsSince(ctx, emptied, sourceLeaders, wire.AtStart)
-	if err != nil || len(emptied) == 0 {
-		return err
-	}
-	since, known, err := c.Topics.RetainedSince(ctx, emptied[0].Source.Topic, time.Now().Add(retentionClockSkew))
+// Retention and DeleteRecords both advance the log start offset, so the target's offsets do not show which of the two has
+// happened. The source does: if it still has a copied record that is younger than the retention time, the target should
+// have that record too. An older record does not count, because the target may delete it before the source does.
+func (c LossChecker) firstUnexpired(ctx context.Context, topic string) (map[route.Partition]wire.ListedOffset, error) {
+	since, known, err := c.Topics.RetainedSince(ctx, topic, time.Now().Add(retentionClockSkew))
 	if !known {
-		return err
+		return nil, err
 	}
-	emptied, firsts, err := c.withRecordsSince(ctx, emptied, sourceLeaders, cmp.Or(since, wire.AtStart))
+	source, err := c.Source.Metadata(ctx, topic)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, p := range emptied {
-		if err := c.confirmNotCopied(ctx, p, firsts[p.Source].Offset); err != nil {
-			return err
-		}
+	if err = source.Topics[topic].Err; err != nil {
+		return nil, err
 	}
-	return nil
-}
-
-// withRecordsSince searches the already copied part of each source partition for a record at or after the given
-// timestamp. It returns the partitions that have such a record, and the offset of the first such record in each
-// partition.
-func (c LossChecker) withRecordsSince(ctx context.Context, parts []AckedPosition, leaders map[route.Partition]int32, at int64) (
-	[]AckedPosition, map[route.Partition]wire.ListedOffset, error,
-) {
-	firsts, err := c.Source.ListOffsets(ctx, leaders, at, false)
-	for _, p := range parts {
-		err = cmp.Or(err, firsts[p.Source].Err)
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("source: list offsets: %w", err)
-	}
-	return slices.DeleteFunc(parts, func(p AckedPosition) bool {
-		first := firsts[p.Source].Offset
-		return first < 0 || first >= p.SourceEnd
-	}), firsts, nil
+	return c.Source.ListOffsets(ctx, source.Leaders([]string{topic}), cmp.Or(since, wire.AtStart), false)
 }
 
 // confirmNotCopied reads the source log, starting at the given offset. It returns an error if it finds a record that
@@ -210,6 +204,6 @@ func (c LossChecker) confirmNotCopied(ctx context.Context, p AckedPosition, from
 	if first < 0 {
 		return nil
 	}
-	return fmt.Errorf("target partition %s has deleted all copied records, but the source retains %s from offset %d "+
-		"(check the target's retention, then run %s): %w", p.Target, p.Source, first, route.ResetCommand(c.Route, p.Source, "earliest"), ErrTargetLost)
+	return fmt.Errorf("target partition %s %w, but the source retains %s from offset %d (check the target's retention, then run %s)",
+		p.Target, ErrTargetEmptied, p.Source, first, route.ResetCommand(c.Route, p.Source, "earliest"))
 }

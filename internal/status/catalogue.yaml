@@ -400,6 +400,19 @@
   state: degraded
   records: true
   failover: not ready
+- code: target_deleted_records
+  severity: error
+  summary: the target has deleted all copied records of partitions, but the source retains some
+  remedy: >-
+    Find out what deleted the records. Copy them again with the `causeway partitions reset` command in the message, or
+    accept the loss with `--to latest` while the partition has no lag.
+  details: >-
+    The cause is a DeleteRecords request, or a retention on the target that is shorter than the source's. Declare an
+    intended retention in `route.sync.configs.overrides`. Mirroring continues. The condition also ends when the records
+    expire on the source, or when the partition copies a new record; `causeway verify` still finds the loss then.
+  state: degraded
+  records: true
+  failover: not ready
 - code: source_failing
   severity: warning
   summary: requests to the source fail

@@ -75,6 +75,7 @@ const (
 	TargetPartitionOffline Code = "target_partition_offline"
 	TopicMissing           Code = "topic_missing"
 	DiscoveryFailed        Code = "discovery_failed"
+	TargetDeletedRecords   Code = "target_deleted_records"
 	TargetMayLackRecords   Code = "target_may_lack_records"
 	SourceFailing          Code = "source_failing"
 	TargetFailing          Code = "target_failing"
