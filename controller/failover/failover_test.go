@@ -309,6 +309,36 @@ func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
 	}
 }
 
+func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
+	t.Parallel()
+	source, intact, truncated := newCluster(t, 3, 1), newCluster(t, 3, 1), newCluster(t, 2, 1)
+	for name, test := range map[string]struct {
+		target *Cluster
+		topic  string
+		code   status.Code
+		want   int64
+	}{
+		"intact":          {intact, "orders", status.Throttled, 0},
+		"deleted topic":   {intact, "deleted", status.Throttled, -1},
+		"truncated":       {truncated, "orders", status.Throttled, -1},
+		"deleted records": {intact, "orders", status.TargetDeletedRecords, -1},
+	} {
+		p := status.UnknownPartition(orders())
+		p.RecoveryPointSeconds = 0
+		p.Add(test.code, "")
+		var r Readiness
+		r.setForecast(&observation{
+			topics: map[string]Topic{"orders": {Target: test.topic, Partitions: 1}}, parts: []route.Partition{orders()},
+			status:      &status.Status{Partitions: []status.Partition{p}},
+			checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
+			source:      source.describe(t.Context(), []string{"orders"}, time.Minute),
+			target:      test.target.describe(t.Context(), []string{test.topic}, time.Minute),
+		}, nil)
+		require.Equal(t, test.want, r.Totals.Missing, name)
+		require.EqualValues(t, test.want, r.RecoveryPointSeconds, name)
+	}
+}
+
 // After a takeover, a checkpoint can pass records without learning their target offsets.
 func TestRecordsBeforeTheCheckpointAreNotCountedTwice(t *testing.T) {
 	t.Parallel()

@@ -124,7 +124,18 @@ func (o *observation) cutover(p route.Partition) cutover {
 		out.Target = o.target.of(o.targetOf(p)).End
 	}
 	out.measure(o.source.of(p))
+	out.Measured = out.Measured && !o.targetLost(p)
 	return out
+}
+
+// targetLost reports whether the target may lack records before the checkpoint of a partition. It also reads the target's
+// offsets, because the worker may have stopped, or may not have noticed the loss yet.
+func (o *observation) targetLost(p route.Partition) bool {
+	c, started := o.started(p)
+	to := o.targetOf(p)
+	log := o.target.of(to)
+	return o.reported(p).TargetLost() ||
+		started && (o.target.missing(to) || c.TargetTopicID.Differs(o.target.topics[to.Topic].ID) || log.Err == nil && log.End < c.TargetOffset)
 }
 
 // promotions returns the rows that would be stored if the observed topics were promoted now.

@@ -70,7 +70,9 @@ func (r *Readiness) setVerdict(verdict *status.Route) {
 func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
 	promoted, reported := o.promotions(&Plan{}), make([]status.Partition, len(o.parts))
 	for i, p := range o.parts {
-		reported[i] = *o.reported(p)
+		if reported[i] = *o.reported(p); o.targetLost(p) {
+			reported[i].RecoveryPointSeconds = -1
+		}
 		if c := &promoted[p.Topic].Partitions[p.Partition]; sending(&reported[i]) { // the stored checkpoint is a few seconds old
 			c.Source = max(c.Source, reported[i].Acked)
 		}

@@ -91,7 +91,8 @@ type cutover struct {
 	Target          route.Offset `json:"t"`
 	End             route.Offset `json:"e"` // the source's log end offset in the latest report; -1 if unknown
 	TargetPartition int32        `json:"p"`
-	// Measured is true if End was read from the source for that report. Otherwise End is only the last known value.
+	// Measured is true if End was read from the source for that report, and the target has not lost records.
+	// Otherwise End shows only the minimum of what is missing.
 	Measured bool `json:"m,omitempty"`
 	// Unconfirmed is the number of records after Source that are before Target. A worker that crashes leaves such
 	// records, and only the source knows their source offsets.

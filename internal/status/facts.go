@@ -169,6 +169,12 @@ func (p *Partition) Halt() *Condition {
 	return first(p.Conditions, func(e *Entry) bool { return e.State == StateHalted || e.State == StateStopped })
 }
 
+// TargetLost reports whether the target may have lost records that it has acknowledged. The offsets then do not show how
+// much is missing.
+func (p *Partition) TargetLost() bool {
+	return Has(p.Conditions, TargetMayLackRecords) || Has(p.Conditions, TargetLostRecords) || Has(p.Conditions, TargetDeletedRecords)
+}
+
 // Promoted reports whether the partition is no longer mirrored because of a cutover. It needs the result of Evaluate.
 func (p *Partition) Promoted() bool { return p.promoted }
 

@@ -218,8 +218,14 @@ func (f *Facts) partition(expected *Partition, now time.Time) Partition {
 	p, report := *expected, f.Reports[expected.Worker]
 	current := report != nil && !now.After(report.ValidUntil)
 	var reported *Partition
-	if current {
+	if report != nil {
 		reported = report.Find(expected.Source())
+	}
+	if reported != nil && !current {
+		if reported.TargetLost() { // the controller measures from the checkpoint, which does not show the loss
+			p.RecoveryPointSeconds = -1
+		}
+		reported = nil
 	}
 	if reported != nil {
 		p = *reported
@@ -293,6 +299,9 @@ func (p *Partition) derive(ofWorker []Condition) {
 	// target or to a deleted topic, so it does not prove that the lag is 0.
 	if outage != nil || risk != nil && !p.Copying && p.LagRecords == 0 {
 		p.LagRecords, p.LagBytes = -1, -1
+	}
+	if p.TargetLost() {
+		p.LagRecords, p.LagBytes, p.RecoveryPointSeconds = -1, -1, -1
 	}
 	if p.LagRecords < 0 && p.LagSeconds == 0 { // a time above 0 was measured, even if the lag in records is unknown
 		p.LagSeconds = -1

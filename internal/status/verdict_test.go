@@ -115,6 +115,9 @@ func weaken(r *rand.Rand, f *Facts) string {
 		return "remove the measurement of " + p.Source().String()
 	case 6:
 		p := &f.Reports[worker].Partitions[r.IntN(len(topics))]
+		if p.TargetLost() {
+			return "nothing" // no other fact shows the loss, so the recovery point would be that of the checkpoint
+		}
 		*p = UnknownPartition(p.Source())
 		return "remove the reported status of " + p.Source().String()
 	default:
@@ -385,5 +388,18 @@ func TestARetiredRouteHasNoLagAndNeedsNoSource(t *testing.T) {
 	f.Process.Conditions = []Condition{NoLeader.OfRoute("")}
 	if r = Evaluate(f, now).Route; r.Healthy || !r.Promoted || Has(r.Conditions, SourceUnreachable) {
 		t.Errorf("during an election: %+v", r)
+	}
+}
+
+func TestRecoveryPointIsUnknownWhileTheTargetLacksAcknowledgedRecords(t *testing.T) {
+	t.Parallel()
+	for _, code := range []Code{TargetMayLackRecords, TargetLostRecords, TargetDeletedRecords} {
+		f := goodFacts()
+		f.Reports["a"].Partitions[0].Add(code, "")
+		s := Evaluate(f, now)
+		if s.Route.RecoveryPointSeconds != -1 || s.Partitions[0].RecoveryPointSeconds != -1 || s.Partitions[1].RecoveryPointSeconds != 0 ||
+			s.Route.LagRecords != -1 {
+			t.Errorf("%s: %+v", code, s.Route.Totals)
+		}
 	}
 }
