@@ -59,6 +59,13 @@ func (c *Controller) SetDiscovery(d Discovery) {
 	}
 }
 
+// DiscoverSoon starts the next topic discovery early. It does not shorten the configured delay of the first one.
+func (c *Controller) DiscoverSoon() {
+	if t := c.term.Load(); t != nil && t.discovery.validUntil.Load() != nil {
+		backoff.Wake(t.discovery.wake)
+	}
+}
+
 // discovers reports whether topics are selected by patterns.
 func (t *Term) discovers() bool {
 	d := t.discovery.config.Load()

@@ -107,6 +107,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		discovered := err == nil && term.Discovered() // call this first, so that the topics include the discovered ones
 		return c.syncedTopics(), discovered
 	}
+	deps.TopicsGrew = c.DiscoverSoon
 	if c.configs != nil {
 		deps.ACLsCreatedAtFailover = c.configs.Withheld
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -42,6 +43,8 @@ type Deps struct {
 	Source, Target *clients.Set
 	// Topics lists the mirrored topics, sorted by source topic, and reports whether the list is complete. It does no I/O.
 	Topics func() (topics []metasync.Topic, known bool)
+	// TopicsGrew is called when the source has more partitions than Topics lists. It must not block, and it may be nil.
+	TopicsGrew func()
 	// ACLsCreatedAtFailover returns the ACLs that a failover would create on the given target topics. It may be nil.
 	ACLsCreatedAtFailover func(ctx context.Context, targets []string) ([]cluster.Binding, error)
 }
@@ -57,6 +60,7 @@ type Job struct {
 	latest                       status.Observation
 	topics                       []metasync.Topic // those of latest
 	sourceOffline, targetOffline []status.Condition
+	unmirrored                   int // the number of source partitions that Topics lacked at the latest check
 }
 
 // New returns a job. It does no I/O.
@@ -75,6 +79,16 @@ func (j *Job) Observation() status.Observation {
 		conditions = append(conditions, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i].Source+" has not been read yet"))
 	}
 	return status.Observed(j.latest.ValidUntil, conditions...)
+}
+
+// ReadAt returns when the latest successful run has ended, or the zero time if there was none. It does no I/O.
+func (j *Job) ReadAt() time.Time {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.latest.ValidUntil.IsZero() {
+		return time.Time{}
+	}
+	return j.latest.ValidUntil.Add(-validity)
 }
 
 // Run keeps the observation current until ctx ends. Call it once for each term of leadership.
@@ -153,8 +167,8 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	return found, nil
 }
 
-// checkLeaders finds the offline partitions. The clusters are independent, because the target matters most while the
-// source is down. A cluster that does not respond keeps its previous result.
+// checkLeaders finds the offline partitions and the added ones. The clusters are independent, because the target matters
+// most while the source is down. A cluster that does not respond keeps its previous result.
 func (j *Job) checkLeaders(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaderInterval)
 	defer cancel()
@@ -163,11 +177,25 @@ func (j *Job) checkLeaders(ctx context.Context) {
 		if m, err := metadata(ctx, c, namesOf(topics, name)); err == nil {
 			j.mu.Lock()
 			defer j.mu.Unlock()
-			*result = offline(topics, name, m, code)
+			if *result = offline(topics, name, m, code); c == j.deps.Source {
+				j.reportGrowthLocked(topics, m)
+			}
 		}
 	}
 	var source sync.WaitGroup
 	defer source.Wait()
 	source.Go(func() { check(j.deps.Source, sourceName, status.SourcePartitionOffline, &j.sourceOffline) })
 	check(j.deps.Target, targetName, status.TargetPartitionOffline, &j.targetOffline)
+}
+
+// reportGrowthLocked reports only a change, because a route may be configured not to mirror added partitions.
+func (j *Job) reportGrowthLocked(topics []metasync.Topic, source *wire.Metadata) {
+	unmirrored := 0
+	for _, t := range topics {
+		unmirrored += max(0, len(source.Topics[t.Source].Partitions)-int(t.Partitions))
+	}
+	if unmirrored > 0 && unmirrored != j.unmirrored && j.deps.TopicsGrew != nil {
+		j.deps.TopicsGrew()
+	}
+	j.unmirrored = unmirrored
 }

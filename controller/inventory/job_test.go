@@ -78,6 +78,7 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 	require.NoError(t, j.deps.Source.Groups.CommitGroup(t.Context(), "audit", groups.Offsets{{Topic: "orders"}: {}}, false))
 	require.NoError(t, j.deps.Source.Groups.SaveGroupMetadata(t.Context(), "__causeway.loops", map[string]string{"orders": "marker"}))
 	await(t, j, false, item(status.InventoryUnknown, ""))
+	require.Zero(t, j.ReadAt())
 
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
@@ -89,6 +90,7 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 
 	source.Close()
 	require.Error(t, j.Refresh(t.Context()))
+	require.WithinRange(t, j.ReadAt(), time.Now().Add(-validity), time.Now())
 	await(t, j, false, unselected)
 }
 
@@ -105,6 +107,25 @@ func TestActiveGroupsWithoutACommitAreItems(t *testing.T) {
 		t.Cleanup(consumer.Close)
 	}
 	await(t, newJob(t, fake.ListenAddrs(), fake.ListenAddrs(), "orders"), true, item(status.GroupNotSelected, "classic"), item(status.GroupNotSelected, "kip848"))
+}
+
+func TestAddedPartitionsAreReportedOnce(t *testing.T) {
+	t.Parallel()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(fake.Close)
+	j, calls := newJob(t, fake.ListenAddrs(), fake.ListenAddrs(), "orders"), 0
+	j.deps.TopicsGrew = func() { calls++ }
+	j.checkLeaders(t.Context())
+	require.Zero(t, calls)
+	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
+	require.NoError(t, err)
+	defer client.Close()
+	_, err = kadm.NewClient(client).CreatePartitions(t.Context(), 1, "orders")
+	require.NoError(t, err)
+	j.checkLeaders(t.Context())
+	j.checkLeaders(t.Context())
+	require.Equal(t, 1, calls)
 }
 
 func TestNewTopicIsNotCoveredBeforeItIsRead(t *testing.T) {
