@@ -126,7 +126,8 @@ func (f *findings) checkSource(o *observation, remedy string) bool {
 	case o.route.SourceCluster != "" && o.route.SourceCluster != o.source.clusterID:
 		f.add(rule{
 			code: status.TopicRecreated, effect: fails, summary: "the source cluster was replaced, so the recorded offsets are invalid",
-			remedy: "Correct the address of the source, or copy the topics in full with a new route (`causeway routes add`).",
+			remedy: "Correct the address of the source, or copy the topics in full with a new route " +
+				"(`causeway routes add NAME --source CLUSTER --target CLUSTER --topics TOPIC`).",
 		}, "its cluster ID is "+o.source.clusterID+", and the checkpoints have "+o.route.SourceCluster)
 	default:
 		return true
@@ -322,7 +323,7 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 	}
 	failed := rule{
 		code: status.GroupNotSynced, effect: waits, forceable: true, summary: "consumer groups cannot be synced",
-		remedy: "`causeway groups describe` shows the cause. Resolve it, or add `--force`.",
+		remedy: "`causeway groups describe GROUP` shows the cause. Resolve it, or add `--force`.",
 	}
 	inexact := rule{code: status.GroupNotSynced, effect: warns, summary: "consumer groups do not resume exactly"}
 	if synced.Error != "" && kind == Promote {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -380,4 +381,10 @@ func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
 	require.Empty(t, blockers("b", context.DeadlineExceeded, true))
 	require.Empty(t, blockers("", context.DeadlineExceeded, false))
 	require.Empty(t, blockers("b", errNotRead, false), "a failover that has started does not depend on the source")
+}
+
+func TestTheMarkerACLIsNoDifference(t *testing.T) {
+	t.Parallel()
+	found := differences(metasync.Plan{Changes: []metasync.Change{{Kind: metasync.ACLs, Marker: true}, {Kind: metasync.ACLs}}}, nil)
+	require.Len(t, found, 1)
 }

@@ -94,6 +94,7 @@ type ConfigSyncer interface {
 // Inventory is the route's inventory of the source. The verdict includes its result.
 type Inventory interface {
 	Refresh(ctx context.Context) error
+	ReadAt() time.Time
 }
 
 // Routes finds and creates the route in the opposite direction. In both methods, mapping maps the source topics of

@@ -206,6 +206,8 @@ type Readiness struct {
 
 	At              time.Time `json:"at"`
 	SourceReachable bool      `json:"source_reachable"`
+	// InventoryReadAt is when the inventory was last read. It is zero if this leader has never read it.
+	InventoryReadAt time.Time `json:"inventory_read_at,omitzero"`
 	// RecoveryPointSeconds is the age of the oldest record that is not on the target, or -1 if it is unknown.
 	RecoveryPointSeconds float64 `json:"recovery_point_seconds"`
 	// RecoveryPointRecords is the number of offsets that are not on the target, or -1 if it is unknown.

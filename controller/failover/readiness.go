@@ -37,7 +37,10 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 	checks.Go(func() { t.discover(ctx) })
 	checks.Go(func() { t.checkTargetID(ctx) })
 	if t.deps.Inventory != nil && len(topics) > 0 {
-		checks.Go(func() { _ = t.deps.Inventory.Refresh(limited) }) // the verdict reports a failure
+		checks.Go(func() {
+			_ = t.deps.Inventory.Refresh(limited) // the verdict reports a failure
+			r.InventoryReadAt = t.deps.Inventory.ReadAt().UTC()
+		})
 	}
 	if t.deps.Configs != nil && len(topics) > 0 {
 		checks.Go(func() { r.Differences = differences(t.deps.Configs.Plan(limited), topics) })
@@ -100,7 +103,7 @@ func differences(plan metasync.Plan, topics map[string]Topic) []Difference {
 	}
 	all := []Difference{}
 	for i := range plan.Changes {
-		if c := &plan.Changes[i]; targets[c.Topic] {
+		if c := &plan.Changes[i]; targets[c.Topic] && !c.Marker {
 			all = append(all, Difference{Kind: string(c.Kind), Status: string(c.Status), Description: c.String(), Reason: c.Reason})
 		}
 	}

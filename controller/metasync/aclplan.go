@@ -127,7 +127,7 @@ func (p *aclPlanner) reversedNotice() Change {
 func (p *aclPlanner) want(b cluster.Binding, status Status, reason string) {
 	p.wanted[b] = Change{
 		Kind: ACLs, Action: Create, Name: b.String(), Status: status, Reason: reason, binding: b,
-		warn: status == Skipped || status == Blocked,
+		warn: status == Skipped || status == Blocked, Marker: strings.HasPrefix(b.Name, markerPrefix),
 	}
 }
 

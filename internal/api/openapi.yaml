@@ -1557,7 +1557,8 @@ components:
         ready: {type: boolean, description: True if failover is ready.}
         failover_possible: {type: boolean, description: 'True if a failover would succeed now, whatever it would leave behind.'}
         at: {type: string, format: date-time}
-        source_reachable: {type: boolean}
+        source_reachable: {type: boolean, description: True if the leader or a worker reaches the source.}
+        inventory_read_at: {type: string, format: date-time, description: 'When the inventory was last read. Absent if this leader has never read it.'}
         recovery_point_seconds: {type: number, description: '-1 if it is unknown.'}
         recovery_point_records: {type: integer, format: int64, description: '-1 if it is unknown.'}
         totals: {$ref: '#/components/schemas/CutoverTotals'}

@@ -151,6 +151,12 @@ func readinessRows(t *table, r *failover.Readiness) {
 	}
 	t.row("Recovery point:", point)
 	t.row("Groups:", groups)
+	if read := r.InventoryReadAt; !r.SourceReachable && read.IsZero() {
+		t.row("Inventory:", "not read by this leader")
+	} else if !r.SourceReachable {
+		t.row("Inventory:", fmt.Sprintf("last read at %s, %s ago; later groups, configs and ACLs are unknown",
+			read.Local().Format(time.DateTime), human.Duration(r.At.Sub(read))))
+	}
 	for i := range r.Problems {
 		conditionRows(t, "problem", &r.Problems[i])
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -146,6 +148,16 @@ func TestCutoverExitCodes(t *testing.T) {
 		require.Equal(t, row.code, code, "%s: %s", row.args, stderr)
 		require.Contains(t, stdout, row.printed, row.args)
 		require.Equal(t, strings.Contains(row.args, "--dry-run"), len(f.requests()) == 0, row.args)
+	}
+}
+
+func TestReadinessShowsTheAgeOfTheInventoryDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	for _, reachable := range []bool{false, true} {
+		var rows table
+		readinessRows(&rows, &failover.Readiness{At: now, InventoryReadAt: now.Add(-5 * time.Minute), SourceReachable: reachable})
+		require.Equal(t, !reachable, strings.Contains(fmt.Sprint(rows), "5 min ago"))
 	}
 }
 

@@ -72,6 +72,7 @@ export interface Promotion {
 
 /** The details of the failover readiness. The verdict itself is in the status of the route. */
 export interface Readiness {
+  inventory_read_at?: string;
   recovery_point_records: number;
   totals: Totals;
   group_sync: boolean;

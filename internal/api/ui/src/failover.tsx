@@ -75,6 +75,7 @@ function ReadinessPanel({ route }: { route: Route }): JSX.Element {
         <Stat name="Not on the target" value={records(r?.recovery_point_records ?? -1)} />
         <Stat name="Consumer groups" value={!r ? "unknown" : r.group_sync ? exactGroups(r.totals) : "sync is off"} />
         <Stat name="Config and ACL differences" value={exact(r?.differences?.length ?? -1)} />
+        {outage && <Stat name="Inventory last read" value={r?.inventory_read_at ? clock(r.inventory_read_at, new Date(now())) : "unknown"} />}
       </dl>
       <ul class="problems">
         {items.map((c) => (
