@@ -137,6 +137,36 @@ func TestTypoThatDeselectsEverythingIsReportedAndKeepsPauses(t *testing.T) {
 	})
 }
 
+func TestDiscoverSoonFindsAddedPartitionsBeforeTheInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := discoveryRig(t, selecting([]string{"orders"}), "orders")
+		term := r.lead(t)
+		pass(time.Second)
+		r.source.set(func() { r.source.counts["orders"] = 3 })
+		r.DiscoverSoon()
+		pass(time.Second)
+		require.EqualValues(t, 3, term.State().Topics["orders"].Partitions)
+	})
+}
+
+func TestDeletedTopicIsMissingOnlyIfAnOperatorHasNamedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := selecting([]string{"named", "matched", "masked"})
+		d.Lists.Include = selection.Entries("include", "named", "ma.*")
+		r := discoveryRig(t, d, "named", "matched", "masked", "manual")
+		term := r.lead(t)
+		require.NoError(t, term.Add(t.Context(), "manual", 2))
+		pass(time.Second)
+		r.source.set(func() { r.source.counts, r.source.hidden = map[string]int32{}, map[string]error{"masked": errFake} })
+		require.NoError(t, term.RefreshTopics(t.Context()))
+		found := status.Group(topicConditions(term), time.Now())
+		missing, _ := status.Find(found, status.TopicMissing)
+		deleted, _ := status.Find(found, status.SourceTopicDeleted)
+		require.ElementsMatch(t, []string{"named", "masked", "manual"}, missing.Subjects)
+		require.Equal(t, []string{"matched"}, deleted.Subjects)
+	})
+}
+
 func TestExcludedTopicIsNeitherAddedNorRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before := discoveryRig(t, selecting([]string{"orders"}), "orders").lead(t)

@@ -48,6 +48,12 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 	known := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted)))))
 	problems := lists.Check(selection.Source{Topics: known, SkipReason: func(topic string) string { return excluded[topic] }})
 	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
+	for i := range problems {
+		p := &problems[i]
+		if p.Key == mirroredKey && p.Reason == selection.ReasonMissing && s.Topics[p.Text].Origin == coordination.OriginDiscovered {
+			p.Deleted, p.Hint = true, "" // nobody has typed this name
+		}
+	}
 	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s), t.ignoredPatterns(s, names)))
 }
 

@@ -67,9 +67,14 @@ func typedLines(text string) []string {
 func mentionedLines(text string) []string {
 	var lines []string
 	for _, inline := range regexp.MustCompile("`(causeway [a-z][^`]*)`").FindAllStringSubmatch(text, -1) {
-		lines = append(lines, strings.ReplaceAll(inline[1], "--partition N", "--partition 0"))
+		lines = append(lines, withValues(inline[1]))
 	}
 	return lines
+}
+
+// withValues replaces the placeholders of flags that do not accept any text.
+func withValues(line string) string {
+	return strings.NewReplacer("--partition N", "--partition 0", "POSITION", "earliest", " RATE", " 1", "--offset OFFSET", "--offset 0").Replace(line)
 }
 
 // parseCommand finds the command of a line and parses its flags and arguments.

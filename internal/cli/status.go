@@ -101,6 +101,9 @@ func statusRows(t *table, view *statusView) {
 			}
 		}
 	}
+	if len(view.Routes) > 1 && !view.Healthy {
+		t.row("note", "with several routes, add `--route NAME` to a command that changes one route")
+	}
 	if len(view.Routes) > 0 {
 		process := &view.Routes[0].Status
 		t.row("process", fmt.Sprintf("%s %s, version %s, up for %s", process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
@@ -159,6 +162,8 @@ func headline(r *status.Route) string {
 	switch {
 	case strings.HasPrefix(r.Summary, string(r.State)): // such as "paused by an operator"
 		return r.Summary
+	case strings.HasPrefix(r.Summary, string(status.StateHalted)):
+		return string(r.State) + ": some partitions are " + r.Summary
 	case r.Summary != "":
 		return string(r.State) + ": " + r.Summary
 	case r.Partial:

@@ -58,6 +58,8 @@ type Problem struct {
 	Blocking bool
 	// NotFound is true if the source lists no topic with this name or, unless Blocking is true, none that matches.
 	NotFound bool
+	// Deleted is true if a pattern has selected the topic, and the source no longer has it.
+	Deleted bool
 }
 
 // String returns the problem as one line.
@@ -291,9 +293,12 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 func (r *Reporter) Conditions() (all []status.Condition) {
 	for _, p := range r.Problems() {
 		code := status.TopicPatternSuspicious
-		if p.Blocking {
+		switch {
+		case p.Deleted:
+			code = status.SourceTopicDeleted
+		case p.Blocking:
 			code = status.TopicMissing
-		} else if p.harmless() {
+		case p.harmless():
 			code = status.TopicPatternUnmatched
 		}
 		all = append(all, code.Of(status.ScopeTopic, p.Text, p.String()))

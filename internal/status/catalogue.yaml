@@ -7,7 +7,7 @@
   summary: the route cannot start
   remedy: >-
     Correct the error, which concerns the configuration of this process. The process retries every 10 seconds. Remove a
-    route that is no longer needed with `causeway routes remove`, or from the configuration file.
+    route that is no longer needed with `causeway routes remove NAME`, or from the configuration file.
   details: >-
     Each process starts a route from its own configuration. Typical causes are a cluster that is missing from
     `clusters`, and credentials or a state directory that cannot be read. The other routes are not affected.
@@ -134,7 +134,8 @@
   severity: error
   summary: partitions have no worker
   remedy: >-
-    Start a worker, or enable a drained one with `causeway workers enable`. `causeway workers list` shows the workers.
+    Start a worker, or enable a drained one with `causeway workers enable ID`. `causeway workers list` shows the
+    workers.
   details: >-
     Separate workers must have the same `coordination.zookeeper` and `coordination.cluster` as the controllers. The
     `/readyz` of a running worker shows what it is waiting for.
@@ -169,8 +170,8 @@
   severity: warning
   summary: failed over, not replicated
   remedy: >-
-    The target now has the only copy of new records. When the old source is back, run `causeway failback`. If the move
-    is final, run `causeway cutovers retire`.
+    The target now has the only copy of new records. To copy them to the old source, run `causeway failback` while that
+    cluster is reachable. If the move is final, run `causeway cutovers retire`.
   state: promoted
   failover: not ready
   explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
@@ -185,7 +186,7 @@
   severity: info
   summary: the old source cannot be read, so it may have records that the target lacks
   remedy: >-
-    When the old source is back, save these records with `causeway failback --dry-run --export-stranded FILE`.
+    When the old source is reachable, save these records with `causeway failback --dry-run --export-stranded FILE`.
   records: true
   failover: not ready
 
@@ -231,7 +232,8 @@
   severity: error
   summary: halted, because a source batch cannot be read
   remedy: >-
-    Repair the source partition, or skip the batch with `causeway partitions reset`.
+    Repair the source partition, or skip the batch with `causeway partitions reset --topic TOPIC --partition N --to
+    POSITION`.
   state: halted
   records: true
   failover: not ready
@@ -240,7 +242,7 @@
   severity: error
   summary: halted, because the source deleted records before they were copied
   remedy: >-
-    The records are lost. Continue with the `causeway partitions reset` command in the message.
+    The records are lost. Continue with the command in the message.
   state: halted
   records: true
   failover: not ready
@@ -250,7 +252,7 @@
   summary: halted, because the source log has diverged
   remedy: >-
     The source lost records that were already copied. Choose the offset at which to continue with `causeway partitions
-    reset`.
+    reset --topic TOPIC --partition N --to POSITION`.
   details: >-
     The cause is an unclean leader election on the source. Compare the clusters with `causeway verify`, and decide which
     has the correct records.
@@ -263,7 +265,7 @@
   summary: halted, because the source topic was deleted or recreated
   remedy: >-
     Copy the new topic with `causeway partitions reset --topic TOPIC --partition N --to earliest`, or remove the topic
-    from the route.
+    from the route with `causeway topics remove TOPIC`.
   state: halted
   records: true
   failover: not ready
@@ -322,7 +324,7 @@
   severity: error
   summary: halted, because the checkpoint cannot be used
   remedy: >-
-    Follow the message. `causeway partitions reset` replaces the checkpoint.
+    Follow the message. `causeway partitions reset --topic TOPIC --partition N --to POSITION` replaces the checkpoint.
   state: halted
   records: true
   failover: not ready
@@ -460,7 +462,8 @@
   severity: warning
   summary: the source topic was deleted
   remedy: >-
-    Remove the topic from the route with `causeway topics remove`, or from the configuration file.
+    Remove the topic from the route with `causeway topics remove TOPIC`. Or add it to `route.topics.exclude`, delete its
+    name from `route.topics.include`, and reload the configuration.
   state: stopped
   records: true
   failover: not ready
@@ -468,7 +471,7 @@
   severity: warning
   summary: paused by an operator
   remedy: >-
-    Run `causeway routes resume`. Records that the source deletes during the pause are never copied.
+    Run `causeway routes resume NAME`. Records that the source deletes during the pause are never copied.
   details: >-
     A route stays paused across restarts. The [audit log](security.md#audit-log) has the request.
   state: paused
@@ -479,7 +482,7 @@
   severity: warning
   summary: partitions are paused
   remedy: >-
-    Run `causeway topics resume` or `causeway partitions resume`.
+    Run `causeway topics resume TOPIC` or `causeway partitions resume --topic TOPIC --partition N`.
   state: paused
   failover: not ready
 - code: topic_pattern_suspicious
@@ -525,7 +528,7 @@
   failover: not ready
 - code: partial_view
   severity: warning
-  summary: no leader responds, so this status covers only this process
+  summary: this status covers only this process, because no leader has responded
   remedy: >-
     None, unless this lasts. The status is complete again when a leader responds.
   state: degraded
@@ -559,7 +562,7 @@
   severity: warning
   summary: no partition is mirrored
   remedy: >-
-    Select topics with `--topics` or `causeway topics add`. `causeway topics list --excluded` shows why a topic is
+    Select topics with `--topics` or `causeway topics add TOPIC`. `causeway topics list --excluded` shows why a topic is
     skipped.
   details: >-
     A pattern must match the whole name of a topic.
@@ -652,8 +655,8 @@
   summary: the state topic is on the source, so a failover is impossible if the source is lost
   remedy: >-
     After a failback, move the clients back with `causeway promote`. Otherwise move the state to another cluster with
-    `causeway state migrate`. If two clusters mirror each other, one route always has its state on the source; add the
-    code to `route.readiness.ignore` of that route.
+    `causeway state migrate --from FILE --to FILE`. If two clusters mirror each other, one route always has its state on
+    the source; add the code to `route.readiness.ignore` of that route.
   failover: not ready
   ignorable: true
 - code: failover_blocked
@@ -666,7 +669,7 @@
   severity: info
   summary: a cutover is running
   remedy: >-
-    Wait for it, or end it with `causeway cutovers cancel`.
+    Wait for it, or end it with `causeway cutovers cancel ID`.
   details: >-
     After the topics have been stopped, a cutover has no timeout. Its running step names what it is waiting for: usually
     a worker that does not respond, a target partition without a leader, or the stored state.
@@ -744,7 +747,8 @@
   severity: info
   summary: offsets differ, or are not known to be identical
   remedy: >-
-    Applications that store offsets outside Kafka must translate them with `causeway offsets translate`.
+    Applications that store offsets outside Kafka must translate them with `causeway offsets translate --topic TOPIC
+    --partition N --offset OFFSET`.
   failover: not ready
   ignorable: true
 - code: group_repeats_records
@@ -811,14 +815,16 @@
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
-    Copy such a topic again in full: with `causeway partitions reset` before a cutover, and with a new route (`causeway
-    routes add`) after it.
+    Copy such a topic again in full: with `causeway partitions reset --topic TOPIC --partition N --to POSITION` before a
+    cutover, and with a new route (`causeway routes add NAME --source CLUSTER --target CLUSTER --topics TOPIC`) after
+    it.
 - code: log_truncated
   severity: error
   summary: logs end before their recorded offsets
   remedy: >-
-    A cluster has lost records. Before a cutover, repair the partition with `causeway partitions reset`. After it, copy
-    the topic again with a new route (`causeway routes add`).
+    A cluster has lost records. Before a cutover, repair the partition with `causeway partitions reset --topic TOPIC
+    --partition N --to POSITION`. After it, copy the topic again with a new route (`causeway routes add NAME --source
+    CLUSTER --target CLUSTER --topics TOPIC`).
 - code: not_promoted
   severity: error
   summary: topics are not promoted
@@ -829,7 +835,8 @@
   severity: error
   summary: the topics cannot be mirrored back
   remedy: >-
-    Copy such a topic in full, with a new route (`causeway routes add`).
+    Copy such a topic in full, with a new route (`causeway routes add NAME --source CLUSTER --target CLUSTER --topics
+    TOPIC`).
 - code: already_done
   severity: warning
   summary: topics are skipped, because this cutover is already done for them
@@ -867,7 +874,7 @@
 # Facts that need no action.
 - code: retired
   severity: info
-  summary: "retired: the move to the target is final"
+  summary: the move to the target is final
   remedy: >-
     None. Remove the route when you no longer need its reports.
   state: retired
@@ -915,7 +922,7 @@
   severity: info
   summary: a rate limit slows down partitions
   remedy: >-
-    Change the limit with `causeway topics limit` if the lag is too high.
+    Change the limit with `causeway topics limit TOPIC --bytes-per-second RATE` if the lag is too high.
 - code: records_skipped
   severity: info
   summary: records were skipped

@@ -19,6 +19,7 @@ type Ignore struct {
 // ParseIgnore parses CODE or CODE:PATTERN. The pattern (RE2) must match a whole subject.
 func ParseIgnore(text string) (Ignore, error) {
 	name, pattern, limited := strings.Cut(text, ":")
+	pattern = strings.TrimSpace(pattern)
 	var ignorable []string
 	for i, entries := 0, Catalogue(); i < len(entries); i++ {
 		if entries[i].Ignorable {

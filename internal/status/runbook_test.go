@@ -18,7 +18,8 @@ const (
 	// codesHeading starts the generated part of the runbook. The text before it is written by hand.
 	codesHeading = "\n## Codes\n"
 	codesIntro   = "This section is generated from `internal/status/catalogue.yaml`. A cause comes before its consequences. " +
-		"A route with a warning or an error is not healthy. The failover readiness of a route is the worst one that its conditions allow."
+		"A route with a warning or an error is not healthy. The failover readiness of a route is the worst one that its conditions allow. " +
+		"With several routes, add `--route NAME` to a command that changes one route."
 )
 
 func TestRunbookMatchesTheCatalogue(t *testing.T) {
