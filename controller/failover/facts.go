@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -114,8 +115,13 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Partition {
 			if at.Missing < 0 {
 				out.Add(status.StrandedUnknown, "")
 			}
-			if at.SourceEnd > at.SourceOffset {
-				out.Add(status.StrandedRecords, fmt.Sprintf("%s has the offsets %d to %d", at.source(), at.SourceOffset, at.SourceEnd-1))
+			late := p.late[at.Partition]
+			if late > 0 {
+				out.LagRecords = max(at.Missing-late, min(at.Missing, 0))
+				out.Add(status.MirroredAfterCutover, fmt.Sprintf("the target has %d records of %s from source offset %d on", late, at.source(), at.SourceOffset))
+			}
+			if from := at.SourceOffset + route.Offset(late); at.SourceEnd > from {
+				out.Add(status.StrandedRecords, fmt.Sprintf("%s has the offsets %d to %d", at.source(), from, at.SourceEnd-1))
 			}
 		}
 		if p.written > 0 { // also for a partition that has not grown, because the topic may have gained partitions

@@ -177,7 +177,8 @@ type Promotion struct {
 	// Partitions is sorted. SourceEnd and Missing describe the stranded tail.
 	Partitions []Partition `json:"partitions"`
 
-	written int64 // see watched.written
+	written int64           // see watched.written
+	late    map[int32]int64 // see watched.late
 }
 
 // RetireRequest asks to declare the move of promoted topics final.

@@ -35,6 +35,7 @@ type watched struct {
 	plan string                 // identifies the promotion
 	ends map[int32]route.Offset // the last known log end offsets
 	read map[int32]bool         // the partitions that the latest check could read
+	late map[int32]int64        // see findLateCopies; an entry outlasts the target's producer state
 	// written is the number of source offsets that the report of the cutover does not list.
 	written  int64
 	reported time.Time
@@ -94,6 +95,7 @@ func (t *term) checkOldSource(ctx context.Context) {
 	if err := t.confirm(ctx, names, source); err != nil {
 		t.deps.Log.Debug("failed to find the start of a stranded tail; retrying", "error", err)
 	}
+	late := t.watchLateCopies(ctx, source)
 	t.watch.mu.Lock()
 	defer t.watch.mu.Unlock()
 	before, now := t.watch.topics, time.Now()
@@ -101,9 +103,14 @@ func (t *term) checkOldSource(ctx context.Context) {
 	for name, one := range t.state.Load().watched() { // read again, because a failback may have started
 		w := before[name]
 		if w == nil || w.plan != one.Plan {
-			w = &watched{plan: one.Plan, ends: map[int32]route.Offset{}}
+			w = &watched{plan: one.Plan, ends: map[int32]route.Offset{}, late: map[int32]int64{}}
 		}
 		t.watch.topics[name] = w
+		for n := range int32(len(one.Partitions)) {
+			if copies := late[route.Partition{Topic: name, Partition: n}]; copies > 0 {
+				w.late[n] = copies
+			}
+		}
 		if example := w.measure(name, one, source); w.pending && example != "" && now.Sub(w.reported) >= reportInterval {
 			w.reported, w.pending = now, false
 			t.deps.Events.Emit(events.Event{
@@ -137,7 +144,7 @@ func (w *watched) measure(name string, p *promotion, source *logs) (example stri
 	for _, n := range slices.Sorted(maps.Keys(w.ends)) {
 		known := route.Offset(0) // every record of a new partition or of a recreated topic is new
 		if int(n) < len(p.Partitions) && !p.SourceID.Differs(source.topics[name].ID) {
-			known = max(p.Partitions[n].End, p.Partitions[n].mirrored())
+			known = max(p.Partitions[n].End, p.Partitions[n].mirrored()+route.Offset(w.late[n]))
 		}
 		if w.ends[n] > known && example == "" {
 			example = fmt.Sprintf("partition %d ends at offset %d, and ended at offset %d at the cutover", n, w.ends[n], known)
@@ -165,7 +172,7 @@ func (t *term) promotions(s *state) []Promotion {
 		totals.setPartitions(parts)
 		all = append(all, Promotion{
 			Topic: name, TargetTopic: one.Target, Kind: one.Kind, Plan: one.Plan, At: one.At, ReverseRoute: one.ReverseRoute,
-			Retired: one.Retired, Stranded: totals.Missing, Partitions: parts, written: written,
+			Retired: one.Retired, Stranded: totals.Missing, Partitions: parts, written: written, late: t.watch.lateCopies(name, one.Plan),
 		})
 	}
 	return all
@@ -191,6 +198,16 @@ func (w *watch) latest(name string, stored *promotion) (current *promotion, writ
 		c.Measured = checked.read[int32(n)]
 	}
 	return current, checked.written
+}
+
+// lateCopies returns a copy of watched.late.
+func (w *watch) lateCopies(name, plan string) map[int32]int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if checked := w.topics[name]; checked != nil && checked.plan == plan {
+		return maps.Clone(checked.late)
+	}
+	return nil
 }
 
 // Stranded returns a page of the stranded tail of a partition, from an offset on. Errors: *control.NotFoundError and
@@ -264,6 +281,29 @@ func (t *term) findLateCopies(ctx context.Context, o *observation, promoted map[
 		}
 	}
 	return late
+}
+
+// watchLateCopies calls findLateCopies for the watched partitions that have a stranded tail. After an error it finds
+// nothing, and the next check retries.
+func (t *term) watchLateCopies(ctx context.Context, source *logs) map[route.Partition]int64 {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	o, promoted, targets := &observation{topics: map[string]Topic{}}, map[string]*promotion{}, map[string]bool{}
+	for name, stored := range t.state.Load().watched() {
+		one := stored.clone()
+		for n := range one.Partitions {
+			p, c := route.Partition{Topic: name, Partition: int32(n)}, &one.Partitions[n]
+			if c.measure(source.of(p)); c.End > c.mirrored() {
+				o.parts, o.topics[name], promoted[name], targets[one.Target] = append(o.parts, p), Topic{Target: one.Target}, one, true
+			}
+		}
+	}
+	if len(o.parts) == 0 {
+		return nil
+	}
+	o.checkpoints, _ = t.deps.Store.Load(ctx, o.parts)
+	o.target = t.deps.Target.describe(ctx, slices.Collect(maps.Keys(targets)), t.cfg.ReadTimeout)
+	return t.findLateCopies(ctx, o, promoted)
 }
 
 // checkLateCopies stops a failback that would duplicate records on the source.

@@ -154,6 +154,14 @@
   explains: [partition_unknown]
 
 # Cutovers that have happened.
+- code: mirrored_after_cutover
+  severity: error
+  summary: a worker has mirrored records after the cutover
+  remedy: >-
+    Check that no worker still mirrors the topics. Do not replay these records: `--export-stranded` saves them, but the
+    target has them. A failback gives the source a second copy of them; accept that with `causeway failback --force`.
+  state: promoted
+  failover: not ready
 - code: source_written_after_cutover
   severity: error
   summary: the old source has more records than the cutover reported
@@ -858,12 +866,6 @@
   summary: the target has records of other producers or duplicates before the cutover
   remedy: >-
     A failback does not copy these records. Copy the records of other producers yourself before you give up the target.
-- code: mirrored_after_cutover
-  severity: error
-  summary: a worker has mirrored records after the cutover
-  remedy: >-
-    A failback gives the source a second copy of these records. Check that no worker still mirrors the topics, and
-    accept the duplicates with `causeway failback --force`.
 - code: records_missing
   severity: warning
   summary: the target may lack records

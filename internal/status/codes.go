@@ -24,6 +24,7 @@ const (
 
 // Cutovers that have happened.
 const (
+	MirroredAfterCutover      Code = "mirrored_after_cutover"
 	SourceWrittenAfterCutover Code = "source_written_after_cutover"
 	FailedOver                Code = "failed_over"
 	StrandedUnknown           Code = "stranded_unknown"
@@ -32,20 +33,19 @@ const (
 
 // Blockers and warnings that only the plan of a cutover has.
 const (
-	SourceStillWritten   Code = "source_still_written"
-	Lagging              Code = "lagging"
-	OpenTransaction      Code = "open_transaction"
-	SourceReachable      Code = "source_reachable"
-	TopicRecreated       Code = "topic_recreated"
-	LogTruncated         Code = "log_truncated"
-	NotPromoted          Code = "not_promoted"
-	FailbackImpossible   Code = "failback_impossible"
-	AlreadyDone          Code = "already_done"
-	GroupActive          Code = "group_active_on_source"
-	GroupSyncOff         Code = "group_sync_off"
-	TargetWritten        Code = "target_written_before_cutover"
-	MirroredAfterCutover Code = "mirrored_after_cutover"
-	RecordsMissing       Code = "records_missing"
+	SourceStillWritten Code = "source_still_written"
+	Lagging            Code = "lagging"
+	OpenTransaction    Code = "open_transaction"
+	SourceReachable    Code = "source_reachable"
+	TopicRecreated     Code = "topic_recreated"
+	LogTruncated       Code = "log_truncated"
+	NotPromoted        Code = "not_promoted"
+	FailbackImpossible Code = "failback_impossible"
+	AlreadyDone        Code = "already_done"
+	GroupActive        Code = "group_active_on_source"
+	GroupSyncOff       Code = "group_sync_off"
+	TargetWritten      Code = "target_written_before_cutover"
+	RecordsMissing     Code = "records_missing"
 )
 
 // Halted partitions.
