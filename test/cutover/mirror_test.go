@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -58,6 +59,7 @@ type world struct {
 	topics, extra string
 	route         string // one further line of the section route
 	worker        string // further keys of the section worker
+	source        string // the address of site a, if the next process must not connect directly
 	started       int
 }
 
@@ -94,7 +96,7 @@ func (w *world) configFile() string {
 worker: {memory: 128MiB, commit_interval: 10m, %s}
 server: {listen: "127.0.0.1:0"}
 %s
-`, w.a.ListenAddrs()[0], w.b.ListenAddrs()[0], w.topics, group, w.route, w.worker, w.extra), 0o600))
+`, cmp.Or(w.source, w.a.ListenAddrs()[0]), w.b.ListenAddrs()[0], w.topics, group, w.route, w.worker, w.extra), 0o600))
 	return path
 }
 

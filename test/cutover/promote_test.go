@@ -3,6 +3,7 @@ package cutover
 import (
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
@@ -236,4 +238,37 @@ func TestStatusDuringAnOutageSaysWhetherAFailoverSucceeds(t *testing.T) {
 	w.b.down.Store(true)
 	require.False(t, m.awaitStatus(status.StateDegraded, 0, status.TargetUnreachable, status.SourceUnreachable).FailoverPossible)
 	m.refused(status.TargetUnreachable, failover.Failover)
+}
+
+func TestFailoverIsRefusedIfOnlyTheLeaderHasLostTheSource(t *testing.T) {
+	w := newWorld(t)
+	w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
+	w.a.create("orders", 2)
+	w.a.produce("orders", 5)
+	proxy, err := kafkatest.NewProxy(w.a.ListenAddrs()[0])
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	proxy.AdvertiseInsteadOf(int(netip.MustParseAddrPort(w.a.ListenAddrs()[0]).Port()))
+	w.source = proxy.Addr()
+	leader := w.run()
+	leader.caughtUp()
+	w.source = ""
+	other := w.run()
+	awaitOutage := func(processes int) {
+		await(t, func() error {
+			var s api.Status
+			err := other.Get(t.Context(), "/api/v1/status", nil, &s)
+			if c, found := status.Find(s.Route.Conditions, status.SourceUnreachable); err == nil && (!found || len(c.Workers) != processes) {
+				err = fmt.Errorf("the status is %+v", s.Route)
+			}
+			return err
+		})
+	}
+	proxy.Refuse()
+	awaitOutage(1)
+	other.refused(status.SourceReachable, failover.Failover)
+
+	w.a.down.Store(true)
+	awaitOutage(0)
+	other.do(failover.Failover)
 }
