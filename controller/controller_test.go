@@ -800,3 +800,24 @@ func TestConfigReportsAllErrors(t *testing.T) {
 		require.ErrorContains(t, err, key+": ")
 	}
 }
+
+// Regression test: a poll failed while a worker was stopping. The restarted worker then counted as unresponsive until the
+// next poll, so a rolling restart moved all partitions to one other worker.
+func TestRestartedWorkerGetsPartitionsBeforeTheNextPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, liveness := newRig(t, DefaultConfig(), "w1", "w2", "w3"), &fakeLiveness{}
+		r.Controller.deps.Liveness = liveness
+		require.NoError(t, r.lead(t).Add(t.Context(), "orders", 12))
+		pass(time.Minute)
+		liveness.silence("w1")
+		require.NoError(t, liveness.Poll(t.Context()))
+		for _, step := range []struct {
+			id   string
+			live bool
+		}{{"w1", false}, {"w1", true}, {"w2", false}} {
+			r.cluster.live(step.id, step.live)
+			pass(time.Second)
+		}
+		require.Equal(t, map[string]int{"w1": 6, "w3": 6}, r.cluster.owners())
+	})
+}

@@ -95,12 +95,15 @@ func (t *Term) pollWorkers(ctx context.Context) {
 	}
 }
 
-// silent returns the workers that have stopped responding, each with the time of its last response.
+// silent returns the workers that have stopped responding, each with the time of its last response. It omits a worker
+// that has joined again since then, because the failed request may have been sent while that worker was restarting.
 func (t *Term) silent() map[string]time.Time {
 	if t.deps.Liveness == nil {
 		return nil
 	}
-	return t.deps.Liveness.Silent()
+	silent := maps.Clone(t.deps.Liveness.Silent())
+	maps.DeleteFunc(silent, t.schedule.joinedAfter)
+	return silent
 }
 
 // rebalance computes a new assignment and writes the topics that changed. It does nothing while balancing is disabled.

@@ -34,6 +34,7 @@ type member struct {
 	live, usable bool
 	// The assignment ignores the worker's latest join or departure until this time.
 	delayedUntil time.Time
+	joinedAt     time.Time // zero if the worker has been live since the term began
 }
 
 // observe returns the workers that joined and left since the last call. In the first call, live workers can receive
@@ -45,7 +46,7 @@ func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left [
 	first, members := c.members == nil, make(map[string]member, len(s.Workers))
 	for id, w := range s.Workers {
 		was, known := c.members[id]
-		is := member{live: w.Live, usable: w.Usable(), delayedUntil: was.delayedUntil}
+		is := member{live: w.Live, usable: w.Usable(), delayedUntil: was.delayedUntil, joinedAt: was.joinedAt}
 		switch {
 		case !known && !w.Live && !first: // The worker has registered and has not joined yet.
 		case first && w.Live, was.live == is.live && was.usable && !is.usable: // Draining a worker takes effect without a delay.
@@ -55,7 +56,7 @@ func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left [
 			c.requestLocked(now.Add(max(c.cfg.Delay, debounce)))
 		}
 		if !first && is.live && !was.live {
-			joined = append(joined, id)
+			joined, is.joinedAt = append(joined, id), now
 		} else if was.live && !is.live {
 			left = append(left, id)
 		}
@@ -108,6 +109,13 @@ func (c *schedule) delayed(id string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return now.Before(c.members[id].delayedUntil)
+}
+
+// joinedAfter reports whether the worker's latest join was after a time.
+func (c *schedule) joinedAfter(id string, at time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.members[id].joinedAt.After(at)
 }
 
 // request schedules a reassignment for the given time, unless an earlier reassignment is already scheduled.

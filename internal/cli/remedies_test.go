@@ -3,7 +3,6 @@ package cli
 import (
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -13,7 +12,7 @@ func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 	t.Parallel()
 	for _, e := range status.Catalogue() {
 		for _, line := range mentionedLines(e.Remedy + e.Details) {
-			assert.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
+			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
 	}
 }
