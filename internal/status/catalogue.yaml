@@ -414,8 +414,8 @@
   severity: error
   summary: the target has deleted all copied records of partitions, but the source retains some
   remedy: >-
-    Find out what deleted the records. Copy them again with the `causeway partitions reset` command in the message, or
-    accept the loss with `--to latest` while the partition has no lag.
+    Find out what deleted the records. Copy them again with `causeway partitions reset --topic TOPIC --partition N --to
+    earliest`, or accept the loss with `--to latest` while the partition has no lag.
   details: >-
     The cause is a DeleteRecords request, or a retention on the target that is shorter than the source's. Declare an
     intended retention in `route.sync.configs.overrides`. Mirroring continues. The condition also ends when the records

@@ -53,6 +53,7 @@ func newSecuredCluster(t *testing.T) *securedCluster {
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,PROXIED:SSL,CONTROLLER:PLAINTEXT", "ssl.client.auth": "required",
 		"ssl.keystore.type": "PEM", "ssl.keystore.location": g.path("old"), "ssl.truststore.type": "PEM", "ssl.truststore.location": g.path("trusted"),
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS", "min.insync.replicas": "2",
+		"num.network.threads": "1", // each thread gets a changed certificate at its own time
 	}})
 	g.admin = kadm.NewClient(g.Client(t))
 	g.allow(t, kadm.NewACLs().Topics("*").Allow(principal(reader)).Operations(kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs))
