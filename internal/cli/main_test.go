@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -20,6 +21,7 @@ func TestMain(m *testing.M) {
 		os.Exit(program.Main(Run))
 	}
 	watchInterval = 10 * time.Millisecond
+	limitMemory = func(*config.File) {} // near the limit, garbage collection would stall all tests
 	testkit.Main(m)
 }
 

@@ -43,9 +43,12 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	return cmd
 }
 
+// limitMemory is replaced by tests, whose process also holds the records of its embedded clusters.
+var limitMemory = worker.LimitMemory
+
 // runMirror runs a process that is both a worker and a controller, until ctx ends.
 func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, stderr io.Writer) error {
-	worker.LimitMemory(f)
+	limitMemory(f)
 	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
 	defer finish()
 	prog.Worker, prog.Controller, prog.OpenBackend = true, true, app.OpenState
