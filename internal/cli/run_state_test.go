@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,8 +28,9 @@ func start(t *testing.T, args ...string) *running {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	p := &running{stop: cancel, done: make(chan int, 1)}
-	go func() { p.done <- Run(ctx, args, &p.out, &p.errs) }()
-	t.Cleanup(cancel)
+	var run sync.WaitGroup
+	run.Go(func() { p.done <- Run(ctx, args, &p.out, &p.errs) })
+	t.Cleanup(run.Wait) // the end of the test cancels ctx, and the command needs its clusters to stop
 	return p
 }
 
