@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -36,16 +35,16 @@ type PaddingTotals struct {
 // their stranded records count as lag until they are failed back or retired. A total that covers no partition is unknown.
 func Sum(parts []Partition) Totals {
 	t := Totals{Partitions: map[State]int{}, Offsets: map[string]int{}}
-	var lags []int64
-	var points []float64
+	var hasLag, hasPoint, lagUnknown, pointUnknown bool
 	for i := range parts {
 		p := &parts[i]
 		t.Partitions[p.State]++
 		if !p.Promoted() {
-			points = append(points, p.RecoveryPointSeconds)
+			hasPoint, pointUnknown = true, pointUnknown || p.RecoveryPointSeconds < 0
+			t.RecoveryPointSeconds = max(t.RecoveryPointSeconds, p.RecoveryPointSeconds)
 		}
 		if !p.Promoted() || Has(p.Conditions, FailedOver) {
-			lags = append(lags, p.LagRecords)
+			hasLag, lagUnknown = true, lagUnknown || p.LagRecords < 0
 			t.LagRecords += p.LagRecords
 		}
 		t.LagSeconds = max(t.LagSeconds, p.LagSeconds)
@@ -67,11 +66,11 @@ func Sum(parts []Partition) Totals {
 			t.Padding.SecondsRemaining = max(t.Padding.SecondsRemaining, p.Padding.SecondsRemaining)
 		}
 	}
-	if len(lags) == 0 || slices.Min(lags) < 0 {
+	if !hasLag || lagUnknown {
 		t.LagRecords, t.LagSeconds = -1, cmp.Or(t.LagSeconds, -1)
 	}
-	if t.RecoveryPointSeconds = -1; len(points) > 0 && slices.Min(points) >= 0 {
-		t.RecoveryPointSeconds = slices.Max(points)
+	if !hasPoint || pointUnknown {
+		t.RecoveryPointSeconds = -1
 	}
 	return t
 }

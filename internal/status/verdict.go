@@ -80,13 +80,14 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	dataPath, sync := f.conditions(now, reachedBy != "")
 	s := &Status{Partitions: make([]Partition, len(f.Expected)), SourceReachedBy: reachedBy, dataPath: dataPath}
 	all, ofWorker := slices.Concat(dataPath, sync), make(map[string][]Condition, len(f.Reports))
+	ofRoute := ofWholeRoute(dataPath)
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
 		reported := f.workerConditions(id, now)
 		ofWorker[id] = withoutSubjects(reported)
 		for _, c := range withoutConsequences(reported, ofWorker[id]) {
 			if c.Scope != ScopeRoute {
 				s.dataPath = append(s.dataPath, c)
-			} else if Has(ofWholeRoute(dataPath), c.Code) {
+			} else if Has(ofRoute, c.Code) {
 				continue // the condition is not limited to this worker
 			}
 			all = append(all, c)
