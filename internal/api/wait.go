@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -114,9 +114,10 @@ func whyNotCaughtUp(s *status.Status, topic, finding string) string {
 	var cause string
 	if obstacle, blocked := s.Obstacle(topic); blocked {
 		cause = obstacle.String()
+		headline := slices.IndexFunc(s.Route.Conditions, func(c status.Condition) bool { return c.Severity != status.Info })
 		if typo, found := status.Find(s.Route.Conditions, status.TopicPatternSuspicious); found && obstacle.Code == status.NothingMirrored {
 			cause += ": " + typo.Message
-		} else if topic == "" && !s.Route.Healthy && !strings.HasPrefix(s.Route.Summary, obstacle.Code.Entry().Summary) {
+		} else if topic == "" && headline >= 0 && s.Route.Conditions[headline].Code != obstacle.Code {
 			cause = s.Route.Summary + "; " + cause // the headline of `causeway status`
 		}
 	}
