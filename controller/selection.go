@@ -51,7 +51,7 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 	for i := range problems {
 		p := &problems[i]
 		if p.Key == mirroredKey && p.Reason == selection.ReasonMissing && s.Topics[p.Text].Origin == coordination.OriginDiscovered {
-			p.Deleted, p.Hint = true, "" // nobody has typed this name
+			p.Deleted, p.Hint = true, "" // a pattern selected the topic, so its name has no typing error
 		}
 	}
 	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s), t.ignoredPatterns(s, names)))

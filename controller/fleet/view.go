@@ -128,7 +128,7 @@ func (c *Controller) processConditions() (all []status.Condition) {
 	}
 	_, notLeading := c.Term()
 	switch {
-	// A process that has never seen a leader may not have joined the election, so it cannot tell that there is no leader.
+	// A process that has never seen a leader may not have joined the election, so it does not know whether there is a leader.
 	case notLeading != nil && !leader.seen && (problem == nil || time.Since(c.created) < joinGrace):
 		message := "waiting for a leader"
 		if problem != nil {

@@ -152,7 +152,7 @@ func (f *facts) uncoveredACLs(source aclIndex, isClient func(string) bool) (foun
 		ofTopic := source.on(kmsg.ACLResourceTypeTopic, t.Source)
 		if len(ofTopic) == 0 && f.restrictsOpenTopic(target, t.Target) {
 			found = append(found, status.ACLNotOnTarget.Of(status.ScopeTopic, t.Source,
-				"topic "+t.Source+" has no ACL on the source, so the mirror cannot tell which applications need ACLs on the target"))
+				"topic "+t.Source+" has no ACL on the source, so it is unknown which applications need ACLs on the target"))
 		}
 		for _, b := range ofTopic {
 			needed := b

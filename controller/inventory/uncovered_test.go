@@ -126,10 +126,10 @@ func TestUncoveredItems(t *testing.T) {
 		"target without an authorizer": {
 			source: []string{writes, transacts}, change: func(f *facts) { f.target.noAuthorizer = true }, want: []string{item(status.AccessNotRestricted, partACLs)},
 		},
-		"open source, authorizer on the target":     {change: open, want: locked},
-		"open source, ACLs only for the mirror":     {change: open, target: []string{"allow mirror all topic *"}, want: locked},
-		"open source, groups closed on the target":  {change: open, target: []string{"allow * all topic *"}, want: locked},
-		"open source, target that allows everybody": {change: open, target: []string{"allow * all topic co*", "allow * read group *"}},
+		"open source, authorizer on the target":          {change: open, want: locked},
+		"open source, ACLs only for the mirror":          {change: open, target: []string{"allow mirror all topic *"}, want: locked},
+		"open source, groups closed on the target":       {change: open, target: []string{"allow * all topic *"}, want: locked},
+		"open source, target that allows all principals": {change: open, target: []string{"allow * all topic co*", "allow * read group *"}},
 		"no authorizers":                     {change: func(f *facts) { f.source.noAuthorizer, f.target.noAuthorizer = true, true }},
 		"topic with ACLs only on the target": {target: []string{"allow mirror write topic copy"}, want: locked},
 		"unreadable ACLs": {

@@ -129,7 +129,7 @@ func TestFailbackIsRefusedAfterAWorkerHasMirroredPastTheCutover(t *testing.T) {
 	w.run()
 	w.b.await("orders", written)
 	m.refused(status.MirroredAfterCutover, failover.Failback)
-	// The operator must not be told to replay records that the target has.
+	// The status must not advise replaying records that the target has.
 	require.Zero(t, m.awaitStatus(status.StatePromoted, 1, status.MirroredAfterCutover, status.FailedOver).LagRecords)
 }
 
