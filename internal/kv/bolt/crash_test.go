@@ -174,7 +174,6 @@ func TestFileSizeLimit(t *testing.T) {
 }
 
 func TestFullDisk(t *testing.T) {
-	t.Parallel()
 	dir := mountSmall(t)
 	acknowledged, err := saveUntilFull(t.Context(), dir)
 	requireStorage(t, err, filepath.Join(dir, FileName), syscall.ENOSPC)
@@ -191,7 +190,6 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestReadOnlyDisk(t *testing.T) {
-	t.Parallel()
 	dir := mountSmall(t)
 	fill(t, dir, 3)
 	require.NoError(t, syscall.Mount("", dir, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
@@ -206,6 +204,8 @@ func requireStorage(t *testing.T, err error, path string, cause syscall.Errno) {
 }
 
 // mountSmall mounts a 256 KiB tmpfs, or skips the test if that is not allowed. TestFileSizeLimit runs everywhere.
+// The test must not be parallel: a child process of another test holds a copy of every open file between fork and exec,
+// and a remount or an unmount in that time fails with EBUSY.
 func mountSmall(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
