@@ -206,11 +206,17 @@ func TestDemoReusesItsDirectory(t *testing.T) {
 	require.Greater(t, seen[1], seen[0], "the second demo resumes where the first one stopped")
 }
 
+// startEndlessDemo starts a demo with a low rate, so that the mirror catches up also on a busy machine.
+func startEndlessDemo(t *testing.T) *running {
+	t.Helper()
+	return start(t, "demo", "--rate", "10", "--listen", "127.0.0.1:0")
+}
+
 // The embedded test clusters track one epoch per producer instead of per partition. An offset reset bumps the epoch of
 // one partition, so they would then reject the batches of all other partitions.
 func TestEmbeddedDemoRejectsResets(t *testing.T) {
 	t.Parallel()
-	p := start(t, "demo", "--listen", "127.0.0.1:0")
+	p := startEndlessDemo(t)
 	api := p.api(t)
 	code, stdout, stderr := command(t.Context(), "wait", "--lag", "1000", "--timeout", "30s", "--api", api)
 	require.Equal(t, 0, code, stdout+stderr)
@@ -235,7 +241,7 @@ func TestEmbeddedDemoRejectsResets(t *testing.T) {
 
 func TestEndlessDemoEndsCleanly(t *testing.T) {
 	t.Parallel()
-	p := start(t, "demo", "--listen", "127.0.0.1:0")
+	p := startEndlessDemo(t)
 	api := p.api(t)
 	code, stdout, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "30s", "--api", api)
 	require.Equal(t, 0, code, stdout+stderr)

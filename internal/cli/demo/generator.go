@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -17,19 +19,36 @@ import (
 type Topic struct {
 	Name       string
 	Partitions int32
-	codec      kgo.CompressionCodec
+	codec      kgo.Opt
 }
 
 // Topics returns the demo's topics. They cover every compression codec, to show that batches are forwarded without
 // recompression.
 func Topics() []Topic {
 	return []Topic{
-		{"clicks", 4, kgo.Lz4Compression()},
-		{"customers", 2, kgo.GzipCompression()},
-		{"orders", 6, kgo.ZstdCompression()},
-		{"payments", 3, kgo.SnappyCompression()},
-		{"raw-events", 2, kgo.NoCompression()},
+		{"clicks", 4, kgo.WithCompressor(smallBlockLZ4{})},
+		{"customers", 2, kgo.ProducerBatchCompression(kgo.GzipCompression())},
+		{"orders", 6, kgo.ProducerBatchCompression(kgo.ZstdCompression())},
+		{"payments", 3, kgo.ProducerBatchCompression(kgo.SnappyCompression())},
+		{"raw-events", 2, kgo.ProducerBatchCompression(kgo.NoCompression())},
 	}
+}
+
+// smallBlockLZ4 compresses in blocks of 64 KiB, as the Java producer does. The client's default is 4 MiB. Under the race
+// detector, sync.Pool drops buffers, and allocating those blocks would take most of the CPU time of the tests.
+type smallBlockLZ4 struct{}
+
+// Compress implements kgo.Compressor.
+func (smallBlockLZ4) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+	w := lz4.NewWriter(dst)
+	err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb))
+	if err == nil {
+		_, err = w.Write(src)
+	}
+	if err != nil || w.Close() != nil {
+		return nil, kgo.CodecError
+	}
+	return dst.Bytes(), kgo.CodecLz4
 }
 
 // Generator produces synthetic records to the demo's source cluster.
@@ -47,7 +66,7 @@ func NewGenerator(bootstrap []string, perSecond int) (*Generator, error) {
 	g := &Generator{rate: perSecond, topics: Topics(), random: rand.New(rand.NewPCG(1, 2))}
 	for _, t := range g.topics {
 		client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ClientID("causeway-demo"), kgo.DefaultProduceTopic(t.Name),
-			kgo.ProducerBatchCompression(t.codec), kgo.ProducerLinger(20*time.Millisecond))
+			t.codec, kgo.ProducerLinger(20*time.Millisecond))
 		if err != nil {
 			g.Close()
 			return nil, fmt.Errorf("failed to create the producer for topic %s: %w", t.Name, err)
@@ -69,7 +88,7 @@ func (g *Generator) Close() {
 
 // Run produces records until ctx ends, and then waits until all of them are acknowledged.
 func (g *Generator) Run(ctx context.Context) error {
-	const tick = 20 * time.Millisecond
+	const tick = 100 * time.Millisecond // each tick makes one batch for each partition
 	startTime, made := time.Now(), 0
 	last := context.WithoutCancel(ctx) // do not abort records that are already buffered
 	for ctx.Err() == nil {
