@@ -99,6 +99,7 @@ func (p *Process) Routes() *Routes { return p.routes }
 
 func (p *Process) openBackend(ctx context.Context) error {
 	self := coordination.NodeConfig{ID: p.program.ID, Address: p.Address(), Worker: p.program.Worker, Candidate: p.program.Controller}
+	self.Process = coordination.NewProcess()
 	backend, err := p.program.OpenBackend(ctx, p.initial, self, p.log)
 	if err == nil {
 		p.backend, p.routes = backend, newRoutes(p, backend.Catalog())

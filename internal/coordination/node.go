@@ -29,8 +29,18 @@ var ErrDuplicateID = errors.New("the process ID is already in use")
 // ErrOtherTopics means that the process has no route or no topic pattern in common with a running process of the deployment.
 var ErrOtherTopics = errors.New("the deployment mirrors other topics")
 
+// Process identifies one run of a process. A process has one Node for each cluster that holds state, and its nodes
+// share the Process, so that all groups order the candidates in the same way.
+type Process struct {
+	session string // random; distinguishes processes with the same ID
+}
+
+// NewProcess returns the identity of a process that starts now.
+func NewProcess() *Process { return &Process{session: rand.Text()} }
+
 // NodeConfig describes one node.
 type NodeConfig struct {
+	Process *Process // nil if the node is the only node of its process
 	ID      string
 	Address string // base URL of the node's API; may be empty
 	Host    string // the name of the node's machine
@@ -75,8 +85,9 @@ type status struct {
 // then.
 func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, log hclog.Logger) *Node {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	cfg.Process = cmp.Or(cfg.Process, NewProcess())
 	n := &Node{
-		cfg: cfg, state: state, group: group, log: log, session: rand.Text(), stop: cancel,
+		cfg: cfg, state: state, group: group, log: log, session: cfg.Process.session, stop: cancel,
 		status: &status{roster: &roster{}, expired: true}, changed: make(chan struct{}),
 	}
 	n.SetTopics(nil)

@@ -51,7 +51,7 @@ func newRoster(joined []participant) roster {
 	})
 	var r roster
 	for _, p := range joined {
-		if r.refusal(p) != nil {
+		if r.has(p.Session) || r.refusal(p) != nil {
 			continue
 		}
 		r.Nodes = append(r.Nodes, p)
