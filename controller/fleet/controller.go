@@ -48,8 +48,6 @@ type Deps struct {
 	Store Store
 	// Backend is nil if the coordination backend reports no problems of its own.
 	Backend Backend
-	// StateOnSource is true if the backend is lost together with the source, as for the reverse route of a failback.
-	StateOnSource bool
 	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
 	IgnoredPatterns func() []string
 
@@ -94,20 +92,21 @@ type Controller struct {
 	configs   *metasync.Syncer  // nil with config.Compat.ClustersOnly
 	inventory *inventory.Job    // nil if cutovers is nil
 
-	created     time.Time
-	recovery    lag.Monitor
-	since       status.Tracker
-	leader      atomic.Pointer[leaderLookup]    // never nil
-	ignored     atomic.Pointer[[]status.Ignore] // never nil
-	draining    atomic.Bool
-	pollSoon    atomic.Bool // the last status had starting or moving partitions, so the workers are polled every second
-	lastVerdict atomic.Pointer[completeVerdict]
+	stateOnSource bool // see config.File.StateOnSource
+	created       time.Time
+	recovery      lag.Monitor
+	since         status.Tracker
+	leader        atomic.Pointer[leaderLookup]    // never nil
+	ignored       atomic.Pointer[[]status.Ignore] // never nil
+	draining      atomic.Bool
+	pollSoon      atomic.Bool // the last status had starting or moving partitions, so the workers are polled every second
+	lastVerdict   atomic.Pointer[completeVerdict]
 }
 
 // New returns the controller of the route that f.Route describes. The caller must have validated f. New does no network
 // I/O.
 func New(f *config.File, deps Deps) (*Controller, error) {
-	c := &Controller{file: f, deps: deps, created: time.Now()}
+	c := &Controller{file: f, deps: deps, stateOnSource: f.StateOnSource(), created: time.Now()}
 	c.leader.Store(&leaderLookup{})
 	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
 	cfg := f.ControllerConfig(deps.Handler)

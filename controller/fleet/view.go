@@ -312,7 +312,7 @@ func (c *Controller) addCutovers(f *status.Facts, assigned []string) {
 		return
 	}
 	promoted, ofRoute := c.cutovers.Facts(assigned)
-	if c.deps.StateOnSource && len(assigned) > 0 {
+	if c.stateOnSource && len(assigned) > 0 {
 		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))
 	}
 	f.Expected, f.Process.Conditions = append(f.Expected, promoted...), append(f.Process.Conditions, ofRoute...)

@@ -146,9 +146,6 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, IgnoredPatterns: r.backend.IgnoredPatterns,
 		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError,
 	}
-	if state := p.initial.StateCluster().Bootstrap; p.initial.OnKafka() { // f no longer names the cluster of the state
-		deps.StateOnSource = config.SameCluster(state, f.Route.Source.Bootstrap) && !config.SameCluster(state, f.Route.Target.Bootstrap)
-	}
 	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil
 		deps.Worker = r.Worker
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,14 +90,45 @@ func (f *File) ClusterName() string {
 // StateName returns the name of both the state topic and the group of the Kafka backend.
 func (f *File) StateName() string { return selection.StatePrefix + f.Coordination.Name }
 
-// StateCluster returns the cluster that holds the state topic.
-func (f *File) StateCluster() cluster.Config {
+// StateClusterOf returns the cluster that holds the state of the routes into a target, which is the name of a cluster.
+func (f *File) StateClusterOf(target string) cluster.Config {
 	e := f.expand()
+	if f.Coordination.Kafka.Cluster == "" {
+		return e.clusters[target].WithRole(cluster.RoleTarget)
+	}
 	return e.state.WithRole(e.stateRole)
 }
 
-// StateOnSource reports whether the source cluster of the section route holds the state topic.
-func (f *File) StateOnSource() bool { return f.expand().stateRole == cluster.RoleSource }
+// StateCluster returns the cluster that holds the state of the route that f.Route describes.
+func (f *File) StateCluster() cluster.Config {
+	if f.state != nil {
+		return *f.state
+	}
+	return f.StateClusterOf(f.Route.Target.Name)
+}
+
+// StateClusters returns the clusters that hold the state of the file's routes, each once.
+func (f *File) StateClusters() (all []cluster.Config) {
+	if f.Coordination.Kafka.Cluster != "" { // it holds the run-time routes even if the file has no route
+		return []cluster.Config{f.StateClusterOf("")}
+	}
+	for _, spec := range f.RouteSpecs() {
+		if !slices.ContainsFunc(all, func(c cluster.Config) bool { return c.Name == spec.Target }) {
+			all = append(all, f.StateClusterOf(spec.Target))
+		}
+	}
+	return all
+}
+
+// RuntimeTargets returns the sorted names of the clusters that run-time routes may write to.
+func (f *File) RuntimeTargets() []string { return sortedKeys(f.NamedClusters()) }
+
+// StateOnSource reports whether the bootstrap servers show that the state of the route in f.Route is lost together with
+// its source.
+func (f *File) StateOnSource() bool {
+	state := f.StateCluster().Bootstrap
+	return f.OnKafka() && SameCluster(state, f.Route.Source.Bootstrap) && !SameCluster(state, f.Route.Target.Bootstrap)
+}
 
 // processID returns the configured ID, or the default for the backend. With Kafka, each call returns a new default.
 func (f *File) processID(configured, fallback string) string {
@@ -128,7 +160,7 @@ func (f *File) ValidateBackend() error {
 	}
 	rejectIf(!stateName.MatchString(c.Name), "coordination.name", c.Name, stateNameRule)
 	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id", f.Worker.ID, stateNameRule)
-	if e := f.expand(); e.stateRole == "" && f.OnKafka() {
+	if e := f.expand(); e.stateRole == "" && c.Kafka.Cluster != "" && f.OnKafka() {
 		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, e.clusters))
 	}
 

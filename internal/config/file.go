@@ -41,7 +41,8 @@ type File struct {
 
 	Compat Compat `yaml:"-"`
 
-	routeName string // set by ForRoute, except for the default route
+	routeName string          // set by ForRoute, except for the default route
+	state     *cluster.Config // set by ForRoute, whose result no longer names the other clusters
 }
 
 // Route defines the source cluster, the target cluster and the topics to mirror.
@@ -236,9 +237,9 @@ type Coordination struct {
 
 // KafkaBackend configures the state topic of the kafka backend.
 type KafkaBackend struct {
-	// The cluster that holds the state topic and the group: the name of a cluster, or source or target for a cluster of
-	// the section route.
-	Cluster string `yaml:"cluster" default:"target"`
+	// If empty, each route keeps its state on its own target. Otherwise the cluster that holds the state of all routes: the
+	// name of a cluster, or source or target for a cluster of the section route.
+	Cluster string `yaml:"cluster"`
 	// Replication factor of a new state topic; 0 uses 3, or the number of brokers if that is lower.
 	ReplicationFactor int `yaml:"replication_factor" min:"0" max:"32767"`
 }

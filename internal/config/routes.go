@@ -71,8 +71,6 @@ func (f *File) expand() expansion {
 	}
 	source, target := f.Route.Source, f.Route.Target
 	if len(f.Clusters)+len(f.Routes) > 0 && len(source.Bootstrap)+len(target.Bootstrap) == 0 {
-		// The state cluster has no default here. If it followed the order of the routes, a change of the list would lose
-		// all checkpoints.
 		return e
 	}
 	e.clusters[source.Name], e.clusters[target.Name] = source, target
@@ -80,6 +78,7 @@ func (f *File) expand() expansion {
 		Name: f.RouteName().Key(), Source: source.Name, Target: target.Name, RouteSettings: f.Route.RouteSettings, shorthand: true,
 	}}, f.Routes)
 	switch stateName { // the words source and target take precedence over the names of the clusters
+	case "":
 	case cluster.RoleTarget:
 		e.state, e.stateRole = target, cluster.RoleTarget
 	case cluster.RoleSource, source.Name:
@@ -164,7 +163,7 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 // only returns a copy of f that has r as its only route.
 func (f *File) only(r *NamedRoute) (*File, error) {
 	one := *f
-	one.Clusters, one.Routes = nil, nil
+	one.Clusters, one.Routes, one.state = nil, nil, new(f.StateClusterOf(r.Target))
 	if r.shorthand { // its clusters are not looked up by name, because they may have the same name
 		return &one, nil
 	}

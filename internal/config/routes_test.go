@@ -68,7 +68,7 @@ func TestInvalidRoutesNameTheKey(t *testing.T) {
 		"routes:\n" + ab + "  - {name: s, source: a, target: b, topics: {include: [orders]}}":  "routes[s].topics",
 		"routes:\n" + ab + "  - {name: s, source: a, target: b, topics: {include: ['ord.*']}}": "routes[s].topics",
 		"routes:\n" + ab + "route: {isolation: read_uncommitted}":                              "route.isolation",
-		"routes:\n" + ab + "coordination: {backend: kafka}":                                    "coordination.kafka.cluster",
+		"routes:\n" + ab + "coordination: {backend: kafka, kafka: {cluster: d}}":               "coordination.kafka.cluster",
 		"  d: {}": "clusters.d",
 	} {
 		_, err := loadRoutes(t, threeClusters+text)

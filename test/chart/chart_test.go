@@ -277,7 +277,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"botstrap":                          `config: {clusters: {a: {botstrap: ["a:1"]}}}`,
 		`config.routes[0].target "c"`:       `config: {clusters: {a: {}, b: {}}, routes: [{source: a, target: c}]}`,
 		"config.routes[0].topics.include":   `config: {clusters: {a: {}, b: {}}, routes: [{source: a, target: b}]}`,
-		"config.coordination.kafka.cluster": `config: {clusters: {a: {}, b: {}}}`,
+		"config.coordination.kafka.cluster": `config: {clusters: {a: {}, b: {}}, coordination: {kafka: {cluster: c}}}`,
 		"pasword":                           `config: {route: {target: {sasl: {pasword: a}}}}`,
 		"/config/route/topics/include":      `config: {route: {topics: {include: orders}}}`,
 		"/config/route/true/oversized":      `config: {route: {on: {oversized: ignore}}}`,

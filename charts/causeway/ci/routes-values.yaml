@@ -12,4 +12,3 @@ config:
           - orders
       on: {oversized: dead-letter}
     - {name: dca1-sjc1, source: dca1, target: sjc1, topics: {include: [returns]}}
-  coordination: {kafka: {cluster: dca1}} # the cluster that holds the state of all routes

@@ -74,8 +74,8 @@
 {{- end -}}
 {{- end -}}
 {{- $state := (($config.coordination).kafka).cluster | default "" -}}
-{{- if and $clusters (not $config.route) (eq .Values.mode "run") (not (has $state $clusters)) -}}
-{{- fail (printf "config.coordination.kafka.cluster %q: %s; that cluster holds the state of all routes" $state $known) -}}
+{{- if and $state $clusters (not $config.route) (eq .Values.mode "run") (not (has $state $clusters)) -}}
+{{- fail (printf "config.coordination.kafka.cluster %q: %s" $state $known) -}}
 {{- end -}}
 {{- $spill := (($config.worker).spill).max_bytes | default 0 | toString -}}
 {{- if not (regexMatch "^0+ *[A-Za-z]*$" $spill) -}}

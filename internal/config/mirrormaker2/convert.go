@@ -24,13 +24,8 @@ type Result struct {
 // file has the keys of config.File that the conversion sets. Marshalling a config.File would print every default, and
 // would mask the references to secrets.
 type file struct {
-	Clusters     *yaml.Node `yaml:"clusters"`
-	Routes       []route    `yaml:"routes"`
-	Coordination struct {
-		Kafka struct {
-			Cluster string `yaml:"cluster"`
-		} `yaml:"kafka,flow"`
-	} `yaml:"coordination"`
+	Clusters *yaml.Node `yaml:"clusters"`
+	Routes   []route    `yaml:"routes"`
 }
 
 // Convert converts the properties of MirrorMaker 2. It returns an error if they define no replication flow.
@@ -51,7 +46,7 @@ func Convert(properties map[string]string) (Result, error) {
 	for _, f := range flows {
 		out.Routes = append(out.Routes, f.route(clusters.add(f.from, f.consumerPrefixes()), clusters.add(f.to, f.producerPrefixes())))
 	}
-	out.Clusters, out.Coordination.Kafka.Cluster = clusters.node(), out.Routes[0].Target
+	out.Clusters = clusters.node()
 	s.noteUnused(func(key string) bool { return disabled(key, aliases, flows) })
 	slices.SortStableFunc(s.notes, func(a, b Note) int { return cmp.Compare(a.Kind, b.Kind) })
 

@@ -100,5 +100,3 @@ routes:
     sync:
       configs: {enabled: false}
       acls: {enabled: false}
-coordination:
-  kafka: {cluster: dca1}
