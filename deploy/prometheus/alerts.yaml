@@ -152,6 +152,7 @@ groups:
           label_replace(up{job=~"causeway.*"} == 0, "reason", "down", "", "")
           or label_replace(changes(process_start_time_seconds{job=~"causeway.*"}[15m]) > 2, "reason", "restarts", "", "")
           or label_replace(causeway_route_running == 0, "reason", "route_failed", "", "")
+          or label_replace(causeway_routes_incomplete == 1, "reason", "routes_incomplete", "", "")
           or label_replace(increase(causeway_controller_job_errors_total{task="backup"}[15m]) > 1, "reason", "backup_failed", "", "")
           or label_replace(causeway_server_certificate_expiry_seconds < 14 * 86400, "reason", "api_certificate_expiring", "", ""))
         for: 5m

@@ -50,7 +50,10 @@ func (statusCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c statusCollector) Collect(out chan<- prometheus.Metric) {
-	routes := c.server.routeList(context.Background()).Routes //nolint:forbidigo // a collector gets no context
+	list := c.server.routeList(context.Background()) //nolint:forbidigo // a collector gets no context
+	routeGauges{out, c.server.deps.Identity.Route.Key()}.of("causeway_routes_incomplete",
+		"1 if the process may lack routes, because it cannot read those that were added at run time.")(oneIf(list.Problem != ""))
+	routes := list.Routes
 	for i := range routes {
 		g, r := routeGauges{out, routes[i].Name}, &routes[i].Status.Route
 		g.of("causeway_route_info", "Always 1. The labels describe a route.", "name", "source", "target")(1, r.Name, routes[i].Source, routes[i].Target)

@@ -92,12 +92,28 @@ func selectedName(r *http.Request, all []HostedRoute) string {
 		return all[0].Name
 	case !isNative(r): // uReplicator's clients know only one route
 		return route.DefaultName
-	case isWorkerCommand(r): // any route applies it to all routes
-		if i := slices.IndexFunc(all, func(h HostedRoute) bool { return h.Server != nil }); i >= 0 {
-			return all[i].Name
-		}
+	case isWorkerCommand(r):
+		return routeForWorkerCommand(r.Context(), all)
 	}
 	return ""
+}
+
+// routeForWorkerCommand returns a running route, and prefers one that has a leader. That leader applies the command to all
+// routes that it leads, so a lost target does not block the command.
+func routeForWorkerCommand(ctx context.Context, all []HostedRoute) (name string) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	for i := range all {
+		if s := all[i].Server; s != nil {
+			if name = all[i].Name; s.leads() {
+				break
+			}
+			if id, _ := s.deps.Leadership.Leader(ctx); id != "" {
+				break
+			}
+		}
+	}
+	return name
 }
 
 // needsRoute reports whether only the server of a route can respond to a request that the process does not serve.
@@ -180,15 +196,15 @@ func (s *Server) lookUpRoute(ctx context.Context, name string) (HostedRoute, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	if err := s.deps.Routes.Refresh(ctx); err != nil {
-		return HostedRoute{}, fmt.Errorf("look up route %q: %w", name, err)
-	}
+	err := s.deps.Routes.Refresh(ctx)
 	all := s.deps.Routes.Hosted()
-	hosted, found := findRoute(all, name)
-	if !found {
-		return hosted, fmt.Errorf("%w: route %q is not known to process %s; %s", control.ErrNotFound, name, s.deps.Identity.Worker, routeNames(all))
+	switch hosted, found := findRoute(all, name); {
+	case found: // an error concerns the routes of another target
+		return hosted, nil
+	case err != nil:
+		return hosted, fmt.Errorf("look up route %q: %w", name, err)
 	}
-	return hosted, nil
+	return HostedRoute{}, fmt.Errorf("%w: route %q is not known to process %s; %s", control.ErrNotFound, name, s.deps.Identity.Worker, routeNames(all))
 }
 
 func routeNames(all []HostedRoute) string {

@@ -2,147 +2,240 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
-// readTimeout limits one read of the catalog.
-const readTimeout = 10 * time.Second
+const (
+	// readTimeout limits one read of a catalog.
+	readTimeout = 10 * time.Second
+	// searchInterval is how often a process looks for a state topic on a cluster that had none. That is only a fallback,
+	// because the other catalogs name a cluster as soon as it has routes. A broker logs each request that an ACL denies.
+	searchInterval = time.Minute
+)
 
-// followCatalog applies each change of the catalog until ctx ends. While the catalog is unreadable, the known routes
-// continue.
-func (rs *Routes) followCatalog(ctx context.Context) {
-	retry := backoff.New(100*time.Millisecond, 2*time.Second)
-	for ctx.Err() == nil {
+var (
+	errNoCatalog = fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", control.ErrUnsupported)
+	errUnread    = errors.New("the routes that were added at run time have not been read yet")
+	// errNoTarget means that a catalog is not read, because the file allows no route to write to its cluster.
+	errNoTarget = errors.New("the cluster cannot be a target")
+)
+
+// catalog is one catalog of the backend, with the result of its latest read. The catalogs are read independently, so the
+// loss of one cluster hides only the routes that write to it.
+type catalog struct {
+	coordination.Catalog
+
+	location string        // see config.File.StateLocation
+	reading  chan struct{} // a lock that keeps an older content from replacing a newer one; full while the lock is held
+	reread   chan struct{} // makes follow read
+
+	// Routes.mu guards the remaining fields.
+	stored   coordination.StoredRoutes // stays valid after an error
+	err      error
+	inUse    bool // a known route has its state here
+	expected bool // while err is not nil, the list of routes may be incomplete
+}
+
+func newCatalog(location string, of coordination.Catalog) *catalog {
+	return &catalog{Catalog: of, location: location, reading: make(chan struct{}, 1), reread: make(chan struct{}, 1), err: errUnread}
+}
+
+func (rs *Routes) catalogFollowers() (jobs []func(context.Context)) {
+	for _, c := range rs.catalogs {
+		jobs = append(jobs, func(ctx context.Context) { rs.follow(ctx, c) })
+	}
+	return jobs
+}
+
+func (rs *Routes) rereadCatalogs() {
+	for _, c := range rs.catalogs {
+		backoff.Wake(c.reread)
+	}
+}
+
+// follow applies each change of a catalog until ctx ends. While the catalog is unreadable, its known routes continue.
+func (rs *Routes) follow(ctx context.Context, c *catalog) {
+	for retry := backoff.New(100*time.Millisecond, 2*time.Second); ctx.Err() == nil; {
 		attempt, cancel := context.WithTimeout(ctx, readTimeout)
-		err := rs.Refresh(attempt)
+		err := rs.read(attempt, c)
 		cancel()
+		rs.mu.Lock()
 		if err != nil && ctx.Err() == nil {
-			rs.mu.Lock()
-			rs.catalogErr = err
+			c.err = err
+			rs.mergeLocked()
 			rs.publishLocked()
-			rs.mu.Unlock()
+		}
+		// If no catalog is readable, none can report that this cluster has got a route.
+		absent := errors.Is(err, errNoTarget) || errors.Is(err, ErrNoState) && !c.expected && rs.anyReadLocked()
+		rs.mu.Unlock()
+		if err == nil {
+			err = rs.nameOtherTargets(ctx, c)
+		}
+		var search <-chan time.Time
+		if absent {
+			search = time.After(searchInterval)
+		} else if err != nil {
 			_ = retry.Wait(ctx) // the loop checks ctx
 			continue
 		}
 		retry.Reset()
 		select {
-		case <-rs.catalog.Changed():
-		case <-rs.reread:
+		case <-c.Changed():
+		case <-c.reread:
+		case <-search:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// Refresh implements api.Routes. It reads the catalog, and starts and stops routes accordingly.
-func (rs *Routes) Refresh(ctx context.Context) error {
-	if rs.catalog == nil {
-		return nil
-	}
+// read reads a catalog, and starts and stops routes accordingly.
+func (rs *Routes) read(ctx context.Context, c *catalog) error {
 	select {
-	case rs.reading <- struct{}{}:
-		defer func() { <-rs.reading }()
+	case c.reading <- struct{}{}:
+		defer func() { <-c.reading }()
 	case <-ctx.Done():
 		return fmt.Errorf("read the stored routes: %w", ctx.Err())
 	}
-	stored, err := coordination.ReadRoutes(ctx, rs.catalog)
+	rs.mu.Lock()
+	wanted := c.location == config.SharedLocation || c.inUse || slices.Contains(rs.file.RuntimeTargets(), c.location)
+	rs.mu.Unlock()
+	if !wanted {
+		return errNoTarget
+	}
+	stored, err := coordination.ReadRoutes(ctx, c)
 	if err != nil {
-		backoff.Wake(rs.reread) // the failed read may have consumed a notification
 		return err
 	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	rs.stored, rs.catalogErr = stored.Routes, nil
+	c.stored, c.err = stored, nil
+	rs.mergeLocked()
 	rs.reconcileLocked(ctx)
 	return nil
 }
 
-// Add implements api.Routes. It stores a route, and returns when this process has started the route or has failed to.
-// The error wraps control.ErrExists if the name is in use, and control.ErrInvalid if the route is invalid.
-func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
-	return rs.change(ctx, spec.Name, func(c *coordination.StoredRoutes, f *config.File) error {
-		if f.HasRoute(spec.Name) || slices.ContainsFunc(c.Routes, func(s control.RouteSpec) bool { return s.Name == spec.Name }) {
-			return fmt.Errorf("%w: there is already a route called %q", control.ErrExists, spec.Name)
-		}
-		return rs.addNew(c, spec, f)
-	})
-}
-
-// addNew adds a route to c, unless the process cannot run one more route.
-func (rs *Routes) addNew(c *coordination.StoredRoutes, spec control.RouteSpec, f *config.File) error {
-	if err := rs.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
-		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
-	}
-	return f.AddRoute(c, spec)
-}
-
-// Check returns the error that Add would return for a route whose name is not in use. It changes nothing.
-func (rs *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
-	if rs.catalog == nil {
-		return control.ErrUnsupported
-	}
-	defer backoff.Wake(rs.reread) // this read is not applied, and may have consumed a notification
-	c, err := coordination.ReadRoutes(ctx, rs.catalog)
+// readNow is like read, for a caller other than follow.
+func (rs *Routes) readNow(ctx context.Context, c *catalog) error {
+	err := rs.read(ctx, c)
 	if err != nil {
-		return err
+		backoff.Wake(c.reread) // the failed read may have consumed a notification
 	}
-	return rs.addNew(&c, spec, rs.listed.Load().file)
+	return err
 }
 
-// Update changes a route that was added at run time. Every process then restarts the route.
-func (rs *Routes) Update(ctx context.Context, name string, change func(*control.RouteSpec)) error {
-	return rs.change(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
-		spec, err := f.RemoveRoute(c, name)
-		if err != nil {
-			return err
+// anyReadLocked reports whether a catalog of this deployment is readable.
+func (rs *Routes) anyReadLocked() bool {
+	return slices.ContainsFunc(rs.catalogs, func(c *catalog) bool { return c.inUse && c.err == nil })
+}
+
+// holdsLocked reports whether the state of a route belongs in the location of a catalog.
+func (rs *Routes) holdsLocked(c *catalog, spec *control.RouteSpec) bool {
+	return rs.file.StateLocation(spec.Target) == c.location
+}
+
+// mergeLocked computes the list of stored routes from the catalogs, and why that list may be incomplete.
+func (rs *Routes) mergeLocked() {
+	var problems []error
+	var misplaced []control.RouteSpec
+	rs.stored = nil
+	for _, c := range rs.catalogs {
+		held := func(spec control.RouteSpec) bool { return rs.holdsLocked(c, &spec) }
+		// On any other cluster, the state topic may belong to a deployment with the same name and the opposite direction.
+		c.inUse = slices.ContainsFunc(slices.Concat(rs.file.RouteSpecs(), c.stored.Routes), held)
+		for _, spec := range c.stored.Routes {
+			switch {
+			case held(spec) && rs.isStoredLocked(spec.Name):
+				problems = append(problems, fmt.Errorf("two clusters hold a route called %s, and the route to %s does not run; "+
+					"run `causeway routes remove %[1]s` twice, and add both routes with different names", spec.Name, spec.Target))
+			case held(spec):
+				rs.stored = append(rs.stored, spec)
+			case c.inUse:
+				spec.FoundOn = c.location
+				misplaced = append(misplaced, spec)
+			}
 		}
-		change(&spec)
-		spec.Name = name
-		return f.AddRoute(c, spec)
+	}
+	for _, spec := range misplaced {
+		if !rs.isStoredLocked(spec.Name) { // if a cluster has two names, both of its catalogs have all of its routes
+			rs.stored = append(rs.stored, spec)
+		}
+	}
+	for _, c := range rs.catalogs {
+		if rs.updateExpectedLocked(c); c.expected && c.err != nil {
+			problems = append(problems, c.err)
+		}
+		if len(rs.unnamedTargetsLocked(c)) > 0 {
+			backoff.Wake(c.reread)
+		}
+	}
+	rs.catalogErr = errors.Join(problems...)
+}
+
+func (rs *Routes) isStoredLocked(name string) bool {
+	return slices.ContainsFunc(rs.stored, func(spec control.RouteSpec) bool { return spec.Name == name })
+}
+
+// updateExpectedLocked decides whether a catalog may hold routes. Only another catalog is evidence that it holds none.
+func (rs *Routes) updateExpectedLocked(c *catalog) {
+	named := slices.ContainsFunc(rs.catalogs, func(other *catalog) bool {
+		return other.inUse && slices.Contains(other.stored.OtherTargets, c.location)
+	})
+	was := c.expected
+	c.expected = !errors.Is(c.err, errNoTarget) &&
+		(named || len(c.stored.Routes) > 0 || !rs.anyReadLocked() && !errors.Is(c.err, ErrNoState))
+	if c.expected && !was && errors.Is(c.err, ErrNoState) {
+		backoff.Wake(c.reread)
+	}
+}
+
+// unnamedTargetsLocked returns the clusters that hold run-time routes, and that a catalog does not name yet.
+func (rs *Routes) unnamedTargetsLocked(c *catalog) (names []string) {
+	for _, other := range rs.catalogs {
+		if c.inUse && other != c && other.inUse && len(other.stored.Routes) > 0 && !slices.Contains(c.stored.OtherTargets, other.location) {
+			names = append(names, other.location)
+		}
+	}
+	return names
+}
+
+// nameOtherTargets completes StoredRoutes.OtherTargets. No name is ever removed, so processes with different views of the
+// catalogs cannot undo each other's writes.
+func (rs *Routes) nameOtherTargets(ctx context.Context, c *catalog) error {
+	rs.mu.Lock()
+	names := rs.unnamedTargetsLocked(c)
+	rs.mu.Unlock()
+	if len(names) == 0 {
+		return nil
+	}
+	return coordination.UpdateRoutes(ctx, c, func(stored *coordination.StoredRoutes) error {
+		stored.OtherTargets = slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored.OtherTargets, names))))
+		return nil
 	})
 }
 
-// Remove implements api.Routes. Every process then drains the route. Its checkpoints are kept, so adding the route again
-// copies nothing twice.
-func (rs *Routes) Remove(ctx context.Context, name string) error {
-	return rs.change(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
-		_, err := f.RemoveRoute(c, name)
-		return err
-	})
-}
-
-// change updates the catalog, and waits until the named route has passed its checks, has failed, or is gone.
-func (rs *Routes) change(ctx context.Context, name string, change func(*coordination.StoredRoutes, *config.File) error) error {
-	if rs.catalog == nil {
-		return fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", control.ErrUnsupported)
+// Refresh implements api.Routes. It reads all catalogs, and fails only if an unreadable one may hold routes.
+func (rs *Routes) Refresh(ctx context.Context) error {
+	errs := make([]error, len(rs.catalogs))
+	var reads sync.WaitGroup
+	for i, c := range rs.catalogs {
+		reads.Go(func() { errs[i] = rs.readNow(ctx, c) })
 	}
-	err := coordination.UpdateRoutes(ctx, rs.catalog, func(c *coordination.StoredRoutes) error { return change(c, rs.listed.Load().file) })
-	if err != nil {
-		return err
-	}
-	if err = rs.Refresh(ctx); err != nil {
-		return fmt.Errorf("the change was stored, but this process has not applied it yet: %w", err)
-	}
-	notFailed := func(r api.HostedRoute) bool { return r.Name == name && r.Err == nil }
-	for l := rs.listed.Load(); slices.ContainsFunc(l.routes, notFailed); l = rs.listed.Load() {
-		var checked <-chan struct{} // nil while an earlier instance of the route is stopping
-		if r := l.built[name]; r != nil {
-			checked = r.checked
-		}
-		select {
-		case <-checked:
-			return nil
-		case <-l.replaced:
-		case <-ctx.Done():
-			return fmt.Errorf("the change was stored, but route %s has not started yet: %w", name, ctx.Err())
+	reads.Wait()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for i, c := range rs.catalogs {
+		if !c.expected || errors.Is(errs[i], errNoTarget) {
+			errs[i] = nil
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }

@@ -102,7 +102,7 @@ func (p *Process) openBackend(ctx context.Context) error {
 	self.Process = coordination.NewProcess()
 	backend, err := p.program.OpenBackend(ctx, p.initial, self, p.log)
 	if err == nil {
-		p.backend, p.routes = backend, newRoutes(p, backend.Catalog())
+		p.backend, p.routes = backend, newRoutes(p, backend.Catalogs())
 	}
 	return err
 }

@@ -25,17 +25,15 @@ import (
 // retryInterval is the time until a route that has failed is started again.
 const retryInterval = 10 * time.Second
 
-// Routes starts and stops the routes of a process. A route comes from the configuration file, or from the catalog in the
+// Routes starts and stops the routes of a process. A route comes from the configuration file, or from a catalog in the
 // backend. docs/adr/029-many-routes.md gives the reasons for the design. Routes implements api.Routes.
 type Routes struct {
-	process *Process
-	catalog coordination.Catalog // if nil, routes cannot be added at run time
+	process  *Process
+	catalogs []*catalog // sorted by location; if there is none, routes cannot be added at run time
 	// listed is the list of routes that the API serves. It is replaced after each change, so that a request never waits
 	// for a route to start.
 	listed      atomic.Pointer[listing]
-	reading     chan struct{} // a lock that keeps an older catalog from replacing a newer one; full while the lock is held
 	wake        chan struct{} // makes supervise reconcile
-	reread      chan struct{} // makes followCatalog read
 	release     chan struct{} // closed when the workers of all routes have stopped
 	running     sync.WaitGroup
 	applyLocked func(*config.File) // applies a reloaded configuration to the process
@@ -43,7 +41,7 @@ type Routes struct {
 	mu         sync.Mutex
 	file       *config.File
 	stored     []control.RouteSpec
-	catalogErr error // why the catalog may be out of date
+	catalogErr error // why stored may be incomplete
 	slots      map[string]*slot
 	started    bool  // until then, routes are built but do not run
 	stopping   bool  // no route starts any more
@@ -71,16 +69,13 @@ type listing struct {
 	replaced   chan struct{} // closed when there is a newer listing
 }
 
-func newRoutes(p *Process, catalog coordination.Catalog) *Routes {
-	rs := &Routes{
-		process: p, catalog: catalog, file: p.initial, slots: map[string]*slot{},
-		reading: make(chan struct{}, 1), wake: make(chan struct{}, 1), reread: make(chan struct{}, 1),
-		release: make(chan struct{}),
-	}
+func newRoutes(p *Process, catalogs map[string]coordination.Catalog) *Routes {
+	rs := &Routes{process: p, file: p.initial, slots: map[string]*slot{}, wake: make(chan struct{}, 1), release: make(chan struct{})}
 	rs.applyLocked = config.Hooks(config.InProcess, rs.reloadHooks()...)
-	if catalog != nil {
-		rs.catalogErr = errors.New("the routes that were added at run time have not been read yet")
+	for _, location := range slices.Sorted(maps.Keys(catalogs)) {
+		rs.catalogs = append(rs.catalogs, newCatalog(location, catalogs[location]))
 	}
+	rs.mergeLocked()
 	rs.publishLocked()
 	return rs
 }
@@ -115,12 +110,10 @@ func withName(name string, err error) error {
 	return config.PrefixEach(err, "route "+name+": ")
 }
 
-// supervise keeps the routes of the file and of the catalog running, until ctx ends or the process must exit. The routes
+// supervise keeps the routes of the file and of the catalogs running, until ctx ends or the process must exit. The routes
 // continue after it has returned. It always returns nil.
 func (rs *Routes) supervise(ctx context.Context) error {
-	if rs.catalog != nil {
-		defer background(ctx, rs.followCatalog)()
-	}
+	defer background(ctx, rs.catalogFollowers()...)()
 	for rs.reconcile(ctx) {
 		backoff.SleepOrWake(ctx, retryInterval, rs.wake)
 	}

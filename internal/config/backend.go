@@ -90,6 +90,18 @@ func (f *File) ClusterName() string {
 // StateName returns the name of both the state topic and the group of the Kafka backend.
 func (f *File) StateName() string { return selection.StatePrefix + f.Coordination.Name }
 
+// SharedLocation is the result of StateLocation if one store holds the state of all routes.
+const SharedLocation = ""
+
+// StateLocation identifies the store that holds the state of the routes into a target. It is the name of the target, or
+// SharedLocation.
+func (f *File) StateLocation(target string) string {
+	if f.OnKafka() && f.Coordination.Kafka.Cluster == "" {
+		return target
+	}
+	return SharedLocation
+}
+
 // StateClusterOf returns the cluster that holds the state of the routes into a target, which is the name of a cluster.
 func (f *File) StateClusterOf(target string) cluster.Config {
 	e := f.expand()

@@ -142,6 +142,10 @@ func (f *File) ForRoute(spec *control.RouteSpec) (*File, error) {
 
 // routeOf converts the definition of a run-time route.
 func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
+	if spec.FoundOn != "" {
+		return NamedRoute{}, InvalidValue("target", spec.Target, "can be written only by a route that is stored there, but this route is "+
+			"stored on cluster "+spec.FoundOn+"; remove it with `causeway routes remove "+spec.Name+"`")
+	}
 	s := defaultRouteSettings()
 	if spec.Like != "" {
 		like, found := f.findRoute(spec.Like)

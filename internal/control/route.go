@@ -30,6 +30,9 @@ type RouteSpec struct {
 	Like string `json:"like,omitempty"`
 	// OffsetsGroup is the consumer group name under which ZooKeeper stores the checkpoints.
 	OffsetsGroup string `json:"offsets_group,omitempty"`
+	// FoundOn is set only if the route was read from a cluster other than its target, and names that cluster. Such a route
+	// never runs: whoever can write to one cluster must not gain write access to another.
+	FoundOn string `json:"-"`
 }
 
 // RouteEntry describes one route of a deployment.

@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Catalog stores one document for a whole deployment: the routes that were added at run time. It is safe for concurrent
-// use.
+// Catalog stores one document: the routes that were added at run time, and whose state is in the same place. It is safe
+// for concurrent use.
 type Catalog interface {
 	// Read returns the document, or nil if none is stored. The result includes every update that completed before the call.
 	Read(ctx context.Context) ([]byte, error)
@@ -30,6 +30,9 @@ type StoredRoutes struct {
 	Routes  []control.RouteSpec `json:"routes,omitempty"`
 	// Removed holds the fields that locate and identify the state of each removed route, because that state is kept.
 	Removed []control.RouteSpec `json:"removed,omitempty"`
+	// OtherTargets names the other clusters whose catalogs have had routes. If such a cluster is lost, a new process thus
+	// knows that its list of routes may be incomplete.
+	OtherTargets []string `json:"other_targets,omitempty"`
 }
 
 // ReadRoutes returns the routes in a catalog.

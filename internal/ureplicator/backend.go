@@ -24,8 +24,13 @@ func (b *backend) open(_ context.Context, f *config.File, self coordination.Node
 	return b, err
 }
 
-// Catalog implements app.Backend.
-func (b *backend) Catalog() coordination.Catalog { return b.Deployment.Catalog }
+// Catalogs implements app.Backend.
+func (b *backend) Catalogs() map[string]coordination.Catalog {
+	if b.Catalog == nil {
+		return nil
+	}
+	return map[string]coordination.Catalog{config.SharedLocation: b.Catalog}
+}
 
 // OpenRoute implements app.Backend.
 func (b *backend) OpenRoute(ctx context.Context, f *config.File, reg prometheus.Registerer, log hclog.Logger) (*app.RouteBackend, error) {

@@ -106,7 +106,7 @@ func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment
 	if err != nil {
 		return nil, err
 	}
-	d.state, d.catalog, d.close = state, state.Catalog(), state.Close
+	d.state, d.catalog, d.close = state, state.Catalogs()[f.StateLocation(f.Route.Target.Name)], state.Close
 	return d, nil
 }
 

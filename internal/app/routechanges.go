@@ -1,0 +1,168 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+)
+
+// edit changes the stored routes. Its first argument has the routes of all catalogs, so that names stay unique.
+type edit func(*coordination.StoredRoutes, *config.File) error
+
+// Add implements api.Routes. It stores a route on its target, and returns when this process has started the route or has
+// failed to. The error wraps control.ErrExists if the name is in use, and control.ErrInvalid if the route is invalid.
+func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
+	c, err := rs.catalogFor(ctx, &spec) // first, so that a rejected route creates no state topic
+	if err != nil {
+		return err
+	}
+	return rs.change(ctx, c, spec.Name, rs.adding(&spec))
+}
+
+// Check returns the error that Add would return. It changes nothing.
+func (rs *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
+	_, err := rs.catalogFor(ctx, &spec)
+	return err
+}
+
+// catalogFor checks a new route, and returns the catalog for it.
+func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*catalog, error) {
+	if len(rs.catalogs) == 0 {
+		return nil, errNoCatalog
+	}
+	location := rs.listed.Load().file.StateLocation(spec.Target)
+	c := rs.catalogs[max(0, slices.IndexFunc(rs.catalogs, func(c *catalog) bool { return c.location == location }))]
+	if c.location == location { // otherwise the target is unknown, and the edit reports that
+		if err := rs.readNow(ctx, c); err != nil && !errors.Is(err, ErrNoState) && !errors.Is(err, errNoTarget) {
+			return nil, err
+		}
+	}
+	rs.mu.Lock()
+	stored := c.stored
+	rs.mu.Unlock()
+	return c, rs.apply(c, &stored, rs.adding(spec))
+}
+
+func (rs *Routes) adding(spec *control.RouteSpec) edit {
+	return func(c *coordination.StoredRoutes, f *config.File) error {
+		if f.HasRoute(spec.Name) || slices.ContainsFunc(c.Routes, func(s control.RouteSpec) bool { return s.Name == spec.Name }) {
+			return fmt.Errorf("%w: there is already a route called %q", control.ErrExists, spec.Name)
+		}
+		if err := rs.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
+			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+		}
+		return f.AddRoute(c, *spec)
+	}
+}
+
+// Update changes a route that was added at run time. It must not change the target. Every process then restarts the route.
+func (rs *Routes) Update(ctx context.Context, name string, change func(*control.RouteSpec)) error {
+	return rs.changeStored(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
+		spec, err := f.RemoveRoute(c, name)
+		if err != nil {
+			return err
+		}
+		change(&spec)
+		spec.Name = name
+		return f.AddRoute(c, spec)
+	})
+}
+
+// Remove implements api.Routes. Every process then drains the route. Its checkpoints are kept, so adding the route again
+// copies nothing twice.
+func (rs *Routes) Remove(ctx context.Context, name string) error {
+	return rs.changeStored(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
+		_, err := f.RemoveRoute(c, name)
+		return err
+	})
+}
+
+// changeStored changes the catalog that holds a route.
+func (rs *Routes) changeStored(ctx context.Context, name string, change edit) error {
+	if len(rs.catalogs) == 0 {
+		return errNoCatalog
+	}
+	f, c := rs.listed.Load().file, rs.catalogOf(name)
+	if c == nil && !f.HasRoute(name) { // another process may have only just added the route
+		err := rs.Refresh(ctx)
+		if c = rs.catalogOf(name); c == nil && err != nil {
+			return err
+		}
+	}
+	if c == nil {
+		return change(&coordination.StoredRoutes{}, f) // for its error
+	}
+	return rs.change(ctx, c, name, change)
+}
+
+// catalogOf returns the catalog from which a route was read, or nil.
+func (rs *Routes) catalogOf(name string) *catalog {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for _, c := range rs.catalogs {
+		if slices.ContainsFunc(rs.stored, func(spec control.RouteSpec) bool {
+			return spec.Name == name && c.location == cmp.Or(spec.FoundOn, rs.file.StateLocation(spec.Target))
+		}) {
+			return c
+		}
+	}
+	return nil
+}
+
+// apply makes an edit to own, which is the content of c. The edit also sees the routes of the other catalogs, as of their
+// latest read.
+func (rs *Routes) apply(c *catalog, own *coordination.StoredRoutes, change edit) error {
+	var others coordination.StoredRoutes
+	rs.mu.Lock()
+	for _, other := range rs.catalogs {
+		if other != c && other.inUse {
+			others.Routes, others.Removed = append(others.Routes, other.stored.Routes...), append(others.Removed, other.stored.Removed...)
+		}
+	}
+	f := rs.file
+	rs.mu.Unlock()
+	others.Routes, others.Removed = without(others.Routes, own.Routes), without(others.Removed, own.Removed)
+	own.Routes, own.Removed = slices.Concat(own.Routes, others.Routes), slices.Concat(own.Removed, others.Removed)
+	err := change(own, f)
+	own.Routes, own.Removed = without(own.Routes, others.Routes), without(own.Removed, others.Removed)
+	return err
+}
+
+// without removes the routes from all whose names are in unwanted.
+func without(all, unwanted []control.RouteSpec) []control.RouteSpec {
+	return slices.DeleteFunc(all, func(spec control.RouteSpec) bool {
+		return slices.ContainsFunc(unwanted, func(other control.RouteSpec) bool { return other.Name == spec.Name })
+	})
+}
+
+// change updates a catalog, and waits until the named route has passed its checks, has failed, or is gone.
+func (rs *Routes) change(ctx context.Context, c *catalog, name string, change edit) error {
+	if err := coordination.UpdateRoutes(ctx, c, func(own *coordination.StoredRoutes) error { return rs.apply(c, own, change) }); err != nil {
+		return err
+	}
+	if err := rs.readNow(ctx, c); err != nil {
+		return fmt.Errorf("the change was stored, but this process has not applied it yet: %w", err)
+	}
+	notFailed := func(r api.HostedRoute) bool { return r.Name == name && r.Err == nil }
+	for l := rs.listed.Load(); slices.ContainsFunc(l.routes, notFailed); l = rs.listed.Load() {
+		var checked <-chan struct{} // nil while an earlier instance of the route is stopping
+		if r := l.built[name]; r != nil {
+			checked = r.checked
+		}
+		select {
+		case <-checked:
+			return nil
+		case <-l.replaced:
+		case <-ctx.Done():
+			return fmt.Errorf("the change was stored, but route %s has not started yet: %w", name, ctx.Err())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,258 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/offsets/kvstore"
+)
+
+// minStateTimeout is the lowest timeout of a round trip to the state topic.
+const minStateTimeout = 10 * time.Second
+
+// ErrNoState means that a cluster has no state topic that the process may see.
+var ErrNoState = errors.New("there is no state topic")
+
+// state is the Backend whose state is in key-value stores: a Kafka topic on each target, a Kafka topic on one cluster, or
+// a local directory (docs/adr/037-state-on-the-target.md). Only location.openStore depends on which of them it is.
+type state struct {
+	file      atomic.Pointer[config.File] // the latest accepted configuration
+	node      coordination.NodeConfig
+	locations map[string]*location // by config.File.StateLocation; a reload cannot change the clusters
+}
+
+// location is a place that holds state, or may hold it later. It is opened at its first use, because that creates the
+// state topic, and a source must stay read-only until a failback makes it a target. It implements coordination.Catalog.
+type location struct {
+	state   *state
+	name    string
+	cluster cluster.Config // unused for a directory
+	log     hclog.Logger
+
+	mu     sync.Mutex    // held while the location is being opened
+	opened chan struct{} // closed when the remaining fields are set
+	store  kv.Store
+	node   *coordination.Node
+	routes coordination.Catalog
+}
+
+// OpenState returns the state that a validated configuration names. It does not wait for Kafka. node holds the identity
+// and the roles of the process. The caller must call Close.
+func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig, log hclog.Logger) (Backend, error) {
+	log = log.Named("coordination")
+	if node.Worker && f.Worker.Spill.MaxBytes > 0 && stateOnTarget(f) {
+		log.Warn("the state topic is on the target, so a process that starts during a target outage cannot spill; see docs/guarantees.md")
+	}
+	node.Host, node.ForgetAfter = config.HostName("", ""), coordination.DefaultNodeConfig().ForgetAfter
+	s := &state{node: node, locations: map[string]*location{}}
+	s.file.Store(f)
+	for target := range f.NamedClusters() {
+		l := &location{state: s, name: f.StateLocation(target), cluster: f.StateClusterOf(target), log: log, opened: make(chan struct{})}
+		if s.locations[l.name] = l; l.name != config.SharedLocation {
+			l.log = log.With("cluster", l.name)
+		}
+	}
+	if shared := s.locations[config.SharedLocation]; shared != nil {
+		if err := shared.open(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func stateOnTarget(f *config.File) bool {
+	onTarget := func(r control.RouteSpec) bool { return f.StateClusterOf(r.Target).Name == r.Target }
+	return f.OnKafka() && slices.ContainsFunc(f.RouteSpecs(), onTarget)
+}
+
+// Catalogs implements Backend.
+func (s *state) Catalogs() map[string]coordination.Catalog {
+	all := make(map[string]coordination.Catalog, len(s.locations))
+	for name, l := range s.locations {
+		all[name] = l
+	}
+	return all
+}
+
+// OpenRoute implements Backend. The key of the route's state is its name, so a renamed cluster keeps its checkpoints.
+func (s *state) OpenRoute(ctx context.Context, f *config.File, _ prometheus.Registerer, _ hclog.Logger) (*RouteBackend, error) {
+	l := s.locations[s.file.Load().StateLocation(f.Route.Target.Name)]
+	if err := l.open(ctx); err != nil {
+		return nil, err
+	}
+	name := f.RouteName().Key()
+	client := l.node.Route(name)
+	return &RouteBackend{
+		Store: kvstore.New(l.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
+		Health: l.node, IgnoredPatterns: func() []string { return l.node.IgnoredPatternsOf(name) }, HoldUntil: client.HoldUntil,
+	}, nil
+}
+
+// Run implements Backend. It fails if the state file can no longer be written.
+func (s *state) Run(ctx context.Context) error {
+	monitors, ctx := errgroup.WithContext(ctx)
+	for _, l := range s.locations {
+		monitors.Go(func() error {
+			select {
+			case <-l.opened:
+				return l.node.Monitor(ctx)
+			case <-ctx.Done():
+				return nil
+			}
+		})
+	}
+	if err := monitors.Wait(); err != nil {
+		return fmt.Errorf("%w: %w", program.ErrInternal, err)
+	}
+	return nil
+}
+
+// Reconfigure implements Backend.
+func (s *state) Reconfigure(f *config.File) {
+	s.file.Store(f)
+	for _, l := range s.locations {
+		l.mu.Lock()
+		if l.isOpen() {
+			l.announce()
+		}
+		l.mu.Unlock()
+	}
+}
+
+// RoutesOfOthers implements Backend.
+func (s *state) RoutesOfOthers() (names []string) {
+	for _, l := range s.locations {
+		if l.isOpen() {
+			names = append(names, l.node.RoutesOfOthers()...)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+// Close implements Backend. It leaves all groups at the same time, so that a lost cluster does not delay the next leader
+// of another group.
+func (s *state) Close() error {
+	var closing errgroup.Group
+	for _, l := range s.locations {
+		if l.isOpen() {
+			closing.Go(func() error { l.node.Close(); return l.store.Close() })
+		}
+	}
+	return closing.Wait()
+}
+
+func (l *location) isOpen() bool {
+	select {
+	case <-l.opened:
+		return true
+	default:
+		return false
+	}
+}
+
+// open opens the store unless it is open. It does not wait for Kafka.
+func (l *location) open(ctx context.Context) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isOpen() {
+		return nil
+	}
+	store, group, err := l.openStore(ctx)
+	if err != nil {
+		return err
+	}
+	l.store, l.node, l.routes = store, coordination.NewNode(ctx, l.state.node, store, group, l.log), coordination.NewCatalog(store)
+	l.announce()
+	close(l.opened)
+	return nil
+}
+
+func (l *location) openStore(ctx context.Context) (kv.Store, coordination.Group, error) {
+	f := l.state.file.Load()
+	if f.OnDisk() {
+		store, err := bolt.Open(f.Offsets.Dir)
+		if err != nil {
+			return nil, nil, fmt.Errorf("offsets.dir (--state) %q: %w", f.Offsets.Dir, err)
+		}
+		return store, &coordination.LocalGroup{}, nil
+	}
+	topic, group := statelog.DefaultConfig(), coordination.DefaultKafkaGroup()
+	topic.Cluster, topic.Topic, topic.ReplicationFactor = l.cluster, f.StateName(), f.Coordination.Kafka.ReplicationFactor
+	group.Cluster, group.Name, group.SessionTimeout = l.cluster, f.StateName(), f.Coordination.SessionTimeout.Duration()
+	topic.Timeout = max(group.SessionTimeout, minStateTimeout)
+	store, err := statelog.Open(ctx, topic, l.log)
+	return store, group, err
+}
+
+// announce passes the routes of the file whose state is here to the other processes.
+func (l *location) announce() {
+	f := l.state.file.Load()
+	l.node.Announce(slices.DeleteFunc(f.RouteSpecs(), func(r control.RouteSpec) bool { return f.StateLocation(r.Target) != l.name }))
+}
+
+// Read implements coordination.Catalog. It never creates the state topic: the error then wraps ErrNoState.
+func (l *location) Read(ctx context.Context) ([]byte, error) {
+	if !l.isOpen() {
+		if err := l.findTopic(ctx); err != nil {
+			return nil, err
+		}
+		if err := l.open(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return l.routes.Read(ctx)
+}
+
+// findTopic returns nil if the state topic exists. A missing ACL counts as a missing topic, because it is normal on a
+// source, and because a process that cannot read the state cannot run its routes either.
+func (l *location) findTopic(ctx context.Context) error {
+	client, err := wire.NewClient(l.cluster, l.log)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	name := l.state.file.Load().StateName()
+	metadata, err := client.Metadata(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err = metadata.Topics[name].Err; errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("%w %s on cluster %s: %w", ErrNoState, name, l.name, err)
+	}
+	return err
+}
+
+// Update implements coordination.Catalog. It creates a missing state topic.
+func (l *location) Update(ctx context.Context, change func([]byte) ([]byte, error)) error {
+	if err := l.open(ctx); err != nil {
+		return err
+	}
+	return l.routes.Update(ctx, change)
+}
+
+// Changed implements coordination.Catalog.
+func (l *location) Changed() <-chan struct{} {
+	if l.isOpen() {
+		return l.routes.Changed()
+	}
+	return l.opened
+}
