@@ -344,6 +344,7 @@ tests:
       - {series: 'causeway_state_free_bytes{job="causeway",instance="c1",route="r"}', values: "5e7x30"}
       - {series: 'process_start_time_seconds{job="causeway",instance="c1"}', values: "0+60x30"}
       - {series: 'causeway_route_running{job="causeway",instance="c1",route="r"}', values: "0x30"}
+      - {series: 'causeway_routes_incomplete{job="causeway",instance="c1",route="r"}', values: "1x30"}
       - {series: 'causeway_controller_job_errors_total{job="causeway",instance="c1",route="r",task="backup"}', values: "0+1x30"}
       - {series: 'causeway_server_certificate_expiry_seconds{job="causeway",instance="c1",route="r"}', values: "86400x30"}
     promql_expr_test:
@@ -353,5 +354,6 @@ tests:
           - {labels: '{alertname="CausewayDiskFull"}', value: 1}
           - {labels: '{alertname="CausewayProcessWarning",reason="restarts"}', value: 1}
           - {labels: '{alertname="CausewayProcessWarning",reason="route_failed"}', value: 1}
+          - {labels: '{alertname="CausewayProcessWarning",reason="routes_incomplete"}', value: 1}
           - {labels: '{alertname="CausewayProcessWarning",reason="backup_failed"}', value: 1}
           - {labels: '{alertname="CausewayProcessWarning",reason="api_certificate_expiring"}', value: 1}

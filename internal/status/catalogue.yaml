@@ -64,8 +64,8 @@
     Repair the cluster that holds the state topic, the state directory or ZooKeeper, as the message says. Checkpoints
     cannot be stored and partitions cannot move until then.
   details: >-
-    With `causeway run`, the state is in a topic on the cluster `coordination.kafka.cluster`; see [Repair the state
-    topic](run.md#repair-the-state-topic). With a state directory, check its disk. With separate controllers and
+    With `causeway run`, the state is in a topic on the route's target, or on `coordination.kafka.cluster`; see [Repair
+    the state topic](run.md#repair-the-state-topic). With a state directory, check its disk. With separate controllers and
     workers, check ZooKeeper. A restart with old checkpoints takes longer, but creates no duplicates.
   state: degraded
   records: true
@@ -662,9 +662,9 @@
   severity: info
   summary: the state topic is on the source, so a failover is impossible if the source is lost
   remedy: >-
-    After a failback, move the clients back with `causeway promote`. Otherwise move the state to another cluster with
-    `causeway state migrate --from FILE --to FILE`. If two clusters mirror each other, one route always has its state on
-    the source; add the code to `route.readiness.ignore` of that route.
+    Remove `coordination.kafka.cluster` from a copy of the file, or name a third cluster there. Stop all processes, run
+    `causeway state migrate --from FILE --to FILE`, and start them with the copy. If the target cannot hold a state topic,
+    add the code to `route.readiness.ignore`.
   failover: not ready
   ignorable: true
 - code: failover_blocked

@@ -253,6 +253,7 @@ func process() row {
 			query{"1 - min by (instance) (causeway_config_last_reload_successful" + ofInstance + ")", "{{instance}}"}),
 		graph("Failed and paused routes", "short", "The processes in which a route has failed to start, and 1 for a paused route.",
 			query{"sum by (route) (1 - causeway_route_running" + ofProcess + ")", "{{route}} failed"},
+			query{"sum(causeway_routes_incomplete" + ofInstance + ")", "list of routes incomplete"},
 			query{"max by (route) (causeway_route_paused" + ofRoute + ")", "{{route}} paused"}),
 		graph("Time until certificate expiry", "s", "The client certificates for the clusters, and the API's server certificate.",
 			query{"min by (cluster) (causeway_certificate_expiry_seconds" + ofProcess + ")", "{{cluster}}"},
