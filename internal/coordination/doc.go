@@ -19,8 +19,9 @@
 //
 // # The backend on a kv.Store
 //
-// Each process is one [Node]. The nodes of a deployment join one [Group], whose only result is a roster: the list of
-// live nodes and the leader. Everything else is in the store, separately for each route ([RouteClient]). The leader
+// Each process is one [Node]. The nodes of a deployment join one [Group], which only proves that they are live.
+// Each node describes itself in the store, and computes the roster from both: the list of live nodes and the leader.
+// Everything else is in the store too, separately for each route ([RouteClient]). The leader
 // writes the assignment. Each worker derives its own transitions from the assignment and from the states that the other
 // workers report. docs/adr/028-kafka-backend.md gives the reasons, and docs/formats.md describes the records.
 //

@@ -2,10 +2,12 @@ package coordination
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,58 +20,56 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// Group reports to the nodes of a deployment which nodes are live, and which of them leads. It is a [KafkaGroup] or a
-// [LocalGroup].
+// Group reports to the nodes of a deployment which member IDs are live. It proves nothing else: a node describes itself
+// in the store. It is a [KafkaGroup] or a [LocalGroup].
 type Group interface {
 	// String names the group for an operator.
 	fmt.Stringer
 
-	// keep keeps a node in the group and updates its status, until ctx ends or the node is refused.
+	// keep keeps a node in the group and updates its status, until ctx ends.
 	keep(ctx context.Context, n *Node)
 }
 
 // LocalGroup is a group of nodes in one process. It needs no timeouts, because its nodes cannot outlive each other. A
 // restarted process therefore leads at once, even after a crash. The zero value is an empty group.
 type LocalGroup struct {
-	mu    sync.Mutex
-	nodes []*Node
+	mu      sync.Mutex
+	members map[string]*Node // by member ID
 }
 
 // String implements Group.
 func (*LocalGroup) String() string { return "the local group" }
 
 func (g *LocalGroup) keep(ctx context.Context, n *Node) {
-	g.change(func(nodes []*Node) []*Node { return append(nodes, n) })
+	member := rand.Text()
+	n.register(ctx, member, time.Second)
+	g.set(member, n)
 	<-ctx.Done()
-	g.change(func(nodes []*Node) []*Node {
-		n.update(func(s *status) { s.expired = true })
-		return slices.DeleteFunc(nodes, func(other *Node) bool { return other == n })
-	})
+	g.set(member, nil)
+	n.update(func(s *status) { s.expired = true })
 }
 
-// change changes the list of nodes, and passes the new roster to each of them.
-func (g *LocalGroup) change(change func([]*Node) []*Node) {
+// set adds a member, or removes it if n is nil, and passes the new member IDs to each member.
+func (g *LocalGroup) set(member string, n *Node) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.nodes = change(g.nodes)
-	joined := make([]participant, len(g.nodes))
-	for i, n := range g.nodes {
-		joined[i] = n.participant()
+	if g.members == nil {
+		g.members = map[string]*Node{}
 	}
-	next := newRoster(joined)
-	g.nodes = slices.DeleteFunc(g.nodes, func(n *Node) bool {
-		err := n.accept(&next, n.participant())
-		if err != nil {
-			n.refuse(err)
-		}
-		return err != nil
-	})
+	if g.members[member] = n; n == nil {
+		delete(g.members, member)
+	}
+	members := slices.Sorted(maps.Keys(g.members))
+	for _, other := range g.members {
+		other.update(func(s *status) { s.members, s.expired = &members, false })
+	}
 }
 
 // The protocol type is not "consumer", so consumer tools and group sync do not treat the group as a consumer group.
 const protocolType, protocolName = "causeway", "roster-v1"
 
-// KafkaGroup is a Kafka group whose only result is the roster. A group rebalance moves no partition and pauses nothing.
+// KafkaGroup is a Kafka group whose member metadata and assignments are empty. The group coordinator stores them in one
+// record of limited size, and any client with Read on the group can forge them. A rebalance pauses nothing.
 type KafkaGroup struct {
 	Cluster cluster.Config // the cluster that holds the state topic
 	Name    string
@@ -91,24 +91,28 @@ func (KafkaGroup) String() string { return "the Kafka group coordinator" }
 func (g KafkaGroup) keep(ctx context.Context, n *Node) {
 	m := &groupMember{Node: n, group: g}
 	var err error
-	if m.client, err = clients.NewFranz(g.Cluster, "state"); err != nil {
-		n.refuse(m.explain(err))
+	// The client's retries end before a request times out, because a timeout hides the cause, such as a missing coordinator.
+	if m.client, err = clients.NewFranz(g.Cluster, "state", kgo.RetryTimeout(g.SessionTimeout/4)); err != nil {
+		m.reject(err)
 		return
 	}
 	defer m.client.Close()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { m.watchForeignMembers(ctx) })
 	m.run(ctx)
 }
 
-// groupMember runs the group protocol for one node, in one goroutine.
+// groupMember runs the group protocol for one node.
 type groupMember struct {
 	*Node
 
 	group    KafkaGroup
 	client   *kgo.Client
-	memberID string // assigned by the group coordinator
+	memberID string // assigned by the group coordinator; only the goroutine of run uses it
 }
 
-// run keeps the node in the group until ctx ends or the node is refused.
+// run keeps the node in the group until ctx ends.
 func (m *groupMember) run(ctx context.Context) {
 	defer m.leave(ctx)
 	expiry := time.AfterFunc(m.group.SessionTimeout, func() { m.update(func(s *status) { s.expired = true }) })
@@ -122,21 +126,25 @@ func (m *groupMember) run(ctx context.Context) {
 			err = m.heartbeat(ctx, generation, expiry)
 		}
 		switch {
-		case ctx.Err() != nil:
-		case errors.Is(err, kerr.RebalanceInProgress):
-			expiry.Reset(2 * m.group.SessionTimeout) // a rebalance waits up to one session timeout for a dead node
+		case ctx.Err() != nil, errors.Is(err, kerr.RebalanceInProgress):
 		case errors.Is(err, kerr.MemberIDRequired): // KIP-394: join again with the ID from the response
 		case errors.Is(err, kerr.UnknownMemberID):
 			m.memberID = ""
-			m.update(func(s *status) { s.expired = true })
-		case errors.Is(err, ErrDuplicateID), errors.Is(err, ErrOtherTopics),
-			errors.Is(err, kerr.InvalidSessionTimeout), errors.Is(err, kerr.InconsistentGroupProtocol):
-			m.refuse(m.explain(err))
-			return
+			m.update(func(s *status) { s.member, s.expired = "", true })
+		case errors.Is(err, kerr.InvalidSessionTimeout), errors.Is(err, kerr.InconsistentGroupProtocol):
+			m.reject(err)
+			_ = retry.Wait(ctx) // the loop checks ctx
 		default:
 			m.update(func(s *status) { s.problem = m.explain(err) })
-			_ = retry.Wait(ctx) // the loop checks ctx
+			_ = retry.Wait(ctx)
 		}
+	}
+}
+
+// reject handles an error that needs an operator. It ends a process that was never admitted.
+func (m *groupMember) reject(err error) {
+	if err = m.explain(err); m.decide(err) {
+		m.update(func(s *status) { s.problem = err })
 	}
 }
 
@@ -151,24 +159,20 @@ func (m *groupMember) explain(err error) error {
 	case errors.Is(err, kerr.InconsistentGroupProtocol):
 		err = fmt.Errorf("another application uses this group; choose another coordination.name: %w", err)
 	}
-	return fmt.Errorf("cannot join group %s on %s: %w", m.group.Name, m.group.Cluster.Label(), err)
+	return fmt.Errorf("cannot join group %s on %s: %w", m.group.Name, m.group.Cluster.Label(), cluster.ExplainGroupError(err))
 }
 
-// rebalance sends JoinGroup and SyncGroup, publishes the new roster, and returns the group's generation.
+// rebalance sends JoinGroup and SyncGroup, publishes the member IDs, and returns the group's generation.
 func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*m.group.SessionTimeout)
 	defer cancel()
-	self := m.participant()
-	joined, err := m.joinGroup(ctx, self)
+	generation, err := m.joinGroup(ctx)
 	if err != nil {
 		return 0, err
 	}
 	request := kmsg.NewPtrSyncGroupRequest()
-	request.Group, request.Generation, request.MemberID = m.group.Name, joined.Generation, m.memberID
+	request.Group, request.Generation, request.MemberID = m.group.Name, generation, m.memberID
 	request.ProtocolType, request.Protocol = new(protocolType), new(protocolName)
-	if request.GroupAssignment, err = assign(joined.Members); err != nil {
-		return 0, err
-	}
 	synced, err := request.RequestWith(ctx, m.client)
 	if err == nil {
 		err = kerr.ErrorForCode(synced.ErrorCode)
@@ -176,48 +180,80 @@ func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 	if err != nil {
 		return 0, err
 	}
-	next := &roster{}
-	if err := json.Unmarshal(synced.MemberAssignment, next); err != nil {
-		return 0, fmt.Errorf("decode the group assignment: %w", err)
+	described, err := m.describeGroup(ctx)
+	if err != nil {
+		return 0, err
 	}
-	return joined.Generation, m.accept(next, self)
+	members := slices.Sorted(maps.Keys(described))
+	m.update(func(s *status) { s.members, s.expired, s.problem, s.foreign = &members, false, nil, nil })
+	return generation, nil
 }
 
-func (m *groupMember) joinGroup(ctx context.Context, self participant) (*kmsg.JoinGroupResponse, error) {
-	metadata, err := json.Marshal(self)
-	if err != nil {
-		return nil, err
-	}
+func (m *groupMember) joinGroup(ctx context.Context) (generation int32, err error) {
 	request := kmsg.NewPtrJoinGroupRequest()
 	request.Group, request.MemberID, request.ProtocolType = m.group.Name, m.memberID, protocolType
 	request.SessionTimeoutMillis = int32(m.group.SessionTimeout.Milliseconds())
 	request.RebalanceTimeoutMillis = request.SessionTimeoutMillis
-	request.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocolName, Metadata: metadata}}
+	request.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocolName, Metadata: []byte{}}}
 	response, err := request.RequestWith(ctx, m.client)
+	if err != nil {
+		return 0, err
+	}
+	err = kerr.ErrorForCode(response.ErrorCode)
+	if (err == nil || errors.Is(err, kerr.MemberIDRequired)) && response.MemberID != m.memberID {
+		m.memberID = response.MemberID
+		m.register(ctx, m.memberID, m.group.SessionTimeout/3)
+	}
+	return response.Generation, err
+}
+
+// describeGroup returns the members by member ID. Each node asks the group coordinator itself, because the member that
+// receives the list in its JoinGroup response may be any client. Read on the group implies Describe.
+func (m *groupMember) describeGroup(ctx context.Context) (map[string]kmsg.DescribeGroupsResponseGroupMember, error) {
+	response, err := (&kmsg.DescribeGroupsRequest{Groups: []string{m.group.Name}}).RequestWith(ctx, m.client)
 	if err != nil {
 		return nil, err
 	}
-	if err = kerr.ErrorForCode(response.ErrorCode); err == nil || errors.Is(err, kerr.MemberIDRequired) {
-		m.memberID = response.MemberID
-	}
-	return response, err
-}
-
-// assign gives every group member the same roster. Only the member that the group coordinator has chosen to compute
-// the assignment receives the list of members.
-func assign(members []kmsg.JoinGroupResponseMember) ([]kmsg.SyncGroupRequestGroupAssignment, error) {
-	joined := make([]participant, len(members))
-	for i, other := range members {
-		if err := json.Unmarshal(other.ProtocolMetadata, &joined[i]); err != nil {
-			return nil, fmt.Errorf("decode the metadata of group member %s: %w", other.MemberID, err)
+	members := map[string]kmsg.DescribeGroupsResponseGroupMember{}
+	for _, group := range response.Groups {
+		err = kerr.ErrorForCode(group.ErrorCode)
+		for _, member := range group.Members {
+			members[member.MemberID] = member
 		}
 	}
-	text, err := json.Marshal(newRoster(joined))
-	assignments := make([]kmsg.SyncGroupRequestGroupAssignment, len(members))
-	for i, other := range members {
-		assignments[i] = kmsg.SyncGroupRequestGroupAssignment{MemberID: other.MemberID, MemberAssignment: text}
+	return members, err
+}
+
+// watchForeignMembers names a member without a record while the node cannot complete a rebalance, until ctx ends. Such a
+// member is otherwise harmless, but the group coordinator waits for it as long as the member's own timeouts demand.
+func (m *groupMember) watchForeignMembers(ctx context.Context) {
+	for backoff.Sleep(ctx, m.group.SessionTimeout) {
+		var foreign error
+		if s, _ := m.snapshot(); s.expired {
+			foreign = m.findForeignMember(ctx)
+		}
+		m.update(func(s *status) {
+			if s.foreign = nil; s.expired {
+				s.foreign = foreign
+			}
+		})
 	}
-	return assignments, err
+}
+
+// findForeignMember returns nil if a request fails, because Node.Problem already reports that outage.
+func (m *groupMember) findForeignMember(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, m.group.SessionTimeout)
+	defer cancel()
+	members, _ := m.describeGroup(ctx)
+	recorded, err := m.state.Keys(ctx, keyNode)
+	for _, id := range slices.Sorted(maps.Keys(members)) {
+		if err == nil && !slices.Contains(recorded, memberName(id)) {
+			return m.explain(fmt.Errorf("client %q on %s is a member of the group, but has no record in the state topic; "+
+				"stop that client or revoke its Read ACL on the group, or choose another coordination.name",
+				members[id].ClientID, strings.TrimPrefix(members[id].ClientHost, "/")))
+		}
+	}
+	return nil
 }
 
 // heartbeat keeps the session alive, and returns when the node must join again. A connection failure is no reason to
@@ -231,7 +267,10 @@ func (m *groupMember) heartbeat(ctx context.Context, generation int32, expiry *t
 		response, err := request.RequestWith(attempt, m.client)
 		cancel()
 		if err == nil {
-			if err = kerr.ErrorForCode(response.ErrorCode); err != nil && !kerr.IsRetriable(err) {
+			if err = kerr.ErrorForCode(response.ErrorCode); errors.Is(err, kerr.RebalanceInProgress) {
+				expiry.Reset(2 * m.group.SessionTimeout) // a rebalance waits up to one session timeout for a dead node
+			}
+			if err != nil && !kerr.IsRetriable(err) {
 				return err
 			}
 		}
@@ -240,11 +279,7 @@ func (m *groupMember) heartbeat(ctx context.Context, generation int32, expiry *t
 			continue
 		}
 		expiry.Reset(m.group.SessionTimeout - time.Since(sent))
-		m.update(func(s *status) { s.expired, s.problem = false, nil })
-		s, _ := m.snapshot()
-		if self, _ := s.roster.find(m.session); !slices.Equal(self.Topics, *m.topics.Load()) || !slices.Equal(self.Routes, *m.routes.Load()) {
-			return kerr.RebalanceInProgress // a JoinGroup request with new metadata starts the rebalance
-		}
+		m.update(func(s *status) { s.expired, s.problem, s.foreign = false, nil, nil })
 	}
 	return ctx.Err()
 }

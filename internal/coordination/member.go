@@ -1,7 +1,6 @@
 package coordination
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -24,7 +23,7 @@ type member struct {
 
 // Member returns the connection of the node's worker to the route. Call its Run method once.
 func (r *RouteClient) Member() Member {
-	return &member{RouteClient: r, partitions: newPartitions(r.node.cfg.ID), commandsChanged: make(chan struct{}, 1)}
+	return &member{RouteClient: r, partitions: newPartitions(r.node.cfg.ID, r.node.session), commandsChanged: make(chan struct{}, 1)}
 }
 
 // HoldUntil keeps the worker of a leading node from starting partitions until the node's controller closes elected. A
@@ -34,13 +33,12 @@ func (r *RouteClient) HoldUntil(elected <-chan struct{}) { r.elected = elected }
 // Status implements Member.
 func (m *member) Status() Membership {
 	var membership Membership
-	status, _ := m.node.snapshot()
 	if s, _ := m.snapshot(); m.running.Load() && m.joined(s) {
 		membership.Session = m.node.session
 	} else {
 		membership.Reason = "the worker has not joined the deployment"
 	}
-	if err := cmp.Or(status.refused, m.node.state.Problem(), status.problem); err != nil {
+	if err := m.node.Problem(); err != nil {
 		membership.Reason = err.Error()
 	}
 	return membership
@@ -71,18 +69,21 @@ func (m *member) Run(ctx context.Context, h Handler) error {
 	return err
 }
 
-// follow starts transitions until ctx ends or the node is refused.
+// follow starts transitions until ctx ends or the node is refused. A worker that has joined once keeps following the
+// settings and the assignment, also while the roster omits it, because it may still run partitions.
 func (m *member) follow(ctx context.Context, h Handler, work *sync.WaitGroup) error {
 	elected := m.elected // nil once it is closed
+	following := false
 	for ctx.Err() == nil {
 		status, nodeChanged := m.node.snapshot()
 		if status.refused != nil {
 			return status.refused
 		}
 		s, changed := m.snapshot()
-		if m.joined(s) && (elected == nil || !m.node.leads(status)) {
+		mayStart := m.joined(s) && (elected == nil || !m.node.leads(status))
+		if following = following || mayStart; following {
 			h.Configure(s.Settings)
-			for _, t := range m.partitions.plan(s) {
+			for _, t := range m.partitions.plan(s, mayStart) {
 				work.Go(func() { m.apply(ctx, h, t) })
 			}
 			backoff.Wake(m.commandsChanged)

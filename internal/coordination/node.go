@@ -33,10 +33,27 @@ var ErrOtherTopics = errors.New("the deployment mirrors other topics")
 // share the Process, so that all groups order the candidates in the same way.
 type Process struct {
 	session string // random; distinguishes processes with the same ID
+	started time.Time
+	verdict atomic.Pointer[error] // the first decision of any group: a nil error if it has admitted the process
 }
 
 // NewProcess returns the identity of a process that starts now.
-func NewProcess() *Process { return &Process{session: rand.Text()} }
+func NewProcess() *Process { return &Process{session: rand.Text(), started: time.Now().UTC()} }
+
+// decide records that a group admits the process (reason is nil) or rejects it, and returns why the process is refused,
+// or nil. Only the first decision counts, so nothing that happens in a group can end a process that was admitted.
+func (p *Process) decide(reason error) error {
+	if reason != nil {
+		reason = fmt.Errorf("%w: %w", ErrRefused, reason)
+	}
+	p.verdict.CompareAndSwap(nil, &reason)
+	return *p.verdict.Load()
+}
+
+func (p *Process) admitted() bool {
+	verdict := p.verdict.Load()
+	return verdict != nil && *verdict == nil
+}
 
 // NodeConfig describes one node.
 type NodeConfig struct {
@@ -66,6 +83,7 @@ type Node struct {
 	stop    func()
 	topics  atomic.Pointer[[]string]
 	routes  atomic.Pointer[[]string]
+	altered chan struct{} // signals that describe has a new result
 	running sync.WaitGroup
 
 	mu      sync.Mutex
@@ -75,10 +93,18 @@ type Node struct {
 
 // status is an immutable snapshot of a node's membership.
 type status struct {
-	roster  *roster // the latest roster; it stays valid during a rebalance or an outage
-	expired bool    // the group may have evicted the node, so the node must not lead
-	problem error   // why the group coordinator is unreachable, or nil
-	refused error   // permanent: the node cannot join
+	// The Group sets these fields.
+	member  string    // the node's member ID; empty while it has none
+	members *[]string // the member IDs after the latest rebalance; replaced, never modified
+	expired bool      // the group may have evicted the node, so the node must not lead
+	problem error     // why the node cannot reach or join the group, or nil
+	foreign error     // names the members that may keep the node from joining, or nil
+
+	// Node.follow sets these fields.
+	recorded string  // the member ID for which the node's record is stored
+	roster   *roster // the latest roster; it stays valid during a rebalance or an outage
+
+	refused error // permanent: the process cannot join
 }
 
 // NewNode returns a node that has not joined its group yet. The caller must call Close, and must keep state open until
@@ -88,11 +114,15 @@ func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, l
 	cfg.Process = cmp.Or(cfg.Process, NewProcess())
 	n := &Node{
 		cfg: cfg, state: state, group: group, log: log, session: cfg.Process.session, stop: cancel,
-		status: &status{roster: &roster{}, expired: true}, changed: make(chan struct{}),
+		status: &status{members: new([]string), roster: &roster{}, expired: true}, changed: make(chan struct{}),
+		altered: make(chan struct{}, 1),
 	}
 	n.SetTopics(nil)
 	n.SetRoutes(nil)
-	n.start = sync.OnceFunc(func() { n.running.Go(func() { group.keep(ctx, n) }) })
+	n.start = sync.OnceFunc(func() {
+		n.running.Go(func() { n.follow(ctx) })
+		n.running.Go(func() { group.keep(ctx, n) })
+	})
 	return n
 }
 
@@ -133,13 +163,17 @@ func (n *Node) IgnoredPatternsOf(name string) (patterns []string) {
 	return patterns
 }
 
-// SetTopics sets the node's topic patterns. A change starts a rebalance, which passes them to the other nodes.
+// SetTopics sets the node's topic patterns. The other nodes read them in the node's record.
 func (n *Node) SetTopics(patterns []string) {
 	n.topics.Store(new(slices.Sorted(slices.Values(patterns))))
+	backoff.Wake(n.altered)
 }
 
 // SetRoutes is like SetTopics, for the names of the routes in the node's configuration.
-func (n *Node) SetRoutes(names []string) { n.routes.Store(new(slices.Sorted(slices.Values(names)))) }
+func (n *Node) SetRoutes(names []string) {
+	n.routes.Store(new(slices.Sorted(slices.Values(names))))
+	backoff.Wake(n.altered)
+}
 
 // RoutesOfOthers returns the sorted names of the routes in the configuration of the other nodes.
 func (n *Node) RoutesOfOthers() []string {
@@ -150,7 +184,7 @@ func (n *Node) RoutesOfOthers() []string {
 // Problem returns the reason why the node cannot use the store or the group at the moment, or nil. It does no I/O.
 func (n *Node) Problem() error {
 	s, _ := n.snapshot()
-	return cmp.Or(n.state.Problem(), s.refused, s.problem)
+	return cmp.Or(s.refused, n.state.Problem(), s.foreign, s.problem, s.roster.Omitted[n.session])
 }
 
 // reportInterval is how often Monitor checks for a problem.
@@ -207,29 +241,21 @@ func (n *Node) update(change func(*status)) {
 
 func (n *Node) leads(s *status) bool { return s.roster.Leader == n.session && !s.expired }
 
-// accept publishes a new roster. If the roster omits the node, accept returns the reason instead.
-func (n *Node) accept(next *roster, self participant) error {
-	if !next.has(n.session) {
-		return cmp.Or(next.refusal(self), errors.New("the group assignment omits this process"))
+// decide is Process.decide. If the process is refused, the node leaves its group and decide returns false.
+func (n *Node) decide(reason error) bool {
+	refused := n.cfg.Process.decide(reason)
+	if refused != nil {
+		n.update(func(s *status) { s.refused, s.expired = refused, true })
+		n.stop()
 	}
-	for _, warning := range next.warnings(self) {
-		n.log.Warn("the processes of the deployment are configured inconsistently", "problem", warning)
-	}
-	n.update(func(s *status) { *s = status{roster: next} })
-	return nil
+	return refused == nil
 }
 
-// refuse records that the node can never join its group.
-func (n *Node) refuse(reason error) {
-	n.update(func(s *status) { s.refused, s.expired = fmt.Errorf("%w: %w", ErrRefused, reason), true })
-}
-
-// participant returns the description of the node from which the next roster is computed.
-func (n *Node) participant() participant {
-	s, _ := n.snapshot()
+// describe returns the record of the node.
+func (n *Node) describe() participant {
 	return participant{
-		ID: n.cfg.ID, Session: n.session, Address: n.cfg.Address, Host: n.cfg.Host, Topics: *n.topics.Load(), Routes: *n.routes.Load(),
-		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Known: s.roster.has(n.session),
-		Admitted: !s.expired, Leading: n.leads(s),
+		ID: n.cfg.ID, Session: n.session, Started: n.cfg.Process.started, Address: n.cfg.Address, Host: n.cfg.Host,
+		Topics: *n.topics.Load(), Routes: *n.routes.Load(),
+		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Admitted: n.cfg.Process.admitted(),
 	}
 }

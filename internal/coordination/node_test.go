@@ -2,6 +2,7 @@ package coordination_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -220,7 +221,8 @@ func TestNodesThatAreCutOffKeepMirroringAndAreReplaced(t *testing.T) {
 	require.NoError(t, k.Broker(0).Proxy().Heal())
 	require.Eventually(t, func() bool { return w1.online.Load() == 0 && leader.State().Workers["w1"].Live }, timeout, poll)
 	require.ErrorIs(t, oldLeader.Exclude(ctx, true, "orders"), control.ErrNotLeader)
-	require.NoError(t, leader.Exclude(ctx, true, "orders"), "the returning controller took the leadership back")
+	require.Eventually(t, func() bool { return errors.Is(leader.Exclude(ctx, true, "orders"), control.ErrNotLeader) }, timeout, poll,
+		"the oldest controller did not take the leadership back")
 }
 
 func TestSecondProcessWithTheSameIDIsRefused(t *testing.T) {

@@ -19,6 +19,7 @@ const maxTransitions = 1000
 // the same time, either this worker sees the new assignment or the new owner sees the claim and waits.
 type partitions struct {
 	worker     string
+	session    string
 	finished   chan struct{} // signals that plan may return more transitions
 	unreported chan struct{} // signals that views has a new result
 
@@ -44,14 +45,16 @@ type transition struct {
 	from, to  string
 }
 
-func newPartitions(worker string) *partitions {
+func newPartitions(worker, session string) *partitions {
 	return &partitions{
-		worker: worker, finished: make(chan struct{}, 1), unreported: make(chan struct{}, 1), states: map[route.Partition]*partition{},
+		worker: worker, session: session,
+		finished: make(chan struct{}, 1), unreported: make(chan struct{}, 1), states: map[route.Partition]*partition{},
 	}
 }
 
-// plan returns the transitions that can start now. The caller must call finish for each of them.
-func (ps *partitions) plan(s *snapshot) (plan []transition) {
+// plan returns the transitions that can start now. The caller must call finish for each of them. Unless mayStart is
+// true, no transition leads to Online.
+func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for name, topic := range s.Topics {
@@ -66,6 +69,9 @@ func (ps *partitions) plan(s *snapshot) (plan []transition) {
 			continue
 		}
 		to := ps.next(s, p, own)
+		if to == Online && !mayStart {
+			to = ""
+		}
 		if start := to == Online; start != (own.claim != nil) {
 			if own.claim = nil; start {
 				own.claim = &claim{partition: p}
@@ -84,8 +90,10 @@ func (ps *partitions) plan(s *snapshot) (plan []transition) {
 // next returns the next state on a partition's path to its assigned state, or "" if there is nothing to do now.
 func (ps *partitions) next(s *snapshot, p route.Partition, own *partition) string {
 	assigned := s.Topics[p.Topic].Assigned[p.Partition]
+	// Another process with this ID runs the partition. Two owners would compete for as long as both processes run.
+	replaced := s.sessions[ps.worker] != ps.session && s.holders[p.Topic][p.Partition][ps.worker] == Online
 	switch want := assigned[ps.worker]; {
-	case own.state == Online && want != Online, own.state == Failed && own.reset:
+	case own.state == Online && (want != Online || replaced), own.state == Failed && own.reset:
 		return Offline
 	case want == "":
 		return Dropped

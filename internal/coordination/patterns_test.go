@@ -7,26 +7,22 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 )
 
 func TestIgnoredPatternsFollowAReloadOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for group rebalances; skipped with -short")
-	}
-	c, err := kfake.NewCluster(kfake.NumBrokers(1))
+	store, err := bolt.Open(t.TempDir())
 	require.NoError(t, err)
-	t.Cleanup(c.Close)
+	t.Cleanup(func() { require.NoError(t, store.Close()) })
+	group := &LocalGroup{}
 	routes := func(patterns ...string) []control.RouteSpec {
 		return []control.RouteSpec{{Name: "a", Topics: patterns}, {Name: "ab", Topics: []string{"clicks"}}}
 	}
 	join := func(id string, patterns ...string) *Node {
-		cfg, group := DefaultNodeConfig(), DefaultKafkaGroup()
-		group.Cluster.Bootstrap, group.Name, cfg.ID, cfg.Candidate = c.ListenAddrs(), "group", id, true
-		n := NewNode(t.Context(), cfg, nil, group, hclog.NewNullLogger())
+		n := NewNode(t.Context(), NodeConfig{ID: id, Candidate: true}, store, group, hclog.NewNullLogger())
 		t.Cleanup(n.Close)
 		n.Announce(routes(patterns...))
 		n.Join()

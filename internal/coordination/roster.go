@@ -6,57 +6,56 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"time"
 )
 
-// participant is the metadata that a node sends in its JoinGroup request.
+// participant is the record in which a node describes itself. It is trusted as far as the store is.
 type participant struct {
-	ID      string   `json:"id"`
-	Session string   `json:"session"` // random; distinguishes processes with the same ID
-	Address string   `json:"address,omitempty"`
-	Host    string   `json:"host,omitempty"`
-	Topics  []string `json:"topics,omitempty"` // the sorted include patterns of a candidate
-	Routes  []string `json:"routes,omitempty"` // the sorted names of the routes in a candidate's configuration
+	ID      string    `json:"id"`
+	Session string    `json:"session"` // random; distinguishes processes with the same ID
+	Started time.Time `json:"started"` // the start of the process, by its own clock
+	Address string    `json:"address,omitempty"`
+	Host    string    `json:"host,omitempty"`
+	Topics  []string  `json:"topics,omitempty"` // the sorted include patterns of a candidate
+	Routes  []string  `json:"routes,omitempty"` // the sorted names of the routes in a candidate's configuration
 	// Worker and Candidate are the node's roles. A worker and a controller may have the same ID.
 	Worker    bool `json:"worker,omitempty"`
 	Candidate bool `json:"candidate,omitempty"`
-	// Known is true if a previous roster listed the node, even if the node's session has expired since then.
-	Known bool `json:"known,omitempty"`
-	// Admitted and Leading are true if the node's previous roster listed it, or named it as the leader. Both are false
-	// after the session has expired.
+	// Admitted is true if a roster of any group has ever listed the process.
 	Admitted bool `json:"admitted,omitempty"`
-	Leading  bool `json:"leading,omitempty"`
 }
 
-// roster is the result of a group rebalance. Every node receives the same roster in its SyncGroup response.
+// compareAge sorts the oldest process first.
+func compareAge(a, b participant) int {
+	return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.Session, b.Session))
+}
+
+// roster lists the live processes. Nodes that know the same members and the same records compute the same roster.
 type roster struct {
-	Nodes  []participant `json:"nodes"`
-	Leader string        `json:"leader,omitempty"` // the session of the leading node; empty if no node is a candidate
+	Nodes   []participant    // one for each process
+	Leader  string           // the session of the leading node; empty if no node is a candidate
+	Omitted map[string]error // by session: why a live process is not in Nodes
 }
 
-// newRoster chooses the leader, and omits each node that must be refused. The
-// current leader and the current members take precedence, so a starting process disturbs no running one.
-func newRoster(joined []participant) roster {
-	first := func(a, b bool) int {
-		switch {
-		case a == b:
-			return 0
-		case a:
-			return -1
-		}
-		return 1
-	}
-	joined = slices.SortedFunc(slices.Values(joined), func(a, b participant) int {
-		return cmp.Or(first(a.Leading, b.Leading), first(a.Admitted, b.Admitted), first(a.Known, b.Known),
-			cmp.Compare(a.ID, b.ID), cmp.Compare(a.Session, b.Session))
-	})
-	var r roster
-	for _, p := range joined {
-		if r.has(p.Session) || r.refusal(p) != nil {
-			continue
-		}
-		r.Nodes = append(r.Nodes, p)
-		if r.Leader == "" && p.Candidate {
-			r.Leader = p.Session
+// newRoster omits each process that conflicts with another, and chooses the oldest candidate as the leader. That choice
+// needs no history, so groups with the same processes have the same leader. In a conflict, a process that was admitted
+// takes precedence, so a starting process displaces no running one even if its clock is wrong.
+func newRoster(joined []participant) *roster {
+	r := &roster{Omitted: map[string]error{}}
+	joined = slices.SortedStableFunc(slices.Values(joined), compareAge)
+	for _, admitted := range []bool{true, false} {
+		for _, p := range joined {
+			if p.Admitted != admitted || r.has(p.Session) { // a process has two nodes if two cluster names lead to one cluster
+				continue
+			}
+			if err := r.refusal(p); err != nil {
+				r.Omitted[p.Session] = err
+				continue
+			}
+			r.Nodes = append(r.Nodes, p)
+			if leader, found := r.find(r.Leader); p.Candidate && (!found || compareAge(p, leader) < 0) {
+				r.Leader = p.Session
+			}
 		}
 	}
 	return r
@@ -70,12 +69,13 @@ func newRoster(joined []participant) roster {
 func (r *roster) refusal(p participant) error {
 	for _, other := range r.Nodes {
 		if p.ID == other.ID && (p.Worker && other.Worker || p.Candidate && other.Candidate) {
-			return fmt.Errorf("%w: another running process is called %q; give each process its own ID", ErrDuplicateID, p.ID)
+			return fmt.Errorf("%w: the processes on hosts %q and %q are both called %q; give each process its own ID",
+				ErrDuplicateID, other.Host, p.Host, p.ID)
 		}
 	}
 	leader, _ := r.find(r.Leader)
 	switch {
-	case p.Known:
+	case p.Admitted:
 		return nil
 	case disjoint(p.Routes, leader.Routes):
 		return fmt.Errorf("%w: the routes are %q in this process, but %q in process %s; start a separate deployment with "+
@@ -118,7 +118,7 @@ func (r *roster) patternsExcept(session string, own []string) (patterns []string
 
 // warnings lists the problems in the configuration of an admitted node.
 func (r *roster) warnings(p participant) (all []string) {
-	if leader, _ := r.find(r.Leader); p.Candidate && !slices.Equal(p.Topics, leader.Topics) {
+	if leader, found := r.find(r.Leader); found && p.Candidate && !slices.Equal(p.Topics, leader.Topics) {
 		all = append(all, fmt.Sprintf("route.topics.include (--topics) is %q in this process, but only the patterns of the leader %s apply: %q",
 			p.Topics, leader.ID, leader.Topics))
 	}

@@ -2,6 +2,7 @@ package coordination
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -12,10 +13,11 @@ func TestRosterAllowsARollingChangeOfTopicsButNoOtherDeployment(t *testing.T) {
 		return participant{ID: id, Session: id, Host: "a", Address: "http://127.0.0.1:8080", Candidate: true, Topics: topics}
 	}
 	leader, same, changed, other, reloaded := node("z", "orders"), node("s", "orders"), node("c", "orders", "users"), node("o", "users"), node("r", "users")
-	leader.Leading, reloaded.Known = true, true
+	leader.Admitted, leader.Started, reloaded.Admitted = true, time.Time{}.Add(-time.Hour), true
 	r := newRoster([]participant{other, changed, same, reloaded, leader})
-	require.Equal(t, roster{Leader: "z", Nodes: []participant{leader, reloaded, changed, same}}, r)
-	require.ErrorIs(t, r.refusal(other), ErrOtherTopics)
+	require.Equal(t, "z", r.Leader)
+	require.Equal(t, []participant{leader, reloaded, changed, same}, r.Nodes)
+	require.ErrorIs(t, r.Omitted["o"], ErrOtherTopics)
 	require.Empty(t, r.warnings(same))
 	require.Len(t, r.warnings(changed), 1)
 
@@ -25,19 +27,17 @@ func TestRosterAllowsARollingChangeOfTopicsButNoOtherDeployment(t *testing.T) {
 	require.Empty(t, r.warnings(same))
 }
 
-func TestNewProcessCannotEvictAProcessWhoseSessionHasExpired(t *testing.T) {
+func TestNewProcessCannotDisplaceAnAdmittedProcess(t *testing.T) {
 	t.Parallel()
-	n := &Node{cfg: NodeConfig{ID: "z", Candidate: true}, session: "z"}
-	n.status = &status{roster: &roster{Leader: "z", Nodes: []participant{{Session: "z"}}}, expired: true}
-	n.SetTopics([]string{"orders"})
-	n.SetRoutes(nil)
-	running, started := n.participant(), participant{ID: "a", Session: "a", Candidate: true, Topics: []string{"users"}}
-	require.Equal(t, roster{Leader: "z", Nodes: []participant{running}}, newRoster([]participant{started, running}))
+	now := time.Now()
+	running := participant{ID: "p", Session: "z", Started: now, Candidate: true, Admitted: true}
+	started := participant{ID: "p", Session: "a", Started: now.Add(-time.Hour), Candidate: true} // its clock is wrong
+	r := newRoster([]participant{started, running})
+	require.Equal(t, []participant{running}, r.Nodes)
+	require.ErrorIs(t, r.Omitted["a"], ErrDuplicateID)
 
-	started.Admitted, started.Leading = true, true // the new process was elected during the outage
-	require.Equal(t, []participant{started, running}, newRoster([]participant{started, running}).Nodes)
-	started.ID = running.ID
-	require.Equal(t, []participant{started}, newRoster([]participant{started, running}).Nodes)
+	started.Started, started.Admitted = now.Add(time.Hour), true // it was admitted during an outage of the other process
+	require.Equal(t, []participant{running}, newRoster([]participant{started, running}).Nodes)
 }
 
 func TestRoutesWithoutPatternsAreComparedByName(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -146,3 +147,13 @@ func isNetwork(err error) bool {
 
 // unknownTopicID is UNKNOWN_TOPIC_ID (KIP-516), which sarama has no name for.
 const unknownTopicID = 100
+
+// ExplainGroupError adds the usual causes and their remedies to COORDINATOR_NOT_AVAILABLE in the response to a request for
+// a group. Only the brokers' logs have the actual cause. It returns any other err, including nil, unchanged.
+func ExplainGroupError(err error) error {
+	if !errors.Is(err, kerr.CoordinatorNotAvailable) {
+		return err
+	}
+	return fmt.Errorf("the cluster has no group coordinator for the group; if topic __consumer_offsets is missing, start more "+
+		"brokers or lower offsets.topic.replication.factor, and otherwise restore its offline or under-replicated partitions: %w", err)
+}

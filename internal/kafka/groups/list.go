@@ -194,5 +194,5 @@ func (c *Client) groupError(operation, group string, err error) error {
 	if cluster.Classify(err) == cluster.Authorization {
 		return c.wire.Denied(cluster.GroupACL(operation, group), err)
 	}
-	return fmt.Errorf("%s: %w", c.wire.Label(), err)
+	return fmt.Errorf("%s: %w", c.wire.Label(), cluster.ExplainGroupError(err))
 }

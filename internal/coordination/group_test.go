@@ -1,0 +1,223 @@
+package coordination_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
+)
+
+// embedded is a deployment on an embedded cluster. Its nodes share one store, unless a test opens another.
+type embedded struct {
+	deployment
+
+	fake  *kfake.Cluster
+	store kv.Store
+}
+
+func newEmbedded(t *testing.T) *embedded {
+	t.Helper()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.GroupMinSessionTimeout(time.Millisecond))
+	require.NoError(t, err)
+	t.Cleanup(fake.Close)
+	d := deployment{t: t, state: statelog.DefaultConfig(), node: coordination.DefaultNodeConfig(), group: coordination.DefaultKafkaGroup()}
+	d.state.Topic, d.group.Name, d.group.HeartbeatInterval = "state", "group", 50*time.Millisecond
+	d = d.via(fake.ListenAddrs())
+	return &embedded{deployment: d, fake: fake, store: d.nodes().Store()}
+}
+
+// running is a node with both roles, and its worker.
+type running struct {
+	*coordination.Node
+
+	route  *coordination.RouteClient
+	member coordination.Member
+	work   counter
+	exit   atomic.Pointer[error] // the result of Member.Run
+}
+
+func (e *embedded) start(id string, process *coordination.Process, routes ...control.RouteSpec) *running {
+	cfg := e.node
+	cfg.ID, cfg.Process, cfg.Worker, cfg.Candidate, cfg.Address = id, process, true, true, "http://"+id
+	r := &running{Node: coordination.NewNode(e.t.Context(), cfg, e.store, e.group, hclog.NewNullLogger())}
+	r.Announce(routes)
+	r.route = r.Route(coordinationtest.RouteName)
+	r.member = r.route.Member()
+	e.t.Cleanup(func() { r.route.Close(); r.Close() })
+	background(e.t, func(ctx context.Context) { r.exit.Store(new(r.member.Run(ctx, &r.work))) })
+	return r
+}
+
+// awaitRoster waits until each node names the leader and counts the given number of workers.
+func awaitRoster(t *testing.T, leader string, workers int, nodes ...*running) {
+	t.Helper()
+	for _, n := range nodes {
+		require.Eventually(t, func() bool {
+			found, _ := n.route.Leader(t.Context())
+			endpoints, _ := n.route.Workers(t.Context())
+			return n.exit.Load() != nil || found.ID == leader && len(endpoints) == workers
+		}, timeout, poll)
+		require.Nil(t, n.exit.Load(), "the worker has stopped")
+	}
+}
+
+func (e *embedded) client(id string) *kgo.Client {
+	client, err := kgo.NewClient(kgo.SeedBrokers(e.fake.ListenAddrs()...), kgo.ClientID(id))
+	require.NoError(e.t, err)
+	e.t.Cleanup(client.Close)
+	return client
+}
+
+func (e *embedded) describe() kmsg.DescribeGroupsResponseGroup {
+	response, err := (&kmsg.DescribeGroupsRequest{Groups: []string{e.group.Name}}).RequestWith(e.t.Context(), e.client("test"))
+	require.NoError(e.t, err)
+	return response.Groups[0]
+}
+
+// intrude joins the group as a client that cannot write to the state topic, and returns after the rebalance.
+func (e *embedded) intrude(protocolType, metadata string) *kmsg.JoinGroupResponse {
+	client, request := e.client("intruder"), kmsg.NewPtrJoinGroupRequest()
+	request.Group, request.ProtocolType, request.SessionTimeoutMillis, request.RebalanceTimeoutMillis = e.group.Name, protocolType, 120_000, 120_000
+	request.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "roster-v1", Metadata: []byte(metadata)}}
+	for {
+		response, err := request.RequestWith(e.t.Context(), client)
+		require.NoError(e.t, err)
+		if request.MemberID = response.MemberID; response.ErrorCode != kerr.MemberIDRequired.Code {
+			require.NoError(e.t, kerr.ErrorForCode(response.ErrorCode))
+			return response
+		}
+	}
+}
+
+// evict removes members from the group, which needs only Read on the group.
+func (e *embedded) evict(members ...string) {
+	request := &kmsg.LeaveGroupRequest{Group: e.group.Name}
+	for _, id := range members {
+		request.Members = append(request.Members, kmsg.LeaveGroupRequestMember{MemberID: id})
+	}
+	_, err := request.RequestWith(e.t.Context(), e.client("test"))
+	require.NoError(e.t, err)
+}
+
+func TestGroupMemberCannotEndOrReplaceAProcess(t *testing.T) {
+	t.Parallel()
+	for _, metadata := range []string{`{"id":"p0","session":"0","worker":true,"candidate":true,"leading":true,"admitted":true,"known":true}`, "no JSON"} {
+		e := newEmbedded(t)
+		p0 := e.start("p0", nil)
+		awaitRoster(t, "p0", 1, p0)
+		e.intrude("causeway", metadata)
+		require.Eventually(t, func() bool { return e.describe().State == "Stable" }, 10*time.Second, poll)
+		require.Never(t, func() bool {
+			leader, _ := p0.route.Leader(t.Context())
+			return p0.exit.Load() != nil || p0.Problem() != nil || leader.Address != "http://p0"
+		}, 300*time.Millisecond, poll)
+	}
+}
+
+// The group coordinator stores the metadata and the assignments of all members in one record of at most 1 MiB.
+func TestFiftyProcessesWithALongIncludeListLeaveTheGroupMetadataEmpty(t *testing.T) {
+	t.Parallel()
+	e, spec := newEmbedded(t), control.RouteSpec{Name: coordinationtest.RouteName}
+	e.group.HeartbeatInterval = 250 * time.Millisecond
+	for i := range 600 {
+		spec.Topics = append(spec.Topics, fmt.Sprintf("%s-%03d", strings.Repeat("t", 46), i))
+	}
+	nodes := make([]*running, 50)
+	for i := range nodes {
+		nodes[i] = e.start(fmt.Sprintf("p%02d", i), nil, spec)
+	}
+	awaitRoster(t, "p00", len(nodes), nodes...)
+	var group kmsg.DescribeGroupsResponseGroup
+	require.Eventually(t, func() bool { group = e.describe(); return group.State == "Stable" }, timeout, poll)
+	require.Len(t, group.Members, len(nodes))
+	for _, member := range group.Members {
+		require.Zero(t, len(member.ProtocolMetadata)+len(member.MemberAssignment))
+	}
+}
+
+func TestMemberThatStallsTheRebalanceIsNamed(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t)
+	e.group.SessionTimeout = time.Second
+	intruder := e.intrude("causeway", "") // it never joins again, so the next rebalance waits for it
+	p0 := e.start("p0", nil)
+	require.Eventually(t, func() bool { return strings.Contains(fmt.Sprint(p0.Problem()), `"intruder" on 127.0.0.1`) }, 20*time.Second, poll)
+	e.evict(intruder.MemberID)
+	awaitRoster(t, "p0", 1, p0)
+	require.Eventually(t, func() bool { return p0.Problem() == nil }, timeout, poll)
+}
+
+func TestMissingGroupCoordinatorIsNamed(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t)
+	var repaired atomic.Bool
+	e.fake.ControlKey(int16(kmsg.FindCoordinator), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		e.fake.KeepControl()
+		missing := kmsg.FindCoordinatorResponseCoordinator{Key: e.group.Name, NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code}
+		return &kmsg.FindCoordinatorResponse{Version: r.GetVersion(), Coordinators: []kmsg.FindCoordinatorResponseCoordinator{missing}}, nil, !repaired.Load()
+	})
+	p0 := e.start("p0", nil)
+	require.Eventually(t, func() bool { return p0.Problem() != nil }, 10*time.Second, poll)
+	require.ErrorIs(t, p0.Problem(), kerr.CoordinatorNotAvailable)
+	require.ErrorContains(t, p0.Problem(), "offsets.topic.replication.factor")
+	repaired.Store(true)
+	awaitRoster(t, "p0", 1, p0)
+}
+
+func TestForeignProtocolRefusesOnlyAProcessThatWasNeverAdmitted(t *testing.T) {
+	t.Parallel()
+	own, taken, process := newEmbedded(t), newEmbedded(t), coordination.NewProcess()
+	awaitRoster(t, "p0", 1, own.start("p0", process))
+	consumer := taken.intrude("consumer", "")
+	admitted, fresh := taken.start("p0", process), taken.start("p1", nil)
+	require.Eventually(t, func() bool { return fresh.exit.Load() != nil && admitted.Problem() != nil }, timeout, poll)
+	require.ErrorIs(t, *fresh.exit.Load(), coordination.ErrRefused)
+	require.ErrorIs(t, admitted.Problem(), kerr.InconsistentGroupProtocol)
+	taken.evict(consumer.MemberID)
+	_, err := (&kmsg.DeleteGroupsRequest{Groups: []string{taken.group.Name}}).RequestWith(t.Context(), taken.client("test"))
+	require.NoError(t, err) // unlike a broker, the embedded cluster keeps the protocol type of an empty group
+	awaitRoster(t, "p0", 1, admitted)
+}
+
+// Two names in the configuration can lead to the same cluster.
+func TestTwoNodesOfOneProcessInOneGroupAreOneProcess(t *testing.T) {
+	t.Parallel()
+	e, process := newEmbedded(t), coordination.NewProcess()
+	first, second, other := e.start("p0", process), e.start("p0", process), e.start("p1", nil)
+	awaitRoster(t, "p0", 2, first, second, other)
+	first.Close()
+	awaitRoster(t, "p0", 2, second, other)
+	require.NoError(t, second.Problem())
+}
+
+func TestOldestProcessLeadsAgainAfterAnEviction(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t)
+	oldest := e.start("z", nil)
+	awaitRoster(t, "z", 1, oldest)
+	member := e.describe().Members[0].MemberID
+	younger := e.start("a", nil)
+	awaitRoster(t, "z", 2, oldest, younger)
+	e.evict(member)
+	require.Eventually(t, func() bool { g := e.describe(); return g.State == "Stable" && len(g.Members) == 2 }, timeout, poll)
+	awaitRoster(t, "z", 2, oldest, younger)
+	require.Eventually(t, func() bool {
+		keys, err := e.store.Keys(t.Context(), "nodes/")
+		return err == nil && len(keys) == 2
+	}, 10*time.Second, poll, "the record of the evicted member is never deleted")
+}

@@ -1,0 +1,140 @@
+package coordination
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"net/url"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kv"
+)
+
+// keyNode is the prefix of the plain keys that describe the members of the group. The value is a participant.
+const keyNode = "nodes/"
+
+// memberName returns the part of a member's key that follows keyNode. A member ID can contain any character.
+func memberName(member string) string { return url.PathEscape(member) }
+
+// registry connects the member IDs of a group to the records in the store. Only Node.follow uses it.
+type registry struct {
+	*Node
+
+	watch   kv.Watch
+	records map[string]participant // by memberName
+	members *[]string              // the member IDs from which the roster is computed
+	earlier []string               // the records that existed at the previous rebalance, by memberName
+}
+
+// follow keeps the node's record stored and its roster current, until ctx ends. It is separate from the group protocol,
+// so that an outage of the store does not get the node evicted.
+func (n *Node) follow(ctx context.Context) {
+	r := &registry{Node: n, watch: n.state.Watch(keyNode), records: map[string]participant{}}
+	defer r.watch.Close()
+	for ctx.Err() == nil {
+		s, changed := n.snapshot()
+		if err := r.reconcile(ctx, s); err != nil { // Node.Problem reports the problem of the store
+			backoff.Sleep(ctx, retryDelay)
+			continue
+		}
+		select {
+		case <-changed:
+		case <-r.watch.Ready():
+		case <-n.altered:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (r *registry) reconcile(ctx context.Context, s *status) error {
+	rebalanced := s.members != r.members
+	if rebalanced {
+		// Members write their record before they join. Without those records, this node could take itself for the oldest.
+		if _, err := r.state.Get(ctx); err != nil {
+			return err
+		}
+		r.members = s.members
+	}
+	for name, value := range r.watch.Take() {
+		if err := decodeInto(r.records, name, value); err != nil {
+			r.log.Error("the stored state has unreadable records", "store", r.state.String(), "key", keyNode+name, "error", err)
+		}
+	}
+	next, writes := r.publish(s), map[string][]byte{}
+	if rebalanced {
+		if next.Leader == r.session {
+			writes = r.tombstones()
+		}
+		r.earlier = slices.Collect(maps.Keys(r.records))
+	}
+	if own, name := encode(r.describe()), memberName(s.member); name != "" && !bytes.Equal(own, encode(r.records[name])) {
+		writes[keyNode+name] = own
+	}
+	if len(writes) > 0 {
+		if err := r.state.Put(ctx, writes); err != nil {
+			return err
+		}
+	}
+	r.update(func(latest *status) { latest.recorded = s.member })
+	return nil
+}
+
+// publish computes the roster and returns it. The first roster that lists or omits the node decides about the process.
+func (r *registry) publish(s *status) *roster {
+	var joined []participant
+	for _, member := range *r.members {
+		if p, ok := r.records[memberName(member)]; ok { // Read on the group is not enough to take part
+			joined = append(joined, p)
+		}
+	}
+	next := newRoster(joined)
+	if !slices.Contains(*r.members, s.member) {
+		next.Leader = "" // the node was evicted, and does not know who has joined since then
+	}
+	if reflect.DeepEqual(next, s.roster) {
+		return s.roster
+	}
+	if reason := next.Omitted[r.session]; (reason != nil || next.has(r.session)) && !r.decide(reason) {
+		return s.roster
+	}
+	self := r.describe()
+	for _, warning := range next.warnings(self) {
+		if !slices.Contains(s.roster.warnings(self), warning) {
+			r.log.Warn("the processes of the deployment are configured inconsistently", "problem", warning)
+		}
+	}
+	r.update(func(s *status) { s.roster = next })
+	return next
+}
+
+// tombstones returns the deletions of the records of former members. A record that is newer than the previous rebalance
+// is kept, because its node may be about to join. If a live node loses its record, the node writes it again.
+func (r *registry) tombstones() map[string][]byte {
+	deleted := map[string][]byte{}
+	for _, name := range r.earlier {
+		if _, stored := r.records[name]; stored {
+			deleted[keyNode+name] = nil
+		}
+	}
+	for _, member := range *r.members {
+		delete(deleted, keyNode+memberName(member))
+	}
+	return deleted
+}
+
+// register sets the node's member ID, and waits until the node's record is stored, so that the other nodes find it after
+// the rebalance. A record that takes longer than the timeout changes their rosters when it arrives.
+func (n *Node) register(ctx context.Context, member string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	n.update(func(s *status) { s.member = member })
+	for s, changed := n.snapshot(); s.recorded != member && ctx.Err() == nil; s, changed = n.snapshot() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
