@@ -2,6 +2,7 @@ package coordination_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -220,4 +221,48 @@ func TestOldestProcessLeadsAgainAfterAnEviction(t *testing.T) {
 		keys, err := e.store.Keys(t.Context(), "nodes/")
 		return err == nil && len(keys) == 2
 	}, 10*time.Second, poll, "the record of the evicted member is never deleted")
+}
+
+func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.T) {
+	t.Parallel()
+	e, ctx := newEmbedded(t), t.Context()
+	leader := campaign(t, e.nodes(), "controller")()
+	older := coordination.NewProcess()
+	awaitRoster(t, "w", 1, newEmbedded(t).start("w", older))
+	younger := e.start("w", nil)
+	create := func(names ...string) {
+		for _, name := range names {
+			topic := orders("w")
+			topic.Name = name
+			require.NoError(t, leader.Create(ctx, topic))
+		}
+	}
+	awaitOnline := func(c *counter, n int32) {
+		t.Helper()
+		require.Eventually(t, func() bool { return c.online.Load() == n }, 10*time.Second, poll)
+	}
+	create("dropped", "paused", "kept")
+	awaitOnline(&younger.work, 3)
+
+	winner := coordination.NewNode(ctx, coordination.NodeConfig{Process: older, ID: "w", Worker: true}, e.store, e.group, hclog.NewNullLogger())
+	t.Cleanup(winner.Close)
+	winner.Join()
+	require.Eventually(t, func() bool { return errors.Is(younger.Problem(), coordination.ErrDuplicateID) }, timeout, poll)
+	create("new")
+	require.NoError(t, leader.Drop(ctx, "dropped"))
+	require.NoError(t, leader.Configure(ctx, "paused", func(s *control.Topic) { s.Paused = true }))
+	require.Eventually(t, func() bool { return (*younger.work.settings.Load())["paused"].Paused }, 10*time.Second, poll)
+	awaitOnline(&younger.work, 2)
+	require.EqualValues(t, 1, younger.work.interruptions.Load())
+
+	client, work := winner.Route(coordinationtest.RouteName), &counter{}
+	t.Cleanup(client.Close)
+	background(t, func(ctx context.Context) { _ = client.Member().Run(ctx, work) })
+	awaitOnline(work, 3)
+	awaitOnline(&younger.work, 0)
+
+	winner.Close()
+	awaitOnline(&younger.work, 3)
+	require.NoError(t, younger.Problem())
+	require.Nil(t, younger.exit.Load())
 }

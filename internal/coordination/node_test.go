@@ -127,7 +127,10 @@ func TestConformanceInKafka(t *testing.T) {
 }
 
 // counter is a coordination.Handler that counts its running partitions.
-type counter struct{ online, interruptions atomic.Int32 }
+type counter struct {
+	online, interruptions atomic.Int32
+	settings              atomic.Pointer[map[string]control.Topic]
+}
 
 // Transition implements coordination.Handler.
 func (c *counter) Transition(_ context.Context, _ route.Partition, from, to string) error {
@@ -150,7 +153,7 @@ func (c *counter) Suspend() { c.interruptions.Add(1) }
 func (*counter) Resume() {}
 
 // Configure implements coordination.Handler.
-func (*counter) Configure(map[string]control.Topic) {}
+func (c *counter) Configure(settings map[string]control.Topic) { c.settings.Store(&settings) }
 
 // ServeCommands implements coordination.Handler.
 func (*counter) ServeCommands(ctx context.Context, _ coordination.Commands) error {
