@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -62,10 +61,6 @@ type httpClient struct {
 	last status.Report
 }
 
-// errSuccessor means that the worker was killed, its session has not expired yet, and a new process is listening at the
-// worker's address.
-var errSuccessor = errors.New("another process responds at the worker's address")
-
 // Report implements workerClient.
 func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 	var next status.Report
@@ -116,6 +111,7 @@ func (c *httpClient) send(ctx context.Context, r workerRequest, into any) (tag s
 	if err != nil {
 		return "", err
 	}
+	req.Header.Set(api.SessionHeader, c.endpoint.Session)
 	if r.unless != "" {
 		req.Header.Set("If-None-Match", r.unless)
 	}
@@ -125,8 +121,9 @@ func (c *httpClient) send(ctx context.Context, r workerRequest, into any) (tag s
 	}
 	defer func() { _ = resp.Body.Close() }()
 	// An error response from a proxy or from the HTTP server itself has no session header.
-	if session := resp.Header.Get(api.SessionHeader); session != "" && session != c.endpoint.Session {
-		return "", errSuccessor
+	session := resp.Header.Get(api.SessionHeader)
+	if session != c.endpoint.Session && (session != "" || resp.StatusCode < http.StatusBadRequest) {
+		return "", fmt.Errorf("%w %s", api.ErrMisdirected, c.endpoint.Address)
 	}
 	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
 	switch resp.StatusCode {

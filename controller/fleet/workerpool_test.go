@@ -126,6 +126,7 @@ func serving(t *testing.T, handle func(r *http.Request) (int, any)) *httptest.Se
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		code, body := handle(r)
+		w.Header().Set(api.SessionHeader, r.Header.Get(api.SessionHeader))
 		w.WriteHeader(code)
 		_ = json.NewEncoder(w).Encode(body)
 	}))
@@ -216,7 +217,7 @@ func TestRestartedWorkerIsNotMistakenForItsPredecessor(t *testing.T) {
 	c := poolOf(t, addresses{"w1": worker.URL})
 	require.NoError(t, c.Poll(t.Context()))
 	require.Empty(t, c.Silent())
-	for _, other := range []string{"none", "session-later"} {
+	for _, other := range []string{"none", "session-later", ""} {
 		session.Store(other)
 		require.NoError(t, c.Poll(t.Context()))
 		require.Contains(t, c.Silent(), "w1", other)

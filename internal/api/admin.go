@@ -51,7 +51,7 @@ type Leadership interface {
 	// Admin returns false unless this process is the leader.
 	Admin() (Admin, bool)
 	// Leader returns the leader's ID and the base URL of its API. Each is empty if it is unknown.
-	Leader(ctx context.Context) (id, address string)
+	Leader(ctx context.Context) coordination.Leader
 }
 
 // Lead returns the Leadership of a controller.
@@ -66,10 +66,10 @@ func (l leadership) Admin() (Admin, bool) {
 }
 
 // Leader implements Leadership.
-func (l leadership) Leader(ctx context.Context) (id, address string) {
+func (l leadership) Leader(ctx context.Context) coordination.Leader {
 	// The error is ignored here, because Mirror.Status reports it.
 	leader, _ := l.controller.Leader(ctx)
-	return leader.ID, leader.Address
+	return leader
 }
 
 // Worker describes a worker in the native API. Its rates include only the partitions that have been measured.

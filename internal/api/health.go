@@ -63,7 +63,7 @@ func (s *Server) withIdentity(out Status) Status {
 func (s *Server) statusOfLeader(ctx context.Context) (out Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout)
 	defer cancel()
-	leader, ok := s.leaderURL(ctx)
+	leader, session, ok := s.leaderURL(ctx)
 	if !ok {
 		return out, errNoLeader
 	}
@@ -73,7 +73,7 @@ func (s *Server) statusOfLeader(ctx context.Context) (out Status, err error) {
 		return out, err
 	}
 	r.Header.Set(forwardedHeader, s.deps.Identity.Worker)
-	resp, err := s.toLeader.RoundTrip(r)
+	resp, err := addressed{s.toLeader, session}.RoundTrip(r)
 	if err != nil {
 		return out, err
 	}

@@ -149,8 +149,10 @@ func (fakeWorker) Session() string                               { return "s1" }
 // leader implements Leadership for a controller that is the leader.
 type leader struct{ admin Admin }
 
-func (l leader) Admin() (Admin, bool)                      { return l.admin, true }
-func (leader) Leader(context.Context) (id, address string) { return "c1", "http://c1:8080" }
+func (l leader) Admin() (Admin, bool) { return l.admin, true }
+func (leader) Leader(context.Context) coordination.Leader {
+	return coordination.Leader{ID: "c1", Address: "http://c1:8080"}
+}
 
 // serverOf returns a server for a role, with sample partitions, events and history.
 func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *fakeMirror)) *Server {

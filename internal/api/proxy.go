@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,7 +83,7 @@ type errorHandler func(http.ResponseWriter, *http.Request, error)
 
 // forward proxies a request to the leader. If the leader's address is unknown, it calls the leaderless handler instead.
 func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http.HandlerFunc, failed errorHandler) {
-	leader, ok := s.leaderURL(r.Context())
+	leader, session, ok := s.leaderURL(r.Context())
 	if !ok || r.Header.Get(forwardedHeader) != "" {
 		leaderless(w, r)
 		return
@@ -90,7 +91,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 	r, cancel := s.slow(w, r, s.waitTime(r)+forwardTimeout)
 	defer cancel()
 	proxy := &httputil.ReverseProxy{
-		Transport: s.deps.Peers,
+		Transport: addressed{s.deps.Peers, session},
 		ErrorLog:  s.deps.Log.StandardLogger(nil),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(leader)
@@ -113,17 +114,49 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 	}
 }
 
-// leaderURL returns the base URL to forward a request to. It returns false if this process is itself registered as the
-// leader, which happens briefly while it gains or loses leadership.
-func (s *Server) leaderURL(ctx context.Context) (*url.URL, bool) {
+// leaderURL returns the base URL to forward a request to, and the leader's session. It returns false if this process is
+// itself registered as the leader, which happens briefly while it gains or loses leadership.
+func (s *Server) leaderURL(ctx context.Context) (base *url.URL, session string, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	// The leader's ID is ignored, because controllers on the same host have the same default ID.
-	_, address := s.deps.Leadership.Leader(ctx)
-	if address == s.deps.Address {
-		return nil, false
+	leader := s.deps.Leadership.Leader(ctx)
+	base, ok = parseOrigin(leader.Address)
+	return base, leader.Session, ok && (leader.Session != s.deps.Session || leader.Address != s.deps.Address)
+}
+
+// ErrMisdirected means that a request has not reached the process that published the address. The usual causes are a
+// process that was killed and whose session has not expired yet, and a loopback address of another host.
+var ErrMisdirected = errors.New("another process responds at the published address")
+
+// isRecipient adds the session to the response. If the request is meant for another session, it responds with an error and
+// returns false.
+func isRecipient(w http.ResponseWriter, r *http.Request, session string) bool {
+	w.Header().Set(SessionHeader, cmp.Or(session, "none"))
+	if intended := r.Header.Get(SessionHeader); intended != "" && intended != session {
+		writeError(w, http.StatusMisdirectedRequest, "misdirected", "the request is meant for another process")
+		return false
 	}
-	return parseOrigin(address)
+	return true
+}
+
+// addressed is a transport to the process with the given session.
+type addressed struct {
+	next    http.RoundTripper
+	session string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (a addressed) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set(SessionHeader, a.session)
+	resp, err := a.next.RoundTrip(r)
+	if err != nil || a.session == "" || resp.Header.Get(SessionHeader) == a.session {
+		return resp, err
+	}
+	_ = resp.Body.Close()
+	return nil, fmt.Errorf("%w %s (HTTP status %d); if this lasts, correct server.listen or server.advertise of the leader",
+		ErrMisdirected, originOf(r.URL), resp.StatusCode)
 }
 
 // waitTime returns how long the leader may block before it responds. Invalid parameters are ignored here, because the
@@ -150,7 +183,7 @@ func (s *Server) rejectUnreachable(w http.ResponseWriter, r *http.Request, err e
 		s.deps.Log.Warn("failed to forward a request to the leader", "error", err)
 	}
 	message := "failed to forward the request to the leading controller: " + err.Error()
-	if isWrite(r.Method) {
+	if isWrite(r.Method) && !errors.Is(err, ErrMisdirected) {
 		message += "; the change may have been made, so check before you retry"
 	}
 	w.Header().Set("Retry-After", "1")

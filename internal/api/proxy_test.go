@@ -21,7 +21,9 @@ type standby struct{ leader string }
 
 func (standby) Admin() (Admin, bool) { return nil, false }
 
-func (s standby) Leader(context.Context) (id, address string) { return "other", s.leader }
+func (s standby) Leader(context.Context) coordination.Leader {
+	return coordination.Leader{ID: "other", Address: s.leader}
+}
 
 func TestPreferredType(t *testing.T) {
 	for accept, want := range map[string]string{
@@ -88,7 +90,9 @@ type registeredLeader struct{ id, address string }
 
 func (registeredLeader) Admin() (Admin, bool) { return nil, false }
 
-func (l registeredLeader) Leader(context.Context) (id, address string) { return l.id, l.address }
+func (l registeredLeader) Leader(context.Context) coordination.Leader {
+	return coordination.Leader{ID: l.id, Address: l.address}
+}
 
 // deadlineRecorder records the write deadline on the standby and the deadline of the forwarded request.
 type deadlineRecorder struct {
@@ -200,7 +204,21 @@ func TestStandbyForwardsToALeaderWithTheSameID(t *testing.T) {
 	s := serverOf(t, "controller", registeredLeader{"w1", "http://me:8081"}, unchanged)
 	require.Equal(t, "w1", s.deps.Identity.Worker)
 	routeOf(s).deps.Address = "http://me:8080"
-	leader, ok := routeOf(s).leaderURL(t.Context())
+	leader, _, ok := routeOf(s).leaderURL(t.Context())
 	require.True(t, ok)
 	require.Equal(t, "me:8081", leader.Host)
+}
+
+func TestWorkerRejectsARequestForAnotherSession(t *testing.T) {
+	s := serverOf(t, "worker", nil, unchanged)
+	commits := routeOf(s).deps.Worker.(fakeWorker).commits
+	for _, row := range []struct {
+		session       string
+		code, commits int
+	}{{"s0", http.StatusMisdirectedRequest, 0}, {"s1", http.StatusNoContent, 1}} {
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, CommitPath, http.NoBody)
+		r.Header.Set(SessionHeader, row.session)
+		s.ServeHTTP(w, r)
+		require.Equal(t, []int{row.code, row.commits}, []int{w.Code, *commits})
+	}
 }

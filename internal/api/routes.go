@@ -108,7 +108,7 @@ func routeForWorkerCommand(ctx context.Context, all []HostedRoute) (name string)
 			if name = all[i].Name; s.leads() {
 				break
 			}
-			if id, _ := s.deps.Leadership.Leader(ctx); id != "" {
+			if s.deps.Leadership.Leader(ctx).ID != "" {
 				break
 			}
 		}

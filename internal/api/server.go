@@ -89,6 +89,8 @@ type Deps struct {
 	Startup func() string
 	// Address is the base URL that this process publishes to the other processes.
 	Address string
+	// Session identifies this process; see SessionHeader.
+	Session string
 	// Deployment identifies the deployment of a process of `causeway run`. GET /healthz returns it in DeploymentHeader.
 	Deployment string
 }
@@ -136,9 +138,9 @@ func New(cfg Config, deps Deps) (*Server, error) {
 }
 
 // ForRoute returns the server of one route of a process, which needs its own Registry. It shares the authentication, the
-// limits, Routes, Address and Peers of s, and gets its requests from s. The caller must run its method Sample.
+// limits, Routes, Address, Session and Peers of s, and gets its requests from s. The caller must run its method Sample.
 func (s *Server) ForRoute(deps Deps) *Server {
-	deps.Routes, deps.Address, deps.Peers = s.deps.Routes, s.deps.Address, s.deps.Peers
+	deps.Routes, deps.Address, deps.Session, deps.Peers = s.deps.Routes, s.deps.Address, s.deps.Session, s.deps.Peers
 	exportBuildInfo(deps.Registry, deps.Identity)
 	route := *s
 	route.deps, route.history = deps, newHistory()
@@ -195,12 +197,14 @@ func (s *Server) serve(srv *http.Server, l net.Listener) error {
 
 // ServeHTTP implements http.Handler. It does not check the Host header; Run adds that check.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	cmp.Or(s.serverFor(r), s).handle(w, r)
+	if isForWorker(r) || r.Header.Get(SessionHeader) == "" || isRecipient(w, r, s.deps.Session) {
+		cmp.Or(s.serverFor(r), s).handle(w, r)
+	}
 }
 
 func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
-	if s.deps.Worker != nil {
-		w.Header().Set(SessionHeader, cmp.Or(s.deps.Worker.Session(), "none"))
+	if s.deps.Worker != nil && isForWorker(r) && !isRecipient(w, r, s.deps.Worker.Session()) {
+		return
 	}
 	if s.deps.Ready != nil && !isForWorker(r) {
 		select {

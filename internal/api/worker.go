@@ -19,8 +19,9 @@ const (
 	CommitPath          = "/api/v1/worker/commit"
 )
 
-// SessionHeader is the HTTP response header that holds a worker's session. The leader uses it to detect that a
-// different process now listens at the worker's address.
+// SessionHeader holds a session: that of the worker at the paths above, and otherwise that of the process. In a request, it
+// names the intended recipient, and any other recipient rejects the request. In a response, it names the sender. An address
+// proves nothing, because a restarted process, another deployment or another service may respond there.
 const SessionHeader = "Causeway-Session"
 
 // LocalWorker is the worker of a route in this process.

@@ -66,15 +66,24 @@ func scheme(s config.Server) string {
 	return "http://"
 }
 
-// deploymentID is equal for processes with the same name and the same bootstrap addresses. It is a hash, because
-// GET /healthz needs no token.
+// deploymentID is equal for processes with the same name, the same bootstrap addresses, and routes in the same
+// directions. It is a hash, because GET /healthz needs no token.
 func (p *Process) deploymentID() string {
 	f := p.initial
 	if !f.OnKafka() || !p.program.Worker || !p.program.Controller {
 		return "" // another process of `causeway run` cannot stand in for this one
 	}
 	sorted := func(c cluster.Config) []string { return slices.Sorted(slices.Values(c.Bootstrap)) }
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", f.Coordination.Name, sorted(f.Route.Source), sorted(f.Route.Target), sorted(f.StateCluster())))
+	var parts []string
+	clusters := f.NamedClusters()
+	for name, c := range clusters {
+		parts = append(parts, fmt.Sprintf("cluster %q %q", sorted(c), sorted(f.StateClusterOf(name))))
+	}
+	for _, r := range f.RouteSpecs() {
+		parts = append(parts, fmt.Sprintf("route %q %q", sorted(clusters[r.Source]), sorted(clusters[r.Target])))
+	}
+	slices.Sort(parts)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", f.Coordination.Name, slices.Compact(parts)))
 	return hex.EncodeToString(sum[:])
 }
 

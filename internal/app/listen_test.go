@@ -1,16 +1,22 @@
 package app
 
 import (
+	"encoding/json"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func TestAPIConfigMatchesTheFile(t *testing.T) {
@@ -73,4 +79,68 @@ func TestOnlyAProcessOfTheSameDeploymentUsesAnotherPort(t *testing.T) {
 	require.ErrorContains(t, err, "address already in use")
 	_, err = open("one", "127.0.0.1:3", taken)
 	require.ErrorContains(t, err, "address already in use")
+}
+
+func TestFilesWithOtherRoutesHaveOtherDeploymentIDs(t *testing.T) {
+	t.Parallel()
+	idOf := func(change func(*config.File)) string {
+		f := fileWith("orders")
+		f.UseKafka()
+		change(f)
+		return (&Process{initial: f, program: bothRoles()}).deploymentID()
+	}
+	id := idOf(func(*config.File) {})
+	require.Equal(t, id, idOf(func(f *config.File) { f.Routes[0].Topics.Include = []string{"users"} }))
+	require.NotEqual(t, id, idOf(func(f *config.File) { f.Routes[0].Source, f.Routes[0].Target = f.Routes[0].Target, f.Routes[0].Source }))
+	require.NotEqual(t, id, idOf(func(f *config.File) {
+		source := f.Clusters[f.Routes[0].Source]
+		source.Bootstrap = []string{"127.0.0.1:9"}
+		f.Clusters[f.Routes[0].Source] = source
+	}))
+}
+
+// The leader publishes a loopback address, as if it were on another host. At that address, the follower reaches the leader
+// of another deployment.
+func TestRequestForTheLeaderDoesNotReachAnotherDeployment(t *testing.T) {
+	t.Parallel()
+	var bootstrap [2][]string
+	for i := range bootstrap {
+		c, err := kfake.NewCluster(kfake.NumBrokers(1))
+		require.NoError(t, err)
+		t.Cleanup(c.Close)
+		bootstrap[i] = c.ListenAddrs()
+	}
+	start := func(name, id, listen string) running {
+		f, prog := config.Default(), bothRoles()
+		f.UseKafka()
+		f.Route.Source.Name, f.Route.Source.Bootstrap, f.Route.Target.Name, f.Route.Target.Bootstrap = "a", bootstrap[0], "b", bootstrap[1]
+		f.Route.Topics.Include, f.Coordination.Name, f.Server.Listen, f.Server.Advertise, prog.ID = []string{name}, name, listen, "127.0.0.1", id
+		p, err := launch(t, &f, prog)
+		require.NoError(t, err)
+		require.Eventually(t, func() bool {
+			c, ok := p.Routes().Controller(route.DefaultName)
+			if !ok {
+				return false
+			}
+			_, err := c.Term()
+			leader, _ := c.Leader(t.Context())
+			return err == nil || leader.ID == "leader" && id != "leader"
+		}, time.Minute, 10*time.Millisecond)
+		return p
+	}
+	other := start("other", "leader", "127.0.0.1:0")
+	start("own", "leader", strings.Replace(other.Address(), "http://127.0.0.1", "127.0.0.2", 1))
+	follower := start("own", "follower", "127.0.0.1:0")
+	send := func(to running, method, path string) *httptest.ResponseRecorder {
+		w := httptest.NewRecorder()
+		to.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, path, http.NoBody))
+		return w
+	}
+	statusOf := func(p running) (s api.Status) {
+		require.NoError(t, json.Unmarshal(send(p, http.MethodGet, "/api/v1/status").Body.Bytes(), &s))
+		return s
+	}
+	require.Equal(t, http.StatusServiceUnavailable, send(follower, http.MethodPost, "/api/v1/routes/default/pause").Code)
+	require.False(t, statusOf(other).Route.Paused)
+	require.True(t, statusOf(follower).Route.Partial)
 }

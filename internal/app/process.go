@@ -63,6 +63,7 @@ type Process struct {
 	registry *prometheus.Registry
 	reloaded prometheus.Gauge // whether the last reload was accepted
 	started  time.Time
+	self     *coordination.Process
 	// All routes share these transports. With idle connections for each route, the leader would exceed the other
 	// processes' server.max_connections_per_address, and they would reject every further connection from its host.
 	peers, workers *http.Transport
@@ -82,7 +83,7 @@ type Process struct {
 // newProcess does no I/O.
 func newProcess(f *config.File, prog Program) *Process {
 	p := &Process{
-		program: prog, initial: f, log: prog.Log, registry: prometheus.NewRegistry(), started: time.Now(),
+		program: prog, initial: f, log: prog.Log, registry: prometheus.NewRegistry(), started: time.Now(), self: coordination.NewProcess(),
 		peers: api.NewPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName), resources: worker.NewResources(f),
 	}
 	p.starting.Store(new("the process is starting"))
@@ -99,7 +100,7 @@ func (p *Process) Routes() *Routes { return p.routes }
 
 func (p *Process) openBackend(ctx context.Context) error {
 	self := coordination.NodeConfig{ID: p.program.ID, Address: p.Address(), Worker: p.program.Worker, Candidate: p.program.Controller}
-	self.Process = coordination.NewProcess()
+	self.Process = p.self
 	backend, err := p.program.OpenBackend(ctx, p.initial, self, p.log)
 	if err == nil {
 		p.backend, p.routes = backend, newRoutes(p, backend.Catalogs())
@@ -114,7 +115,7 @@ func (p *Process) buildServer() (err error) {
 		deps = p.program.ProcessAPI(p.routes)
 	}
 	deps.Log, deps.Registry, deps.Identity, deps.Peers = p.log.Named("api"), p.registry, p.identity(p.label()), p.peers
-	deps.Routes, deps.Address, deps.Deployment = p.routes, p.Address(), p.deploymentID()
+	deps.Routes, deps.Address, deps.Session, deps.Deployment = p.routes, p.Address(), p.self.Session(), p.deploymentID()
 	deps.Startup = func() string { return *p.starting.Load() }
 	p.server, err = api.New(apiConfig(p.initial.Server), deps)
 	return err

@@ -277,9 +277,11 @@ type operatorOnly struct {
 	*fakeOperator
 }
 
-func (o operatorOnly) Admin() (api.Admin, bool)               { return o, true }
-func (operatorOnly) Leader(context.Context) (id, addr string) { return "w1", "" }
-func (operatorOnly) Loads() []controller.Load                 { return nil }
+func (o operatorOnly) Admin() (api.Admin, bool) { return o, true }
+func (operatorOnly) Leader(context.Context) coordination.Leader {
+	return coordination.Leader{ID: "w1", Address: ""}
+}
+func (operatorOnly) Loads() []controller.Load { return nil }
 
 // leadership is one controller's view of the leader election.
 type leadership struct {
@@ -287,8 +289,10 @@ type leadership struct {
 	leader string       // the leader's address
 }
 
-func (l leadership) Admin() (api.Admin, bool)                 { return l.fleet, l.fleet != nil }
-func (l leadership) Leader(context.Context) (id, addr string) { return "c1", l.leader }
+func (l leadership) Admin() (api.Admin, bool) { return l.fleet, l.fleet != nil }
+func (l leadership) Leader(context.Context) coordination.Leader {
+	return coordination.Leader{ID: "c1", Address: l.leader}
+}
 
 // apiOf returns a real API server for a process role. The backend argument is a value of type leadership, a
 // *fakeOperator or nil.

@@ -25,6 +25,7 @@ type Coordinator interface {
 type Leader struct {
 	ID      string // empty while there is no leader
 	Address string // base URL of its API; empty if it has published none, like a uReplicator controller
+	Session string // its Process.Session, which distinguishes it from another process at the same address
 }
 
 // Endpoint is the published address of a worker's API.

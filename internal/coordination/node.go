@@ -40,6 +40,9 @@ type Process struct {
 // NewProcess returns the identity of a process that starts now.
 func NewProcess() *Process { return &Process{session: rand.Text(), started: time.Now().UTC()} }
 
+// Session returns a random ID that no other process has.
+func (p *Process) Session() string { return p.session }
+
 // decide records that a group admits the process (reason is nil) or rejects it, and returns why the process is refused,
 // or nil. Only the first decision counts, so nothing that happens in a group can end a process that was admitted.
 func (p *Process) decide(reason error) error {

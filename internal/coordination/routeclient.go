@@ -173,7 +173,7 @@ func (r *RouteClient) Leader(context.Context) (Leader, error) {
 		return Leader{}, status.problem
 	}
 	leader, _ := status.roster.find(status.roster.Leader)
-	return Leader{ID: leader.ID, Address: leader.Address}, nil
+	return Leader{ID: leader.ID, Address: leader.Address, Session: leader.Session}, nil
 }
 
 // Workers implements Coordinator.

@@ -20,7 +20,8 @@ type backend struct{ *zookeeper.Deployment }
 
 // open is an app.Program.OpenBackend.
 func (b *backend) open(_ context.Context, f *config.File, self coordination.NodeConfig, log hclog.Logger) (_ app.Backend, err error) {
-	b.Deployment, err = zookeeper.NewDeployment(f, zookeeper.Process{ID: self.ID, Address: self.Address, Controller: self.Candidate}, log)
+	process := zookeeper.Process{ID: self.ID, Address: self.Address, Session: self.Process.Session(), Controller: self.Candidate}
+	b.Deployment, err = zookeeper.NewDeployment(f, process, log)
 	return b, err
 }
 
@@ -80,7 +81,7 @@ func (l *ledRoutes) Term(name string) (*controller.Term, error) {
 func (l *ledRoutes) Admin() (api.Admin, bool) { return nil, l.Leads() }
 
 // Leader implements api.Leadership.
-func (l *ledRoutes) Leader(ctx context.Context) (id, address string) {
+func (l *ledRoutes) Leader(ctx context.Context) coordination.Leader {
 	leader, _ := l.backend.Leader(ctx) // after an error, the address is empty
-	return leader.ID, leader.Address
+	return leader
 }

@@ -38,7 +38,7 @@ func election(t *testing.T, b Backend) {
 	awaitLeader := func(id string) {
 		require.Eventually(t, func() bool {
 			leader, err := second.coordinator.Leader(t.Context())
-			return err == nil && leader == coordination.Leader{ID: id, Address: "http://" + id}
+			return err == nil && leader.ID == id && leader.Address == "http://"+id
 		}, timeout, poll)
 	}
 	awaitLeader("c1")

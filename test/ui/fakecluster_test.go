@@ -198,8 +198,8 @@ type leader struct{ cluster *fakeCluster }
 func (l leader) Admin() (api.Admin, bool) { return l.cluster, true }
 
 // Leader returns this controller.
-func (leader) Leader(context.Context) (id, address string) {
-	return "controller-1", "http://controller-1:8080"
+func (leader) Leader(context.Context) coordination.Leader {
+	return coordination.Leader{ID: "controller-1", Address: "http://controller-1:8080"}
 }
 
 // standby is the api.Leadership of a standby controller.
@@ -209,8 +209,8 @@ type standby struct{ leader string }
 func (standby) Admin() (api.Admin, bool) { return nil, false }
 
 // Leader returns the configured leader address.
-func (s standby) Leader(context.Context) (id, address string) {
-	return "controller-1", s.leader
+func (s standby) Leader(context.Context) coordination.Leader {
+	return coordination.Leader{ID: "controller-1", Address: s.leader}
 }
 
 // newFakeCluster returns a cluster of three workers with the given number of topics and partitions per topic. If

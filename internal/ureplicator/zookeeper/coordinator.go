@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ const (
 	fieldRejected   = "command"
 	fieldReason     = "reason"
 	fieldAddress    = "address" // base URL
+	fieldProcess    = "process" // in the address record of a controller: Process.Session
 	fieldWorker     = "worker"
 )
 
@@ -35,6 +37,7 @@ const (
 type Coordinator struct {
 	cfg     helix.ControllerConfig
 	address string
+	process string // Process.Session
 	log     hclog.Logger
 	reg     prometheus.Registerer
 
@@ -187,7 +190,8 @@ func (h *Coordinator) lead(ctx context.Context, t *helix.Term) error {
 	if err := c.prepare(ctx); err != nil {
 		return err
 	}
-	if err := publishAddress(ctx, t.Session(), h.cfg.Cluster.Property(propertyNode, controllersNode, h.cfg.Name), h.address); err != nil {
+	fields := map[string]string{fieldAddress: h.address, fieldProcess: h.process}
+	if err := publishAddress(ctx, t.Session(), h.cfg.Cluster.Property(propertyNode, controllersNode, h.cfg.Name), fields); err != nil {
 		return fmt.Errorf("publish the API address: %w", err)
 	}
 	var jobs sync.WaitGroup
@@ -200,9 +204,9 @@ func (h *Coordinator) lead(ctx context.Context, t *helix.Term) error {
 
 // publishAddress writes the address of this process's API to an ephemeral znode. It replaces any znode that is left
 // from an earlier term of leadership or an earlier ZooKeeper session.
-func publishAddress(ctx context.Context, s *helix.Session, at, address string) error {
+func publishAddress(ctx context.Context, s *helix.Session, at string, fields map[string]string) error {
 	record := helix.NewRecord(path.Base(at))
-	record.Simple[fieldAddress] = address
+	record.Simple = fields
 	data, err := record.Encode()
 	if err != nil {
 		return err
@@ -237,14 +241,14 @@ func (h *Coordinator) lookUpLeader(ctx context.Context) (coordination.Leader, er
 	case "":
 		return coordination.Leader{}, c.ConnectionError()
 	case h.cfg.Name:
-		return coordination.Leader{ID: id, Address: h.address}, nil
+		return coordination.Leader{ID: id, Address: h.address, Session: h.process}, nil
 	}
 	s, err := h.auxSession(ctx)
 	if err != nil {
 		return coordination.Leader{ID: id}, err
 	}
 	at, err := h.addressAt(ctx, s, controllersNode, id)
-	return coordination.Leader{ID: id, Address: at.Address}, err
+	return coordination.Leader{ID: id, Address: at.Address, Session: at.Session}, err
 }
 
 // Workers implements coordination.Coordinator.
@@ -270,7 +274,8 @@ func (h *Coordinator) Workers(ctx context.Context) (map[string]coordination.Endp
 	return out, nil
 }
 
-// addressAt reads a published address. The result is empty if the record is missing or malformed.
+// addressAt reads a published address. The result is empty if the record is missing or malformed. The session of a
+// worker is the ZooKeeper session that owns the record.
 func (h *Coordinator) addressAt(ctx context.Context, s *helix.Session, node, id string) (coordination.Endpoint, error) {
 	record, stat, err := s.GetRecord(ctx, h.cfg.Cluster.Property(propertyNode, node, id), nil)
 	switch {
@@ -279,5 +284,5 @@ func (h *Coordinator) addressAt(ctx context.Context, s *helix.Session, node, id 
 	case err != nil:
 		return coordination.Endpoint{}, fmt.Errorf("read the address of %s: %w", id, err)
 	}
-	return coordination.Endpoint{Address: record.Simple[fieldAddress], Session: stat.Owner}, nil
+	return coordination.Endpoint{Address: record.Simple[fieldAddress], Session: cmp.Or(record.Simple[fieldProcess], stat.Owner)}, nil
 }

@@ -31,6 +31,7 @@ const (
 type Process struct {
 	ID         string
 	Address    string // base URL of the API; empty if the process serves no API
+	Session    string // see coordination.Leader
 	Controller bool   // false for a worker
 }
 
@@ -85,7 +86,9 @@ func (d *Deployment) newCoordinator(common helix.Config, reg prometheus.Register
 	if err := cfg.Validate(); err != nil {
 		return nil, config.PrefixEach(err, "coordination.")
 	}
-	return NewCoordinator(cfg, d.process.Address, log.Named("helix"), reg), nil
+	c := NewCoordinator(cfg, d.process.Address, log.Named("helix"), reg)
+	c.process = d.process.Session
+	return c, nil
 }
 
 // Run takes part in the election of the deployment's leader until ctx ends. It returns at once in a worker, and if the

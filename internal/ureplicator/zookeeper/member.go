@@ -113,7 +113,8 @@ func (m *Member) joined(ctx context.Context, s *helix.Session) {
 	if m.address != "" {
 		jobs.Go(func() {
 			m.retry(ctx, "publish the API address", func() error {
-				return publishAddress(ctx, s, m.cfg.Cluster.Property(propertyNode, workersNode, m.cfg.Instance), m.address)
+				at := m.cfg.Cluster.Property(propertyNode, workersNode, m.cfg.Instance)
+				return publishAddress(ctx, s, at, map[string]string{fieldAddress: m.address})
 			})
 		})
 	}
