@@ -130,7 +130,7 @@ func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
 	if err != nil {
 		return err
 	}
-	plan, err := startCutover(ctx, mirror, c.request)
+	plan, err := c.start(ctx, mirror, c.request)
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 
 // forecast returns the result of a dry run.
 func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r cutoverReport, err error) {
-	if r.Plan, err = startCutover(ctx, mirror, c.request); err == nil && r.Kind == failover.Failover && r.State == failover.Planned {
+	if r.Plan, err = c.start(ctx, mirror, c.request); err == nil && r.Kind == failover.Failover && r.State == failover.Planned {
 		r.Readiness = new(failover.Readiness)
 		*r.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
 	}
@@ -224,7 +224,7 @@ func (c *cutoverCommand) confirm(ctx context.Context, mirror *client.Client) (sh
 	}
 	request := c.request
 	request.DryRun = true
-	plan, err := startCutover(ctx, mirror, request)
+	plan, err := c.start(ctx, mirror, request)
 	if err != nil || plan.State != failover.Planned {
 		return false, err
 	}
@@ -263,15 +263,17 @@ func (c *cutoverCommand) showPlan(plan *failover.Plan) {
 	_ = t.flush() // a failed write to stderr cannot be reported
 }
 
-// startCutover sends the request, and repeats it during a leader change. The server returns the same plan if it has
-// already received the request.
-func startCutover(ctx context.Context, mirror *client.Client, request failover.Request) (failover.Plan, error) {
+// start sends the request, and repeats it during a leader change. The server returns the same plan if it has already
+// received the request. The reason for the wait is printed, because no leader is elected while the state is unavailable.
+func (c *cutoverCommand) start(ctx context.Context, mirror *client.Client, request failover.Request) (failover.Plan, error) {
+	progress := stepProgress{w: c.stderr}
 	for deadline := time.Now().Add(leaderChangeTimeout); ; {
 		plan, err := mirror.StartCutover(ctx, request)
 		rejected, ok := errors.AsType[*client.Error](err)
 		if !ok || rejected.Status != http.StatusServiceUnavailable || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
 			return plan, err
 		}
+		progress.note("retrying: "+err.Error(), time.Now())
 	}
 }
 

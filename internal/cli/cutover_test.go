@@ -33,6 +33,7 @@ type fakeCutovers struct {
 	routes   string             // the list of routes, as JSON; the default is one route
 	deleted  int64              // offsets of the stranded tail
 	polls    []http.HandlerFunc // the responses to the first polls
+	noLeader int                // the number of requests that are rejected before a leader accepts one
 
 	mu      sync.Mutex
 	kind    failover.Kind
@@ -57,7 +58,11 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 			Partitions: []failover.Partition{{Topic: "orders", SourceOffset: 40, SourceEnd: 42, Missing: 2}},
 		}
 	}
-	handle("POST /api/v1/cutovers", func(_ http.ResponseWriter, r *http.Request) any {
+	handle("POST /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
+		if f.noLeader--; f.noLeader >= 0 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return api.ErrorResponse{Code: "no_leader", Message: "cluster b is unreachable"}
+		}
 		var request failover.Request
 		_ = json.NewDecoder(r.Body).Decode(&request)
 		if f.kind = request.Kind; request.DryRun {
@@ -125,6 +130,14 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 	require.JSONEq(t, stdout, string(saved))
 	require.Contains(t, stdout, `"state": "done"`)
 	require.Contains(t, stderr, "Drain")
+}
+
+func TestCutoverPrintsOnceWhyItWaitsForALeader(t *testing.T) {
+	t.Parallel()
+	f := &fakeCutovers{result: failover.Done, noLeader: 2}
+	code, _, stderr := command(t.Context(), "failover", "--api", f.serve(t))
+	require.Equal(t, exitOK, code, stderr)
+	require.Equal(t, 1, strings.Count(stderr, "cluster b is unreachable"), stderr)
 }
 
 func TestCutoverExitCodes(t *testing.T) {
