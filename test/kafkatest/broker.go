@@ -94,12 +94,11 @@ func (b *Broker) format(ctx context.Context) error {
 	if b.cluster.useZooKeeper() {
 		return nil
 	}
-	const clusterID = "Q2F1c2V3YXlUZXN0cy4uLg" // any 16 bytes in base64
 	in, err := install(b.cluster.opts.Version, formatRole, b.cluster.archive)
 	if err != nil {
 		return err
 	}
-	return in.Format(ctx, b.Dir, b.properties(), clusterID)
+	return in.Format(ctx, b.Dir, b.properties(), b.cluster.kraftID())
 }
 
 // properties returns the path of the broker's configuration file.

@@ -2,6 +2,8 @@ package kafkatest
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -168,6 +170,13 @@ func (c *Cluster) layout() error {
 func (c *Cluster) useZooKeeper() bool {
 	major, _, _ := strings.Cut(c.opts.Version, ".")
 	return slices.Contains([]string{"0", "1", "2", "3"}, major)
+}
+
+// kraftID returns the cluster ID for KRaft, which is any 16 bytes in base64. Each cluster has its own, because a mirror
+// compares cluster IDs. The fixed prefix keeps the ID from starting with a hyphen, which would look like an option.
+func (c *Cluster) kraftID() string {
+	sum := sha256.Sum256([]byte(c.root))
+	return base64.RawURLEncoding.EncodeToString(append([]byte("Causeway"), sum[:8]...))
 }
 
 // replicas returns the replication factor for internal topics and for CreateTopic.
