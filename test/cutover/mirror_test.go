@@ -60,15 +60,22 @@ type world struct {
 	route         string // one further line of the section route
 	worker        string // further keys of the section worker
 	source        string // the address of site a, if the next process must not connect directly
+	file          string // if it is set, it replaces the whole configuration file
 	started       int
 }
 
-func newWorld(t *testing.T) *world {
+// runsPrograms makes a test parallel, and skips it in short mode.
+func runsPrograms(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds and runs the programs")
 	}
 	t.Parallel()
+}
+
+func newWorld(t *testing.T) *world {
+	t.Helper()
+	runsPrograms(t)
 	w := &world{t: t, a: newSite(t, "a"), b: newSite(t, "b"), dir: t.TempDir(), topics: `include: [".*"]`}
 	w.extra = fmt.Sprintf("offsets: {dir: %q}", filepath.Join(w.dir, "state"))
 	return w
@@ -87,6 +94,10 @@ func (w *world) configFile() string {
 	w.t.Helper()
 	w.started++
 	path := filepath.Join(w.dir, fmt.Sprint("config", w.started, ".yaml"))
+	if w.file != "" {
+		require.NoError(w.t, os.WriteFile(path, []byte(w.file), 0o600))
+		return path
+	}
 	require.NoError(w.t, os.WriteFile(path, fmt.Appendf(nil, `route:
   source: {name: a, bootstrap: [%s]}
   target: {name: b, bootstrap: [%s]}
@@ -96,7 +107,7 @@ func (w *world) configFile() string {
 worker: {memory: 128MiB, commit_interval: 10m, %s}
 server: {listen: "127.0.0.1:0"}
 %s
-`, cmp.Or(w.source, w.a.ListenAddrs()[0]), w.b.ListenAddrs()[0], w.topics, group, w.route, w.worker, w.extra), 0o600))
+`, cmp.Or(w.source, w.a.address), w.b.address, w.topics, group, w.route, w.worker, w.extra), 0o600))
 	return path
 }
 

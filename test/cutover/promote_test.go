@@ -245,10 +245,10 @@ func TestFailoverIsRefusedIfOnlyTheLeaderHasLostTheSource(t *testing.T) {
 	w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
 	w.a.create("orders", 2)
 	w.a.produce("orders", 5)
-	proxy, err := kafkatest.NewProxy(w.a.ListenAddrs()[0])
+	proxy, err := kafkatest.NewProxy(w.a.address)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-	proxy.AdvertiseInsteadOf(int(netip.MustParseAddrPort(w.a.ListenAddrs()[0]).Port()))
+	proxy.AdvertiseInsteadOf(int(netip.MustParseAddrPort(w.a.address).Port()))
 	w.source = proxy.Addr()
 	leader := w.run()
 	leader.caughtUp()

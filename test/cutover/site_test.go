@@ -21,22 +21,25 @@ import (
 
 // site is a Kafka cluster with the applications of a test.
 type site struct {
-	*kfake.Cluster
-
-	t      *testing.T
-	name   string
-	client *kgo.Client
-	admin  *kadm.Client
-	down   atomic.Bool // the cluster closes every connection
-	serial atomic.Int64
+	t       *testing.T
+	name    string
+	address string // of the only broker
+	create  func(topic string, partitions int32)
+	groupOf func(topic string) string // returns the consumer group that reads a topic
+	client  *kgo.Client
+	admin   *kadm.Client
+	down    atomic.Bool // an embedded cluster closes every connection
+	serial  atomic.Int64
 }
 
+// newSite starts an embedded cluster.
 func newSite(t *testing.T, name string) *site {
 	t.Helper()
 	c, err := demo.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.ClusterID(name))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	s := &site{Cluster: c, t: t, name: name}
+	s := siteAt(t, name, c.ListenAddrs()[0])
+	s.create = func(topic string, partitions int32) { require.NoError(t, c.CreateTopic(topic, partitions, nil)) }
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		if s.down.Load() {
@@ -44,6 +47,13 @@ func newSite(t *testing.T, name string) *site {
 		}
 		return nil, nil, false
 	})
+	return s
+}
+
+// siteAt connects the applications to a running cluster. The caller sets the field create.
+func siteAt(t *testing.T, name, address string) *site {
+	t.Helper()
+	s := &site{t: t, name: name, address: address, groupOf: func(string) string { return group }}
 	s.client = s.connect()
 	s.admin = kadm.NewClient(s.client)
 	return s
@@ -51,16 +61,11 @@ func newSite(t *testing.T, name string) *site {
 
 func (s *site) connect(opts ...kgo.Opt) *kgo.Client {
 	s.t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(50*time.Millisecond))...)
 	require.NoError(s.t, err)
 	s.t.Cleanup(client.Close)
 	return client
-}
-
-func (s *site) create(topic string, partitions int32) {
-	s.t.Helper()
-	require.NoError(s.t, s.CreateTopic(topic, partitions, nil))
 }
 
 func (s *site) send(client *kgo.Client, topic string, n int) (values []string) {
@@ -157,7 +162,7 @@ func (s *site) await(topic string, want []string) {
 // committed returns the offset of the consumer group in partition 0, or -1.
 func (s *site) committed(topic string) int64 {
 	s.t.Helper()
-	all, _ := s.admin.FetchOffsets(s.t.Context(), group)
+	all, _ := s.admin.FetchOffsets(s.t.Context(), s.groupOf(topic))
 	if at, found := all.Lookup(topic, 0); found {
 		return at.At
 	}
@@ -176,7 +181,7 @@ func (s *site) consume(topic string, n int) (values []string) {
 		}
 	}
 	if offsets != nil {
-		require.NoError(s.t, s.admin.CommitAllOffsets(s.t.Context(), group, offsets))
+		require.NoError(s.t, s.admin.CommitAllOffsets(s.t.Context(), s.groupOf(topic), offsets))
 	}
 	return values
 }

@@ -1,0 +1,578 @@
+package cutover
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// Each topic has its own consumer group; see readers.
+const (
+	orders  = "orders"
+	replies = "replies"
+)
+
+func readers(topic string) string { return topic + "-readers" }
+
+// mortalSite is a site that a test can lose.
+type mortalSite struct {
+	*site
+
+	bootstrap string // the address in the mirror's configuration
+	// lose makes the cluster unreachable for the mirror until restore is called.
+	lose, restore func()
+}
+
+// siteKind starts the sites of a test, and determines how they are lost.
+type siteKind func(t *testing.T, name string) *mortalSite
+
+// embeddedSite returns embedded clusters whose link to the mirror fails in the given way.
+func embeddedSite(fail func(*kafkatest.Proxy)) siteKind {
+	return func(t *testing.T, name string) *mortalSite {
+		t.Helper()
+		s := newSite(t, name)
+		link, err := kafkatest.NewProxy(s.address)
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, link.Close()) })
+		link.AdvertiseInsteadOf(int(netip.MustParseAddrPort(s.address).Port()))
+		return &mortalSite{site: s, bootstrap: link.Addr(), lose: func() { fail(link) }, restore: func() { require.NoError(t, link.Heal()) }}
+	}
+}
+
+// killedSite is a real broker that is lost by SIGKILL.
+func killedSite(t *testing.T, name string) *mortalSite {
+	t.Helper()
+	// A busy machine must not fence the only broker. A restart waits for this timeout.
+	c := kafkatest.Start(t, kafkatest.Options{Heap: "256m", Config: map[string]string{"broker.session.timeout.ms": "15000"}})
+	broker := c.Broker(0)
+	s := siteAt(t, name, broker.Addr())
+	s.create = func(topic string, partitions int32) { c.CreateTopic(t, topic, int(partitions), nil) }
+	return &mortalSite{
+		site: s, bootstrap: s.address,
+		lose:    func() { require.NoError(t, broker.Kill()) },
+		restore: func() { require.NoError(t, broker.Start(t.Context())) },
+	}
+}
+
+// stream is a topic with its producer and its consumer group. The clients use the source of the route.
+type stream struct {
+	topic, route string
+	from, to     *mortalSite
+	written      []string // the committed records that both sites must have
+	read         []string // the records that the group has processed, on any site
+}
+
+// produce writes plain and transactional records, so that the offsets on the two sites differ.
+func (s *stream) produce() {
+	s.written = slices.Concat(s.written, s.from.produce(s.topic, 4), s.from.transact(s.topic))
+	s.from.await(s.topic, s.written) // a real coordinator writes the last marker after it has responded
+}
+
+// consume lets the group process all records but the given number.
+func (s *stream) consume(left int) {
+	s.read = append(s.read, s.from.consume(s.topic, len(s.written)-len(s.read)-left)...)
+	require.Equal(s.from.t, s.written[:len(s.written)-left], s.read, "the group of topic %s on site %s", s.topic, s.from.name)
+}
+
+// deployment is processes of `causeway run` that keep their state in Kafka. Tests operate it with the command line.
+type deployment struct {
+	world
+
+	kind      siteKind
+	sites     []*mortalSite
+	streams   []*stream
+	processes []*process
+}
+
+func newDeployment(t *testing.T, kind siteKind) (d *deployment, a, b *mortalSite) {
+	t.Helper()
+	d = &deployment{world: world{t: t, dir: t.TempDir()}, kind: kind}
+	return d, d.addSite("a"), d.addSite("b")
+}
+
+func (d *deployment) addSite(name string) *mortalSite {
+	s := d.kind(d.t, name)
+	s.groupOf, d.sites = readers, append(d.sites, s)
+	return s
+}
+
+// addStream creates a topic with a few records. Its route is part of the file if the processes have not started yet.
+func (d *deployment) addStream(topic string, from, to *mortalSite) *stream {
+	s := &stream{topic: topic, route: from.name + "-to-" + to.name, from: from, to: to}
+	from.create(topic, 3)
+	s.produce()
+	s.consume(3)
+	d.streams = append(d.streams, s)
+	return s
+}
+
+// The checkpoints are written so rarely that they are always older than the target when the processes are killed.
+const processSections = `worker: {memory: 128MiB, commit_interval: 10m}
+controller: {rebalance: {settle_time: 1s}}
+server: {listen: "127.0.0.1:0"}
+`
+
+// startRoutes starts processes whose file has a route for each stream.
+func (d *deployment) startRoutes(processes int, coordination string) {
+	var file strings.Builder
+	fmt.Fprintf(&file, "%scoordination: {%s}\nclusters:\n", processSections, coordination)
+	for _, s := range d.sites {
+		fmt.Fprintf(&file, "  %s: {bootstrap: [%s]}\n", s.name, s.bootstrap)
+	}
+	file.WriteString("routes:\n")
+	for _, s := range d.streams {
+		fmt.Fprintf(&file, "  - {name: %s, source: %s, target: %s, topics: {include: [%s]}, sync: {groups: {include: [%s], interval: 200ms}}}\n",
+			s.route, s.from.name, s.to.name, s.topic, readers(s.topic))
+	}
+	d.startFile(processes, file.String())
+}
+
+// startOneRoute starts processes whose file has only the section route, for the first stream.
+func (d *deployment) startOneRoute(processes int) {
+	s := d.streams[0]
+	s.route = "default"
+	d.startFile(processes, fmt.Sprintf(`route:
+  source: {name: %s, bootstrap: [%s]}
+  target: {name: %s, bootstrap: [%s]}
+  topics: {include: [%s]}
+  sync: {groups: {include: [%s], interval: 200ms}}
+coordination: {backend: kafka}
+%s`, s.from.name, s.from.bootstrap, s.to.name, s.to.bootstrap, s.topic, readers(s.topic), processSections))
+}
+
+func (d *deployment) startFile(processes int, file string) {
+	d.file = file
+	for range processes {
+		d.processes = append(d.processes, d.run())
+	}
+	for _, s := range d.streams {
+		d.awaitMirrored(s)
+	}
+}
+
+// last returns the newest process, which is normally not the leader.
+func (d *deployment) last() *process { return d.processes[len(d.processes)-1] }
+
+// command runs a causeway command against the process, and returns its standard output. The error includes all output.
+func (p *process) command(args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, filepath.Join(programs, "causeway"), append(args, "--api", p.base)...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return out, fmt.Errorf("causeway %s at %s: %w\n%s%s", strings.Join(args, " "), p.run.Name, err, out, &stderr)
+	}
+	return out, nil
+}
+
+// succeed runs a command once. It must exit with 0.
+func (p *process) succeed(args ...string) []byte {
+	p.t.Helper()
+	out, err := p.command(args...)
+	require.NoError(p.t, err)
+	return out
+}
+
+// cutover runs promote, failover or failback once. The command itself must wait for a leader.
+func (p *process) cutover(kind failover.Kind, route string) (plan failover.Plan) {
+	p.t.Helper()
+	started := time.Now()
+	require.NoError(p.t, json.Unmarshal(p.succeed(string(kind), "--route", route, "--yes", "-o", "json"), &plan))
+	require.Equal(p.t, failover.Done, plan.State, plan.Reason)
+	p.t.Logf("%s of route %s took %v", kind, route, time.Since(started).Round(time.Millisecond))
+	return plan
+}
+
+// awaitVerdict waits until the verdict of the process on a route satisfies a condition.
+func (p *process) awaitVerdict(route string, ok func(*api.Status) bool) {
+	p.t.Helper()
+	of := p.on(route)
+	await(p.t, func() error {
+		var s api.Status
+		err := of.Get(p.t.Context(), "/api/v1/status", nil, &s)
+		if err == nil && !ok(&s) {
+			err = fmt.Errorf("unexpected status of route %s at %s: %+v", route, p.run.Name, s)
+		}
+		return err
+	})
+}
+
+// awaitMirrored waits until the target has the records of a stream, and all processes work for its healthy route.
+func (d *deployment) awaitMirrored(s *stream) {
+	d.t.Helper()
+	s.to.await(s.topic, s.written)
+	for _, p := range d.processes {
+		p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Healthy && v.Route.CaughtUp && v.Workers == len(d.processes) })
+	}
+}
+
+// readiness returns the verdict of `causeway failover --dry-run`.
+func (d *deployment) readiness(route string) (failover.Readiness, error) {
+	var report struct {
+		Readiness failover.Readiness `json:"readiness"`
+	}
+	out, err := d.last().command("failover", "--dry-run", "--route", route, "-o", "json")
+	if err == nil {
+		err = json.Unmarshal(out, &report)
+	}
+	return report.Readiness, err
+}
+
+// awaitReady waits until a dry run promises that a failover of the stream would be exact.
+func (d *deployment) awaitReady(s *stream) {
+	d.t.Helper()
+	d.last().succeed("groups", "sync", readers(s.topic), "--route", s.route)
+	await(d.t, func() error {
+		r, err := d.readiness(s.route)
+		if err == nil && r.Failover != status.Ready {
+			err = fmt.Errorf("route %s is %s: %+v", s.route, r.Failover, r.Problems)
+		}
+		return err
+	})
+}
+
+// useTarget moves the clients of a stream to the target. The group must continue with exactly its next record.
+func (s *stream) useTarget() {
+	s.from, s.to = s.to, s.from
+	s.produce()
+	s.consume(5)
+}
+
+// promote moves the clients of a stream in a planned cutover.
+func (d *deployment) promote(s *stream) {
+	d.t.Helper()
+	d.awaitReady(s)
+	d.last().cutover(failover.Promote, s.route)
+	s.useTarget()
+}
+
+// failBack starts the reverse route of a stream whose clients have moved.
+func (d *deployment) failBack(s *stream) {
+	d.t.Helper()
+	s.route = d.last().cutover(failover.Failback, s.route).ReverseRoute
+	d.awaitMirrored(s)
+}
+
+// loseSite kills all processes together with a site. A new process then fails over every route from that site. With
+// tail, the site has records that were never mirrored.
+func (d *deployment) loseSite(lost *mortalSite, tail bool) {
+	d.t.Helper()
+	affected := slices.DeleteFunc(slices.Clone(d.streams), func(s *stream) bool { return s.from != lost })
+	require.NotEmpty(d.t, affected)
+	for _, s := range affected {
+		s.produce()
+		s.consume(2)
+		d.awaitMirrored(s)
+		d.awaitReady(s)
+		s.produce() // the synced commit is now in the middle of the log
+		s.to.await(s.topic, s.written)
+	}
+	for _, p := range d.processes {
+		require.NoError(d.t, p.run.Kill())
+	}
+	for _, s := range affected {
+		if tail {
+			lost.produce(s.topic, 2)
+		}
+	}
+	lost.lose()
+
+	d.processes = []*process{d.run()}
+	for _, s := range affected {
+		d.last().cutover(failover.Failover, s.route)
+		s.useTarget()
+		d.last().awaitVerdict(s.route, func(v *api.Status) bool {
+			return v.Route.Promoted && !v.Route.Healthy && status.Has(v.Route.Conditions, status.FailedOver)
+		})
+	}
+}
+
+// requireFinalFailover lets a lost site return. Its stranded tail must not follow the new records on the other site,
+// and the routes into the site must continue by themselves.
+func (d *deployment) requireFinalFailover(lost *mortalSite, moved ...*stream) {
+	d.t.Helper()
+	lost.restore()
+	for _, s := range d.streams {
+		if slices.Contains(moved, s) {
+			d.last().awaitVerdict(s.route, func(v *api.Status) bool { return status.Has(v.Route.Conditions, status.StrandedRecords) })
+		} else {
+			s.produce()
+			d.awaitMirrored(s)
+		}
+	}
+	for _, s := range d.streams {
+		s.consume(0)
+		require.Equal(d.t, s.written, s.from.values(s.topic))
+	}
+}
+
+// requireNoState requires that a site has neither a state topic nor the group of the processes.
+func (s *mortalSite) requireNoState() {
+	s.t.Helper()
+	topics, err := s.admin.ListTopicsWithInternal(s.t.Context())
+	require.NoError(s.t, err)
+	for _, name := range topics.Names() {
+		require.NotContains(s.t, name, "causeway", "a topic on site %s", s.name)
+	}
+	groups, err := s.admin.ListGroups(s.t.Context())
+	require.NoError(s.t, err)
+	for name, g := range groups {
+		require.NotEqual(s.t, "causeway", g.ProtocolType, "group %s on site %s", name, s.name)
+	}
+}
+
+// bothDirections starts two processes that mirror one topic from a to b, and another topic from b to a.
+func bothDirections(t *testing.T, kind siteKind) (d *deployment, there, back *stream) {
+	t.Helper()
+	d, a, b := newDeployment(t, kind)
+	there, back = d.addStream(orders, a, b), d.addStream(replies, b, a)
+	d.startRoutes(2, "backend: kafka")
+	return d, there, back
+}
+
+// oneDirection starts two processes that mirror one topic from a to b.
+func oneDirection(t *testing.T, kind siteKind) (*deployment, *stream) {
+	t.Helper()
+	d, a, b := newDeployment(t, kind)
+	s := d.addStream(orders, a, b)
+	d.startOneRoute(2)
+	return d, s
+}
+
+func loseFirstOfTwoActiveSites(t *testing.T, kind siteKind) {
+	t.Helper()
+	d, there, _ := bothDirections(t, kind)
+	a := there.from
+	d.loseSite(a, true)
+	d.requireFinalFailover(a, there)
+}
+
+func loseSecondOfTwoActiveSites(t *testing.T, kind siteKind) {
+	t.Helper()
+	d, _, back := bothDirections(t, kind)
+	b := back.from
+	d.loseSite(b, true)
+	d.requireFinalFailover(b, back)
+}
+
+// After the failback, site b is the source of a route of the file and of the reverse route.
+func loseSiteAfterAFailbackWithBothDirections(t *testing.T, kind siteKind) {
+	t.Helper()
+	d, there, back := bothDirections(t, kind)
+	b := back.from
+	d.promote(there)
+	d.failBack(there)
+	d.loseSite(b, true)
+	d.requireFinalFailover(b, there, back)
+}
+
+// The new process can learn of the reverse route only from site a, which is not the target of any route in its file.
+func loseSiteAfterAFailbackWithOneRoute(t *testing.T, kind siteKind) {
+	t.Helper()
+	d, s := oneDirection(t, kind)
+	a, b := s.from, s.to
+	d.promote(s)
+	a.requireNoState()
+	d.failBack(s)
+	d.loseSite(b, true)
+	d.requireFinalFailover(b, s)
+}
+
+// The process that starts the reverse route has never reached site a before. The route of the file is in use again
+// when site a is lost for the second time.
+func loseEachSiteInTurn(t *testing.T, kind siteKind) {
+	t.Helper()
+	d, s := oneDirection(t, kind)
+	a, b := s.from, s.to
+	for _, lost := range []*mortalSite{a, b} {
+		d.loseSite(lost, false)
+		lost.restore()
+		await(t, func() error { // the command is refused until the process has noticed that the site is back
+			_, err := d.last().command("failback", "--dry-run", "--route", s.route)
+			return err
+		})
+		d.failBack(s)
+	}
+	d.loseSite(a, true)
+	d.requireFinalFailover(a, s)
+}
+
+// The lost site is the target of the first route by name, which must not be needed to handle a command.
+func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
+	t.Helper()
+	d, a, b := newDeployment(t, kind)
+	c := d.addSite("c")
+	cutOff, other := d.addStream(orders, a, b), d.addStream(replies, a, c)
+	d.startRoutes(3, "backend: kafka")
+
+	b.lose()
+	cutOff.produce()
+	for _, p := range d.processes {
+		p.awaitVerdict(cutOff.route, func(v *api.Status) bool {
+			var unaffected api.Status
+			require.NoError(t, p.on(other.route).Get(t.Context(), "/api/v1/status", nil, &unaffected))
+			require.True(t, unaffected.Route.Healthy, "%+v", unaffected.Route.Conditions)
+			return v.Route.Partial && !v.Route.Healthy // the session on the lost site has expired
+		})
+	}
+	require.NoError(t, d.processes[0].run.Kill()) // the leader is replaced during the outage
+	d.processes = append(d.processes[1:], d.run())
+	d.awaitMirrored(other)
+	for i, p := range d.processes {
+		d.requireCommandsWork(p, other)
+		added := d.addStream(fmt.Sprint("added", i), a, c)
+		added.route = added.topic
+		p.succeed("routes", "add", added.route, "--source", a.name, "--target", c.name, "--topics", added.topic)
+		d.awaitMirrored(added)
+		_, err := p.command("status")
+		exit, failed := errors.AsType[*exec.ExitError](err)
+		require.True(t, failed && exit.ExitCode() == 1, "the deployment is not healthy: %v", err)
+	}
+	d.requireDrainWorks(other)
+
+	b.restore()
+	for _, s := range d.streams {
+		s.produce()
+		d.awaitMirrored(s)
+	}
+	a.requireNoState()
+}
+
+// requireCommandsWork reads, pauses and resumes the route of a stream at one process.
+func (d *deployment) requireCommandsWork(p *process, s *stream) {
+	d.t.Helper()
+	s.produce()
+	p.succeed("wait", "--route", s.route)
+	require.Equal(d.t, s.written, s.to.values(s.topic))
+	p.succeed("status", "--route", s.route)
+	p.succeed("routes", "pause", s.route)
+	p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Paused && v.Route.Partitions[status.StatePaused] == 3 })
+	p.succeed("routes", "resume", s.route)
+	d.awaitMirrored(s)
+}
+
+// requireDrainWorks lets each process drain and enable the worker of a partition of the stream.
+func (d *deployment) requireDrainWorks(s *stream) {
+	d.t.Helper()
+	for _, p := range d.processes {
+		owners := func() (ids []string) {
+			var list api.List[status.Partition]
+			require.NoError(d.t, p.on(s.route).Get(d.t.Context(), "/api/v1/partitions", nil, &list))
+			for i := range list.Items {
+				ids = append(ids, list.Items[i].Worker)
+			}
+			return ids
+		}
+		drained := slices.Max(owners())
+		p.succeed("workers", "drain", drained)
+		p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Healthy && !slices.Contains(owners(), drained) })
+		p.succeed("workers", "enable", drained)
+		s.produce()
+		d.awaitMirrored(s)
+	}
+}
+
+// siteLosses lists the scenarios. Only the clients of the test judge the records and the groups.
+var siteLosses = map[string]func(*testing.T, siteKind){
+	"first of two active sites":             loseFirstOfTwoActiveSites,
+	"second of two active sites":            loseSecondOfTwoActiveSites,
+	"after a failback with both directions": loseSiteAfterAFailbackWithBothDirections,
+	"after a failback with one route":       loseSiteAfterAFailbackWithOneRoute,
+	"each site in turn":                     loseEachSiteInTurn,
+	"one of two targets":                    loseOneOfTwoTargets,
+}
+
+func runSiteLosses(t *testing.T, kind siteKind) {
+	t.Helper()
+	for name, scenario := range siteLosses {
+		t.Run(name, func(t *testing.T) {
+			runsPrograms(t)
+			scenario(t, kind)
+		})
+	}
+}
+
+func TestLossOfASiteThatRefusesConnections(t *testing.T) {
+	t.Parallel()
+	runSiteLosses(t, embeddedSite((*kafkatest.Proxy).Refuse))
+}
+
+// A site without power or network sends no reset, so every request to it ends only by its timeout.
+func TestLossOfASiteThatDoesNotRespond(t *testing.T) {
+	t.Parallel()
+	runSiteLosses(t, embeddedSite((*kafkatest.Proxy).Blackhole))
+}
+
+func TestLossOfASiteWhoseBrokerIsKilled(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	if testkit.Long() {
+		runSiteLosses(t, killedSite)
+		return
+	}
+	// The shorter run has one scenario, and does not wait for the broker to restart.
+	d, there, back := bothDirections(t, killedSite)
+	d.promote(there)
+	d.failBack(there)
+	d.loseSite(back.from, true)
+}
+
+func TestRouteWithItsStateOnTheSourceIsNotReady(t *testing.T) {
+	runsPrograms(t)
+	d, a, b := newDeployment(t, embeddedSite((*kafkatest.Proxy).Refuse))
+	there, back := d.addStream(orders, a, b), d.addStream(replies, b, a)
+	d.startRoutes(1, "backend: kafka, kafka: {cluster: b}")
+	d.awaitReady(there)
+	await(t, func() error {
+		r, err := d.readiness(back.route)
+		require.NoError(t, err)
+		require.Equal(t, status.NotReady, r.Failover)
+		if !slices.Equal(conditionCodes(r.Problems), []status.Code{status.StateOnSource}) {
+			return fmt.Errorf("the problems are %+v", r.Problems)
+		}
+		return nil
+	})
+	a.requireNoState()
+}
+
+// The source and the target of the new route are two names for one cluster, so each partition halts when it starts.
+func TestRouteThatHaltsAtOnceIsNeverHealthy(t *testing.T) {
+	runsPrograms(t)
+	d, a, b := newDeployment(t, embeddedSite((*kafkatest.Proxy).Refuse))
+	d.sites = append(d.sites, &mortalSite{site: &site{name: "alias"}, bootstrap: b.address})
+	d.addStream(orders, a, b)
+	b.create(replies, 3)
+	b.produce(replies, 3)
+	d.startRoutes(2, "backend: kafka")
+
+	d.last().succeed("routes", "add", "self", "--source", "alias", "--target", b.name, "--topics", replies)
+	await(t, func() (err error) {
+		for _, p := range d.processes {
+			var s api.Status
+			require.NoError(t, p.on("self").Get(t.Context(), "/api/v1/status", nil, &s))
+			require.False(t, s.Route.Healthy || s.Route.CaughtUp || s.Route.Failover == status.Ready, "%+v", s.Route)
+			if s.Route.Partitions[status.StateHalted] != 3 {
+				err = fmt.Errorf("the status is %+v", s.Route)
+			}
+		}
+		return err
+	})
+}
