@@ -9,5 +9,6 @@
 // skipped.
 //
 // kafka_backend_test.go applies such a schedule to three processes of `causeway run` that carry four routes. Select it
-// with `make chaos CHAOS_BACKEND=kafka`.
+// with `make chaos CHAOS_BACKEND=kafka`. brokers_test.go stops the brokers that hold their state, and verdict_test.go
+// compares their good verdicts with the clusters while the faults last.
 package chaos

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -37,6 +38,21 @@ type feed struct {
 	next        int   // guarded by mu; number of the next record
 	incarnation int   // guarded by mu
 	err         error // guarded by mu; the first produce error
+	// storedAt has, for each partition, the time at which each record was acknowledged or its transaction was
+	// committed. open counts the acknowledged records of the current transaction. Both are guarded by mu.
+	storedAt [partitions][]time.Time
+	open     [partitions]int
+}
+
+// storedBefore returns the number of records that each source partition is known to have had at the given time.
+func (f *feed) storedBefore(at time.Time) (counts [partitions]int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for p, times := range f.storedAt {
+		n, _ := slices.BinarySearchFunc(times, at, time.Time.Compare)
+		counts[p] = int64(n)
+	}
+	return counts
 }
 
 // start starts producing. It may be called again after the end method.
@@ -131,7 +147,17 @@ func (f *feed) produceStep(ctx context.Context, cl *kgo.Client, n int) error {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
 	f.write(ctx, cl)
-	return errors.Join(cl.Flush(ctx), cl.EndTransaction(ctx, kgo.TransactionEndTry(n%4 != 3)))
+	commit := n%4 != 3
+	err := errors.Join(cl.Flush(ctx), cl.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil && commit {
+		for p, count := range f.open {
+			f.storedAt[p] = append(f.storedAt[p], slices.Repeat([]time.Time{time.Now()}, count)...)
+		}
+	}
+	f.open = [partitions]int{}
+	return err
 }
 
 // write produces one group of records asynchronously.
@@ -148,10 +174,16 @@ func (f *feed) write(ctx context.Context, cl *kgo.Client) {
 		cl.Produce(ctx, &kgo.Record{Key: strconv.AppendInt([]byte("key-"), int64(number%97), 10), Value: value}, func(r *kgo.Record, err error) {
 			switch {
 			case f.txn:
+				f.mu.Lock()
+				if err == nil && ctx.Err() == nil { // a late acknowledgement must not count for the next transaction
+					f.open[r.Partition]++
+				}
+				f.mu.Unlock()
 			case err != nil:
 				f.fail(err)
 			default:
 				f.mu.Lock()
+				f.storedAt[r.Partition] = append(f.storedAt[r.Partition], time.Now())
 				f.ledger[r.Partition] = append(f.ledger[r.Partition], entry{r.Offset, number, incarnation})
 				f.mu.Unlock()
 			}

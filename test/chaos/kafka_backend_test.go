@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,30 +41,41 @@ func clusterName(i int) string { return string(rune('a' + i)) }
 func (r chaosRoute) name() string { return clusterName(r.source) + "-to-" + clusterName(r.target) }
 
 // deployment is three processes of `causeway run` between three clusters. The processes have no configured ID and no
-// state directory, so each restart replaces a process with a new one.
+// state directory, so each restart replaces a process with a new one. Every cluster is a target, so every cluster holds
+// state.
 type deployment struct {
 	clusters  [3]*kafkatest.Cluster
+	outages   [3]atomic.Pointer[time.Time] // since when all brokers of a cluster are stopped, or nil
 	processes []*actor
-	feeds     []*feed
-	faults    sync.RWMutex // held for reading during a fault of one process, and for writing during a fault of all
+	feeds     map[string]*feed // by topic
+	faults    sync.RWMutex     // held for reading during a fault of one process, and for writing during a fault of all
 }
 
-// TestChaosOnKafka kills, pauses and replaces the processes of a deployment on the Kafka backend. Every record of every
-// route must be mirrored once and in order.
+// TestChaosOnKafka kills, pauses and replaces the processes and the brokers of a deployment on the Kafka backend. Every
+// good verdict must be true, all routes must recover by themselves, and every record of every route must be mirrored
+// once and in order.
 func TestChaosOnKafka(t *testing.T) {
 	testkit.Integration(t)
 	seed, duration := settings(t, "kafka")
 	t.Logf("CHAOS_BACKEND=kafka CHAOS_SEED=%d CHAOS_FOR=%v", seed, duration)
-	d := newDeployment(t)
-	runFaults(t, seed, duration, deploymentSubjects(), d.inject)
+	// A cluster of one broker is lost as a whole. It keeps its acknowledged records, because SIGKILL does not affect the
+	// page cache. With three brokers, the leader of the state topic and the group coordinator move to another broker.
+	brokers := [3]int{1, 1, 1}
+	if duration > time.Minute {
+		brokers[1] = 3
+	}
+	d := newDeployment(t, brokers)
+	judge := d.startJudge(t)
+	runFaults(t, seed, duration, deploymentSubjects(brokers), d.inject)
+	d.awaitHealthy(t) // before the next step, because a restart would hide a process that is stuck
 	// Even the shortest run includes the loss of all processes.
 	require.NoError(t, d.inject(t.Context(), action{subject: allProcesses, kind: killed}))
+	d.awaitHealthy(t)
 	for _, f := range d.feeds {
 		require.NoError(t, f.end())
 	}
-	started := time.Now()
 	d.awaitCaughtUp(t)
-	t.Logf("caught up %v after the last fault", time.Since(started))
+	judge.finish(t)
 	for _, p := range d.processes {
 		require.NoError(t, terminate(t.Context(), p))
 		files, err := os.ReadDir(p.Dir)
@@ -76,10 +88,16 @@ func TestChaosOnKafka(t *testing.T) {
 		if !diff.Equal() || diff.Records == 0 {
 			t.Errorf("%s: the target differs from the source: %s", r.name(), diff)
 		}
+		var acknowledged int64
+		for _, count := range d.feeds[r.topic].storedBefore(time.Now()) {
+			acknowledged += count
+		}
+		require.GreaterOrEqual(t, diff.Records, acknowledged, "%s: the source has lost acknowledged records", r.name())
 	}
 }
 
-func deploymentSubjects() []subject {
+// deploymentSubjects returns the subjects for clusters with the given numbers of brokers.
+func deploymentSubjects(brokers [3]int) []subject {
 	process := []kind{{killed, 0, 2 * time.Second}, {terminated, 0, 2 * time.Second}, {paused, time.Second, 2 * session}}
 	all := []subject{{allProcesses, process, time.Minute}}
 	for i := range 3 {
@@ -87,24 +105,26 @@ func deploymentSubjects() []subject {
 		// processes would rarely mirror anything.
 		all = append(all, subject{fmt.Sprint("process-", i), process, 20 * time.Second}, subject{fmt.Sprint("links-", i), linkFaults(), 40 * time.Second})
 	}
+	for i, count := range brokers {
+		all = append(all, brokerSubject(i, count))
+	}
 	return all
 }
 
 // newDeployment starts all components and returns when all routes are mirroring.
-func newDeployment(t *testing.T) *deployment {
+func newDeployment(t *testing.T, brokers [3]int) *deployment {
 	t.Helper()
-	d := &deployment{}
+	d := &deployment{feeds: map[string]*feed{}}
 	for i := range d.clusters {
 		d.clusters[i] = kafkatest.Start(t, kafkatest.Options{
-			Version: kafkatest.Kafka4, Proxy: true, Heap: "256m", Config: map[string]string{"group.min.session.timeout.ms": "1000"},
+			Version: kafkatest.Kafka4, Brokers: brokers[i], Proxy: true, Heap: "256m",
+			Config: map[string]string{"group.min.session.timeout.ms": "1000", "min.insync.replicas": fmt.Sprint(majority(brokers[i]))},
 		})
 	}
-	fed := map[string]bool{}
 	for _, r := range chaosRoutes() {
-		if fed[r.topic] {
+		if d.feeds[r.topic] != nil {
 			continue
 		}
-		fed[r.topic] = true
 		d.clusters[r.source].CreateTopic(t, r.topic, partitions, nil)
 		f := &feed{
 			topic: r.topic, bootstrap: d.clusters[r.source].Bootstrap(), rate: 200, ledger: map[int32][]entry{},
@@ -112,7 +132,7 @@ func newDeployment(t *testing.T) *deployment {
 		}
 		f.start(t.Context())
 		t.Cleanup(func() { _ = f.end() }) // the producer has already stopped, unless the test failed
-		d.feeds = append(d.feeds, f)
+		d.feeds[r.topic] = f
 	}
 	for i := range 3 {
 		p := newProcess(t, fmt.Sprint("process-", i), d.file, "causeway", "run")
@@ -142,12 +162,34 @@ func (d *deployment) file(listen string) string {
 		fmt.Fprintf(&text, "  - {name: %s, source: %s, target: %s, topics: {include: [%s], rename: \"{topic}.copy\"}}\n",
 			r.name(), clusterName(r.source), clusterName(r.target), r.topic)
 	}
-	fmt.Fprintf(&text, `coordination: {backend: kafka, name: %s, kafka: {cluster: b}, session_timeout: %s}
+	fmt.Fprintf(&text, `coordination: {backend: kafka, name: %s, session_timeout: %s}
 worker: {commit_interval: 1s}
 controller: {lag_interval: 1s}
 server: {listen: %q}
 `, group, session, listen)
 	return text.String()
+}
+
+// awaitHealthy waits until every process reports that all routes are healthy, and that all processes work for them.
+func (d *deployment) awaitHealthy(t *testing.T) {
+	t.Helper()
+	started := time.Now()
+	require.NoError(t, kafkad.Poll(t.Context(), recoveryTimeout, func(ctx context.Context) error {
+		for _, p := range d.processes {
+			require.NoError(t, p.alive())
+			for _, r := range chaosRoutes() {
+				v, err := readVerdict(ctx, p, r)
+				if err != nil {
+					return err
+				}
+				if !v.Route.Healthy || v.Workers != len(d.processes) {
+					return fmt.Errorf("%s reports for route %s: %+v", p.id, r.name(), v)
+				}
+			}
+		}
+		return nil
+	}))
+	t.Logf("all routes are healthy %v after the last fault", time.Since(started))
 }
 
 // awaitCaughtUp waits until every route reports that it has mirrored the records that are in its source now.
@@ -166,6 +208,8 @@ func (d *deployment) inject(ctx context.Context, a action) error {
 	switch class {
 	case "links":
 		return injectClusterLinkFault(ctx, d.clusters[number[0]-'0'].Brokers(), a)
+	case "brokers":
+		return d.injectBrokerFault(ctx, int(number[0]-'0'), a)
 	case "process":
 		d.faults.RLock()
 		defer d.faults.RUnlock()

@@ -76,8 +76,12 @@ func TestSeedReproducesTheSchedule(t *testing.T) {
 }
 
 func TestScheduleCoversEachFaultWithoutOverlapPerSubject(t *testing.T) {
-	const duration = 10 * time.Minute
-	subjects := allSubjects(2, 3, 3)
+	requireCoverage(t, 10*time.Minute, allSubjects(2, 3, 3))
+	requireCoverage(t, 15*time.Minute, deploymentSubjects([3]int{1, 3, 1}))
+}
+
+func requireCoverage(t *testing.T, duration time.Duration, subjects []subject) {
+	t.Helper()
 	seen, until := map[string]int{}, map[string]time.Duration{}
 	last := time.Duration(0)
 	for _, a := range plan(1, duration, subjects) {
