@@ -137,8 +137,8 @@ func (d *deployment) startRoutes(processes int, coordination string) {
 	}
 	file.WriteString("routes:\n")
 	for _, s := range d.streams {
-		fmt.Fprintf(&file, "  - {name: %s, source: %s, target: %s, topics: {include: [%s]}, sync: {groups: {include: [%s], interval: 200ms}}}\n",
-			s.route, s.from.name, s.to.name, s.topic, readers(s.topic))
+		fmt.Fprintf(&file, "  - {name: %s, source: %s, target: %s, topics: {include: [%s]}, sync: {groups: {include: [%q], interval: 200ms}}}\n",
+			s.route, s.from.name, s.to.name, s.topic, readers(".*"))
 	}
 	d.startFile(processes, file.String())
 }
@@ -296,8 +296,12 @@ func (d *deployment) loseSite(lost *mortalSite, tail bool) {
 	lost.lose()
 
 	d.processes = []*process{d.run()}
+	failedOver := map[string]bool{}
 	for _, s := range affected {
-		d.last().cutover(failover.Failover, s.route)
+		if !failedOver[s.route] {
+			failedOver[s.route] = true
+			d.last().cutover(failover.Failover, s.route)
+		}
 		s.useTarget()
 		d.last().awaitVerdict(s.route, func(v *api.Status) bool {
 			return v.Route.Promoted && !v.Route.Healthy && status.Has(v.Route.Conditions, status.FailedOver)
@@ -373,7 +377,7 @@ func loseSecondOfTwoActiveSites(t *testing.T, kind siteKind) {
 	d.requireFinalFailover(b, back)
 }
 
-// After the failback, site b is the source of a route of the file and of the reverse route.
+// The failback adds the topic to the file's route from b, so that route has two topics when b is lost.
 func loseSiteAfterAFailbackWithBothDirections(t *testing.T, kind siteKind) {
 	t.Helper()
 	d, there, back := bothDirections(t, kind)
@@ -422,6 +426,10 @@ func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
 	c := d.addSite("c")
 	cutOff, other := d.addStream(orders, a, b), d.addStream(replies, a, c)
 	d.startRoutes(3, "backend: kafka")
+	d.last().awaitVerdict(other.route, func(*api.Status) bool { // a route is not healthy while a partition moves
+		return len(d.last().owners(cutOff.route)) == 3 && len(d.last().owners(other.route)) == 3
+	})
+	d.awaitMirrored(other)
 
 	b.lose()
 	cutOff.produce()
@@ -469,21 +477,26 @@ func (d *deployment) requireCommandsWork(p *process, s *stream) {
 	d.awaitMirrored(s)
 }
 
+// owners returns the IDs of the workers that have partitions of a route.
+func (p *process) owners(route string) (ids []string) {
+	p.t.Helper()
+	var list api.List[status.Partition]
+	require.NoError(p.t, p.on(route).Get(p.t.Context(), "/api/v1/partitions", nil, &list))
+	for i := range list.Items {
+		if id := list.Items[i].Worker; id != "" && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // requireDrainWorks lets each process drain and enable the worker of a partition of the stream.
 func (d *deployment) requireDrainWorks(s *stream) {
 	d.t.Helper()
 	for _, p := range d.processes {
-		owners := func() (ids []string) {
-			var list api.List[status.Partition]
-			require.NoError(d.t, p.on(s.route).Get(d.t.Context(), "/api/v1/partitions", nil, &list))
-			for i := range list.Items {
-				ids = append(ids, list.Items[i].Worker)
-			}
-			return ids
-		}
-		drained := slices.Max(owners())
+		drained := slices.Max(p.owners(s.route))
 		p.succeed("workers", "drain", drained)
-		p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Healthy && !slices.Contains(owners(), drained) })
+		p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Healthy && !slices.Contains(p.owners(s.route), drained) })
 		p.succeed("workers", "enable", drained)
 		s.produce()
 		d.awaitMirrored(s)
