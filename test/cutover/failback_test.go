@@ -3,7 +3,6 @@ package cutover
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,8 +45,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 		from.await(name(from, "orders"), written)
 		require.Empty(t, m.awaitStatus(status.StatePromoted, 4).Failover, "the route has ended")
 		reverse := m.on(plan.ReverseRoute).awaitStatus(status.StateMirroring, 0)
-		stateOnSource := strings.Contains(w.extra, "backend: kafka") && to == w.b
-		require.Equal(t, stateOnSource, status.Has(reverse.Conditions, status.StateOnSource))
+		require.False(t, status.Has(reverse.Conditions, status.StateOnSource))
 		m.requireNoSurprise()
 		require.Equal(t, map[*site]string{w.a: "b-a", w.b: "default"}[from], plan.ReverseRoute)
 		m, from, to = m.on(plan.ReverseRoute), to, from

@@ -98,11 +98,13 @@ type deployment struct {
 	sites     []*mortalSite
 	streams   []*stream
 	processes []*process
+	// commitInterval is so long by default that the checkpoints are older than the target when the processes are killed.
+	commitInterval time.Duration
 }
 
 func newDeployment(t *testing.T, kind siteKind) (d *deployment, a, b *mortalSite) {
 	t.Helper()
-	d = &deployment{world: world{t: t, dir: t.TempDir()}, kind: kind}
+	d = &deployment{world: world{t: t, dir: t.TempDir()}, kind: kind, commitInterval: 10 * time.Minute}
 	return d, d.addSite("a"), d.addSite("b")
 }
 
@@ -122,16 +124,18 @@ func (d *deployment) addStream(topic string, from, to *mortalSite) *stream {
 	return s
 }
 
-// The checkpoints are written so rarely that they are always older than the target when the processes are killed.
-const processSections = `worker: {memory: 128MiB, commit_interval: 10m}
+// processSections returns the sections of the file that do not depend on the routes.
+func (d *deployment) processSections() string {
+	return fmt.Sprintf(`worker: {memory: 128MiB, commit_interval: %s}
 controller: {rebalance: {settle_time: 1s}}
 server: {listen: "127.0.0.1:0"}
-`
+`, d.commitInterval)
+}
 
 // startRoutes starts processes whose file has a route for each stream.
 func (d *deployment) startRoutes(processes int, coordination string) {
 	var file strings.Builder
-	fmt.Fprintf(&file, "%scoordination: {%s}\nclusters:\n", processSections, coordination)
+	fmt.Fprintf(&file, "%scoordination: {%s}\nclusters:\n", d.processSections(), coordination)
 	for _, s := range d.sites {
 		fmt.Fprintf(&file, "  %s: {bootstrap: [%s]}\n", s.name, s.bootstrap)
 	}
@@ -153,7 +157,7 @@ func (d *deployment) startOneRoute(processes int) {
   topics: {include: [%s]}
   sync: {groups: {include: [%s], interval: 200ms}}
 coordination: {backend: kafka}
-%s`, s.from.name, s.from.bootstrap, s.to.name, s.to.bootstrap, s.topic, readers(s.topic), processSections))
+%s`, s.from.name, s.from.bootstrap, s.to.name, s.to.bootstrap, s.topic, readers(s.topic), d.processSections()))
 }
 
 func (d *deployment) startFile(processes int, file string) {
@@ -204,7 +208,7 @@ func (p *process) cutover(kind failover.Kind, route string) (plan failover.Plan)
 // awaitVerdict waits until the verdict of the process on a route satisfies a condition.
 func (p *process) awaitVerdict(route string, ok func(*api.Status) bool) {
 	p.t.Helper()
-	of := p.on(route)
+	of := p.ForRoute(route)
 	await(p.t, func() error {
 		var s api.Status
 		err := of.Get(p.t.Context(), "/api/v1/status", nil, &s)
@@ -423,11 +427,17 @@ func loseEachSiteInTurn(t *testing.T, kind siteKind) {
 func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
 	t.Helper()
 	d, a, b := newDeployment(t, kind)
+	d.commitInterval = time.Second // the command wait reads the checkpoints of other processes
 	c := d.addSite("c")
 	cutOff, other := d.addStream(orders, a, b), d.addStream(replies, a, c)
 	d.startRoutes(3, "backend: kafka")
-	d.last().awaitVerdict(other.route, func(*api.Status) bool { // a route is not healthy while a partition moves
-		return len(d.last().owners(cutOff.route)) == 3 && len(d.last().owners(other.route)) == 3
+	await(t, func() error { // a route is not healthy while a partition moves
+		owners := append(d.last().owners(cutOff.route), d.last().owners(other.route)...)
+		slices.Sort(owners) // each of the three workers needs two of the six partitions
+		if len(owners) != 6 || owners[0] == "" || owners[1] == owners[2] || owners[3] == owners[4] {
+			return fmt.Errorf("the partitions are not balanced: %v", owners)
+		}
+		return nil
 	})
 	d.awaitMirrored(other)
 
@@ -436,7 +446,7 @@ func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
 	for _, p := range d.processes {
 		p.awaitVerdict(cutOff.route, func(v *api.Status) bool {
 			var unaffected api.Status
-			require.NoError(t, p.on(other.route).Get(t.Context(), "/api/v1/status", nil, &unaffected))
+			require.NoError(t, p.ForRoute(other.route).Get(t.Context(), "/api/v1/status", nil, &unaffected))
 			require.True(t, unaffected.Route.Healthy, "%+v", unaffected.Route.Conditions)
 			return v.Route.Partial && !v.Route.Healthy // the session on the lost site has expired
 		})
@@ -477,15 +487,13 @@ func (d *deployment) requireCommandsWork(p *process, s *stream) {
 	d.awaitMirrored(s)
 }
 
-// owners returns the IDs of the workers that have partitions of a route.
+// owners returns the ID of the worker of each partition of a route.
 func (p *process) owners(route string) (ids []string) {
 	p.t.Helper()
 	var list api.List[status.Partition]
-	require.NoError(p.t, p.on(route).Get(p.t.Context(), "/api/v1/partitions", nil, &list))
+	require.NoError(p.t, p.ForRoute(route).Get(p.t.Context(), "/api/v1/partitions", nil, &list))
 	for i := range list.Items {
-		if id := list.Items[i].Worker; id != "" && !slices.Contains(ids, id) {
-			ids = append(ids, id)
-		}
+		ids = append(ids, list.Items[i].Worker)
 	}
 	return ids
 }
@@ -580,7 +588,7 @@ func TestRouteThatHaltsAtOnceIsNeverHealthy(t *testing.T) {
 	await(t, func() (err error) {
 		for _, p := range d.processes {
 			var s api.Status
-			require.NoError(t, p.on("self").Get(t.Context(), "/api/v1/status", nil, &s))
+			require.NoError(t, p.ForRoute("self").Get(t.Context(), "/api/v1/status", nil, &s))
 			require.False(t, s.Route.Healthy || s.Route.CaughtUp || s.Route.Failover == status.Ready, "%+v", s.Route)
 			if s.Route.Partitions[status.StateHalted] != 3 {
 				err = fmt.Errorf("the status is %+v", s.Route)
