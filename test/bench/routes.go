@@ -62,7 +62,7 @@ func (l *testEnv) routes(ctx context.Context) (rep *report, err error) {
 	}
 	return &report{results: results, about: fmt.Sprintf("%d routes with %s partitions in total, on three `causeway run` processes with default "+
 		"settings, except that `worker.memory` is "+routesMemory+". All routes copy the same %d source topics to one of two target brokers, where the topics already exist. Before each start, "+
-		"every source partition gets one new record. The first start has an empty state topic.",
+		"every source partition gets one new record. The first start has empty state topics.",
 		manyRoutes, thousands(float64(t.partitions())), len(t.topics))}, err
 }
 
@@ -114,7 +114,7 @@ func (t *routesTest) measure(ctx context.Context) error {
 
 func (t *routesTest) config() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "coordination: {backend: kafka, kafka: {cluster: t0}, name: %s}\nserver: {listen: \"127.0.0.1:0\"}\n", t.name)
+	fmt.Fprintf(&b, "coordination: {backend: kafka, name: %s}\nserver: {listen: \"127.0.0.1:0\"}\n", t.name)
 	fmt.Fprintf(&b, "worker: {memory: %s}\n", routesMemory)
 	fmt.Fprintf(&b, "clusters:\n  src: {bootstrap: [%s]}\n", strings.Join(t.l.source.Bootstrap(), ", "))
 	for i, target := range t.targets {

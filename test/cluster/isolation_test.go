@@ -20,7 +20,8 @@ import (
 )
 
 // isolation is one `causeway run` process with the smallest memory and spill limits. All routes copy the same topic.
-// The target of each route, and the coordinating cluster, is the same broker behind a proxy of its own.
+// The target of each route, and the coordinating cluster, is the same broker behind a proxy of its own. One broker has
+// only one state topic, so coordination.kafka.cluster names a single cluster for the state of all routes.
 type isolation struct {
 	kafka   *kafkatest.Cluster
 	links   map[string]*kafkatest.Proxy // by route name, and "state"
@@ -166,7 +167,7 @@ func TestOtherRoutesContinueWhileTheCoordinatingClusterIsDown(t *testing.T) {
 	t.Parallel()
 	s := startIsolation(t, "healthy", "dead")
 	s.links["state"].Refuse()
-	s.links["dead"].Refuse()                                     // by default, the coordinating cluster is also a target
+	s.links["dead"].Refuse()                                     // the coordinating cluster is usually also a target
 	s.await(t, "/api/v1/status?route=healthy", `"partial":true`) // the session has expired
 	s.await(t, "/api/v1/status?route=healthy", string(status.StateUnavailable))
 	s.write(t, 5)

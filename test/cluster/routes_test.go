@@ -37,7 +37,7 @@ func newManyRoutes(t *testing.T, backend string) *manyRoutes {
 	}
 	switch backend {
 	case "kafka":
-		d.backend = fmt.Sprintf("coordination: {backend: kafka, name: %s, kafka: {cluster: b}, session_timeout: 6s}", d.cluster)
+		d.backend = fmt.Sprintf("coordination: {backend: kafka, name: %s, session_timeout: 6s}", d.cluster)
 	case "zookeeper":
 		d.backend = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
 			kafkatest.SharedZooKeeper(t).Addr(), d.cluster)

@@ -116,7 +116,7 @@ clusters: {a: {bootstrap: ["`+clusters[0]+`"]}, b: {bootstrap: ["`+clusters[1]+`
 routes:
   - {name: a-b, source: a, target: b, topics: {include: [orders]}}
   - {name: b-a, source: b, target: a, topics: {include: [replies]}}
-coordination: {kafka: {cluster: b}}
+coordination: {backend: kafka}
 worker: {shutdown_timeout: 2s}
 `))
 		eventually(t, "the process has joined", func() bool { // so that the first process leads
@@ -151,11 +151,10 @@ func TestDashboardInPrometheus(t *testing.T) {
 	eventually(t, "both processes have joined", func() bool {
 		return d.query(t, "max by (route) (causeway_workers)", "", "route")["a-b"] == 2
 	})
-	for title, reverse := range map[string]float64{"Verdict": 1, "Failover readiness": 0} { // the state is on the source of b-a
-		d.await(t, title, ".*", "route", map[string]float64{"a-b": 1, "b-a": reverse})
+	for _, title := range []string{"Verdict", "Failover readiness"} {
+		d.await(t, title, ".*", "route", map[string]float64{"a-b": 1, "b-a": 1})
 		d.await(t, title, "not-scraped", "route", map[string]float64{})
 	}
-	d.await(t, "Conditions", ".*", "code", map[string]float64{"state_on_source": 1})
 	d.await(t, "Recovery point", "b-a", "route", map[string]float64{"b-a": 0})
 	for _, route := range []string{".*", "a-b"} {
 		empty := d.emptyPanels(t, route)
@@ -173,7 +172,7 @@ func TestDashboardInPrometheus(t *testing.T) {
 	// The target topic would have a name of more than 249 characters.
 	causeway("routes add halted --source a --target b --topics payments --rename {topic}" + strings.Repeat("x", 245))
 	d.await(t, "Verdict", ".*", "route", map[string]float64{"a-b": 1, "halted": 0, "b-a": 0, "c-a": 0})
-	d.await(t, "Conditions", "b-a", "code", map[string]float64{"route_paused": 1, "state_on_source": 1})
+	d.await(t, "Conditions", "b-a", "code", map[string]float64{"route_paused": 1})
 	d.await(t, "Halted topics", ".*", "topic", map[string]float64{"payments": 4})
 	d.await(t, "Recovery point", "c-a", "route", map[string]float64{"c-a": -1}) // unknown, because its source is down
 	for _, expr := range expressions(t) {

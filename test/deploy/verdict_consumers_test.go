@@ -78,18 +78,18 @@ func await(t *testing.T, deadline time.Time, what string, check func() error) {
 	}
 }
 
-func (d *mirrorDeployment) expect(first, other status.Code) verdicts {
+func (d *mirrorDeployment) expect(first status.Code) verdicts {
 	want := verdicts{d.routes[0]: first}
 	for _, name := range d.routes[1:] {
-		want[name] = other
+		want[name] = ""
 	}
 	return want
 }
 
 // awaitFault requires that each consumer shows the fault in time, and that all consumers then show it at once.
-func (d *mirrorDeployment) awaitFault(t *testing.T, began time.Time, first, other status.Code) {
+func (d *mirrorDeployment) awaitFault(t *testing.T, began time.Time, first status.Code) {
 	t.Helper()
-	all := d.consumers(t, d.expect(first, other))
+	all := d.consumers(t, d.expect(first))
 	for i, c := range all {
 		await(t, began.Add(faultWithin), c.name, func() error {
 			d.requireStarted(t)
@@ -107,7 +107,7 @@ func (d *mirrorDeployment) awaitFault(t *testing.T, began time.Time, first, othe
 // awaitHealthy waits until all consumers show at once that all routes are healthy. The first route has the given code.
 func (d *mirrorDeployment) awaitHealthy(t *testing.T, first status.Code) {
 	t.Helper()
-	want := d.expect(first, "")
+	want := d.expect(first)
 	all := d.consumers(t, want)
 	slices.Reverse(all) // Prometheus is the last to agree, and is cheaper to poll than the commands
 	await(t, time.Now().Add(healthyWithin), "healthy", func() error {

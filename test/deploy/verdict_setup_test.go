@@ -61,8 +61,8 @@ func startBrokers(t *testing.T, brokers int) *kafkatest.Cluster {
 	return kafkatest.Start(t, kafkatest.Options{Brokers: brokers, Config: config})
 }
 
-// newIncident starts a deployment with one route in one process, and a deployment with two routes in two processes. Both
-// keep their state on the target of the first route. Apart from the topics, the routes have default settings.
+// newIncident starts a deployment with one route in one process, and a deployment with two routes in two processes. Apart
+// from the topics, the routes have default settings, so each route keeps its state on its target.
 func newIncident(t *testing.T, f *fault, stable *kafkatest.Cluster) *incident {
 	t.Helper()
 	name := strings.ToLower(strings.ReplaceAll(f.name, " ", "-"))
@@ -89,7 +89,7 @@ clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}, c: {bootstrap: [%[6]s]}, 
 routes:
   - {name: orders, source: a, target: b, topics: {include: [%[3]s], rename: "two.{topic}"}, %[4]s}
   - {name: clicks, source: c, target: d, topics: {include: [%[5]s-clicks], rename: "two.{topic}"}}
-coordination: {name: %[5]s-two, kafka: {cluster: b}}
+coordination: {name: %[5]s-two}
 `, source, target, in.topic, f.settings, name, stable.Bootstrap()[0])}
 	one.start(t, 1)
 	two.start(t, 2)

@@ -29,10 +29,8 @@ type fault struct {
 	settings                     string // more keys of the first route
 
 	provoke func(*testing.T, *incident)
-	want    status.Code // of the first route
-	// wantOther is the code of the second route. If it is empty, that route must be healthy all the time.
-	wantOther status.Code
-	during    func(*testing.T, *mirrorDeployment) // more checks while the fault lasts
+	want    status.Code                         // of the first route; the second route must be healthy all the time
+	during  func(*testing.T, *mirrorDeployment) // more checks while the fault lasts
 
 	repair func(*testing.T, *incident)
 	after  status.Code // of the first route after the repair; empty means healthy and ready
@@ -50,8 +48,7 @@ func faults() []fault {
 		{name: "one of two source brokers down", sourceBrokers: 2, provoke: killSource, want: status.SourcePartitionOffline, repair: startSource},
 		{
 			name: "target down", targetBrokers: 1, provoke: killTarget, want: status.TargetUnreachable, repair: startTarget,
-			wantOther: status.StateUnavailable, // the state topic of both routes is on the first route's target
-			during:    requirePartialView,
+			during: requirePartialView,
 		},
 		{
 			name: "halted partition", provoke: writeOversizedRecord, want: status.RecordTooLarge, repair: raiseSizeLimit,
@@ -97,7 +94,7 @@ func TestEveryConsumerOfTheVerdictAgrees(t *testing.T) {
 				f.provoke(t, in)
 				in.each(t, "during", func(t *testing.T, d *mirrorDeployment) {
 					t.Helper()
-					d.awaitFault(t, in.began, f.want, f.wantOther)
+					d.awaitFault(t, in.began, f.want)
 					if f.during != nil {
 						f.during(t, d)
 					}
@@ -109,9 +106,7 @@ func TestEveryConsumerOfTheVerdictAgrees(t *testing.T) {
 				in.each(t, "after", func(t *testing.T, d *mirrorDeployment) {
 					t.Helper()
 					d.awaitHealthy(t, f.after)
-					if f.wantOther == "" {
-						d.requireOtherRouteUnaffected(t, in.began)
-					}
+					d.requireOtherRouteUnaffected(t, in.began)
 				})
 			})
 		})
