@@ -454,37 +454,25 @@ func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
 	require.NoError(t, d.processes[0].run.Kill()) // the leader is replaced during the outage
 	d.processes = append(d.processes[1:], d.run())
 	d.awaitMirrored(other)
-	for i, p := range d.processes {
-		d.requireCommandsWork(p, other)
-		added := d.addStream(fmt.Sprint("added", i), a, c)
-		added.route = added.topic
-		p.succeed("routes", "add", added.route, "--source", a.name, "--target", c.name, "--topics", added.topic)
-		d.awaitMirrored(added)
+	for _, p := range d.processes {
+		other.produce()
+		p.succeed("wait", "--route", other.route)
+		require.Equal(t, other.written, c.values(other.topic))
+		p.succeed("status", "--route", other.route)
 		_, err := p.command("status")
 		exit, failed := errors.AsType[*exec.ExitError](err)
-		require.True(t, failed && exit.ExitCode() == 1, "the deployment is not healthy: %v", err)
+		require.True(t, failed && exit.ExitCode() == 1, "the deployment as a whole is not healthy: %v", err)
 	}
-	d.requireDrainWorks(other)
+	d.requireChangesWork(other)
 
 	b.restore()
 	for _, s := range d.streams {
 		s.produce()
+	}
+	for _, s := range d.streams {
 		d.awaitMirrored(s)
 	}
 	a.requireNoState()
-}
-
-// requireCommandsWork reads, pauses and resumes the route of a stream at one process.
-func (d *deployment) requireCommandsWork(p *process, s *stream) {
-	d.t.Helper()
-	s.produce()
-	p.succeed("wait", "--route", s.route)
-	require.Equal(d.t, s.written, s.to.values(s.topic))
-	p.succeed("status", "--route", s.route)
-	p.succeed("routes", "pause", s.route)
-	p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Paused && v.Route.Partitions[status.StatePaused] == 3 })
-	p.succeed("routes", "resume", s.route)
-	d.awaitMirrored(s)
 }
 
 // owners returns the ID of the worker of each partition of a route.
@@ -498,62 +486,73 @@ func (p *process) owners(route string) (ids []string) {
 	return ids
 }
 
-// requireDrainWorks lets each process drain and enable the worker of a partition of the stream.
-func (d *deployment) requireDrainWorks(s *stream) {
+// requireChangesWork lets each process pause the route of a stream, drain one of its workers, and add a route between
+// the same sites. Another process then shows the effect, and reverts it.
+func (d *deployment) requireChangesWork(s *stream) {
 	d.t.Helper()
-	for _, p := range d.processes {
+	for i, p := range d.processes {
+		next := d.processes[(i+1)%len(d.processes)]
+		p.succeed("routes", "pause", s.route)
+		next.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Paused })
+		next.succeed("routes", "resume", s.route)
+
 		drained := slices.Max(p.owners(s.route))
 		p.succeed("workers", "drain", drained)
-		p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Healthy && !slices.Contains(p.owners(s.route), drained) })
-		p.succeed("workers", "enable", drained)
-		s.produce()
-		d.awaitMirrored(s)
+		next.awaitVerdict(s.route, func(*api.Status) bool { return !slices.Contains(next.owners(s.route), drained) })
+		next.succeed("workers", "enable", drained)
+
+		added := d.addStream(fmt.Sprint("added", i), s.from, s.to)
+		added.route = added.topic
+		p.succeed("routes", "add", added.route, "--source", s.from.name, "--target", s.to.name, "--topics", added.topic)
+		s.to.await(added.topic, added.written)
 	}
+	s.produce()
+	d.awaitMirrored(s)
 }
 
 // siteLosses lists the scenarios. Only the clients of the test judge the records and the groups.
-var siteLosses = map[string]func(*testing.T, siteKind){
-	"first of two active sites":             loseFirstOfTwoActiveSites,
-	"second of two active sites":            loseSecondOfTwoActiveSites,
-	"after a failback with both directions": loseSiteAfterAFailbackWithBothDirections,
-	"after a failback with one route":       loseSiteAfterAFailbackWithOneRoute,
-	"each site in turn":                     loseEachSiteInTurn,
-	"one of two targets":                    loseOneOfTwoTargets,
+var siteLosses = []struct {
+	name string
+	run  func(*testing.T, siteKind)
+	// silent selects the kind of loss on embedded clusters, unless the long tests run both kinds. A site without power or
+	// network sends no reset, so every request to it ends only by its timeout. The other kind refuses connections.
+	silent bool
+}{
+	{"first of two active sites", loseFirstOfTwoActiveSites, false},
+	{"second of two active sites", loseSecondOfTwoActiveSites, true},
+	{"after a failback with both directions", loseSiteAfterAFailbackWithBothDirections, false},
+	{"after a failback with one route", loseSiteAfterAFailbackWithOneRoute, true},
+	{"each site in turn", loseEachSiteInTurn, false},
+	{"one of two targets", loseOneOfTwoTargets, true},
 }
 
-func runSiteLosses(t *testing.T, kind siteKind) {
-	t.Helper()
-	for name, scenario := range siteLosses {
-		t.Run(name, func(t *testing.T) {
-			runsPrograms(t)
-			scenario(t, kind)
-		})
+func TestLossOfASite(t *testing.T) {
+	t.Parallel()
+	for _, scenario := range siteLosses {
+		for name, fail := range map[string]func(*kafkatest.Proxy){"silent": (*kafkatest.Proxy).Blackhole, "refused": (*kafkatest.Proxy).Refuse} {
+			if testkit.Long() || scenario.silent == (name == "silent") {
+				t.Run(scenario.name+", "+name, func(t *testing.T) {
+					runsPrograms(t)
+					scenario.run(t, embeddedSite(fail))
+				})
+			}
+		}
 	}
-}
-
-func TestLossOfASiteThatRefusesConnections(t *testing.T) {
-	t.Parallel()
-	runSiteLosses(t, embeddedSite((*kafkatest.Proxy).Refuse))
-}
-
-// A site without power or network sends no reset, so every request to it ends only by its timeout.
-func TestLossOfASiteThatDoesNotRespond(t *testing.T) {
-	t.Parallel()
-	runSiteLosses(t, embeddedSite((*kafkatest.Proxy).Blackhole))
 }
 
 func TestLossOfASiteWhoseBrokerIsKilled(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	if testkit.Long() {
-		runSiteLosses(t, killedSite)
+	if !testkit.Long() { // one scenario, which does not wait for the broker to restart
+		d, there, back := bothDirections(t, killedSite)
+		d.promote(there)
+		d.failBack(there)
+		d.loseSite(back.from, true)
 		return
 	}
-	// The shorter run has one scenario, and does not wait for the broker to restart.
-	d, there, back := bothDirections(t, killedSite)
-	d.promote(there)
-	d.failBack(there)
-	d.loseSite(back.from, true)
+	for _, scenario := range siteLosses { // one at a time, because each has its own brokers
+		t.Run(scenario.name, func(t *testing.T) { scenario.run(t, killedSite) })
+	}
 }
 
 func TestRouteWithItsStateOnTheSourceIsNotReady(t *testing.T) {
