@@ -68,21 +68,30 @@ func (f format) build(n int32) (batch.Batch, error) {
 	return pieces[0].Batch, nil
 }
 
-var errNotFiller = errors.New("the record is not a filler")
+var (
+	errNotFiller = errors.New("the record is not a filler")
+	errIsFiller  = errors.New("the batch has only fillers")
+)
 
-// isFiller reports whether a batch has only fillers. The records are decoded only if the batch has another producer ID
-// than the current padding. A batch that cannot be decoded is not a filler batch.
+// isFiller reports whether a batch has only fillers. A batch that cannot be decoded is not a filler batch.
+//
+// If the batch has the producer ID of the current padding, its first record decides, and needs no header, because
+// compaction may have removed the original first record. The ID alone is not enough. It comes from a stored checkpoint,
+// and a checkpoint with the producer ID of mirrored records would get those records deleted.
 func isFiller(b batch.Batch, producerID int64) bool {
-	if b.ProducerID() == producerID {
-		return true
-	}
 	first := true
-	return batch.Each(b, func(r *batch.Record) error {
+	err := batch.Each(b, func(r *batch.Record) error {
 		marked := len(r.Headers) == 1 && r.Headers[0].Key == fillerHeader
-		if len(r.Key) > 0 || r.Value != nil || first && !marked || !first && len(r.Headers) > 0 {
+		switch {
+		case len(r.Key) > 0 || r.Value != nil:
+			return errNotFiller
+		case b.ProducerID() == producerID:
+			return errIsFiller
+		case first && !marked || !first && len(r.Headers) > 0:
 			return errNotFiller
 		}
 		first = false
 		return nil
-	}) == nil
+	})
+	return err == nil || errors.Is(err, errIsFiller)
 }

@@ -196,6 +196,16 @@ func TestOnlyFillersAreDeleted(t *testing.T) {
 	}
 }
 
+func TestStoredProducerIDOfOtherRecordsDoesNotGetThemDeleted(t *testing.T) {
+	t.Parallel()
+	r, _ := newFake(t)
+	mirrored, err := r.kafka.ProduceSync(t.Context(), kgo.StringRecord("mirrored")).First()
+	require.NoError(t, err)
+	r.task.ProducerID, r.task.To = mirrored.ProducerID, 1
+	r.start(t, nil).result(t)
+	r.requireLog(t, 0, 1)
+}
+
 func TestRecordThatArrivesBetweenTwoBatchesIsKept(t *testing.T) {
 	t.Parallel()
 	r, _ := newFake(t)
