@@ -49,7 +49,10 @@ func (s *Syncer) readOwned(ctx context.Context) (map[cluster.Binding]bool, error
 		if err != nil {
 			return nil, fmt.Errorf("read which ACLs the route created: %w", err)
 		}
-		owned[b] = true
+		// ACL sync creates no other ACL. Without this check, a forged row could get any ACL of the target deleted.
+		if b.Resource == kmsg.ACLResourceTypeTopic || b.Resource == kmsg.ACLResourceTypeGroup {
+			owned[b] = true
+		}
 	}
 	return owned, nil
 }
@@ -98,7 +101,7 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 	}
 	in := &aclInput{
 		source: source.All, target: target.All, sourceID: now.source.ClusterID, targetID: now.target.ClusterID,
-		topics: now.topics, origins: now.origins(), principal: s.deps.Target.Config.Identity().Principal, dropLoops: s.cfg.DropLoops,
+		topics: now.topics, origins: now.origins(s.deps.TargetName), principal: s.deps.Target.Config.Identity().Principal, dropLoops: s.cfg.DropLoops,
 		literalOnly: target.LiteralOnly, owned: owned,
 	}
 	if !target.LiteralOnly {
@@ -109,11 +112,15 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 	return &aclRound{Syncer: s, now: now, changes: planACLs(in), failed: map[string]bool{}, withheld: planRelease(*in)}, nil
 }
 
-// origins returns aclInput.origins.
-func (now *snapshot) origins() map[string][]string {
+// origins returns aclInput.origins. A stored source topic counts only if the configuration maps it to the target topic.
+// Otherwise a forged record could extend the ACLs of any source topic to that target topic.
+func (now *snapshot) origins(targetName func(source string) string) map[string][]string {
 	origins := make(map[string][]string, len(now.target.Topics))
 	for name := range now.target.Topics {
 		origins[name] = slices.Collect(maps.Keys(now.records[name].Sources))
+		if slices.ContainsFunc(origins[name], func(source string) bool { return cmp.Or(targetName(source), name) != name }) {
+			origins[name] = nil
+		}
 	}
 	for _, m := range now.topics {
 		for _, t := range m.sources {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -100,17 +101,22 @@ func (s *Syncer) Withheld(ctx context.Context, targets []string) (all []cluster.
 	if err != nil {
 		return nil, fmt.Errorf("read the withheld ACLs: %w", err)
 	}
-	var keys []string
-	for _, some := range rows {
-		keys = append(keys, some...)
-	}
-	slices.Sort(keys)
-	for _, key := range slices.Compact(keys) {
-		b, err := parseKey(key)
-		if err != nil {
-			return nil, fmt.Errorf("read the withheld ACLs: %w", err)
+	found := map[string]cluster.Binding{}
+	for target, keys := range rows {
+		for _, key := range keys {
+			b, err := parseKey(key)
+			if err != nil {
+				return nil, fmt.Errorf("read the withheld ACLs: %w", err)
+			}
+			// planRelease stores no other ACL. Without this check, a forged row could grant anything on the target.
+			_, isPattern := b.Prefix()
+			if b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(target) && (!isPattern || b.Deny && b.Prefixed) {
+				found[key] = b
+			}
 		}
-		all = append(all, b)
+	}
+	for _, key := range slices.Sorted(maps.Keys(found)) {
+		all = append(all, found[key])
 	}
 	return all, nil
 }
