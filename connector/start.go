@@ -250,7 +250,10 @@ func (a *startAttempt) admit(ctx context.Context, ends loops.Identity) error {
 		return err
 	}
 	for name, reason := range rejected {
-		a.exclude(name, status.RouteConflict.Halt(reason))
+		if !status.IsHalt(reason) {
+			reason = status.RouteConflict.Halt(reason)
+		}
+		a.exclude(name, reason)
 	}
 	return nil
 }

@@ -43,6 +43,9 @@ type Discovery struct {
 	// Exclusion returns why a topic must not be mirrored, or "". An exclusion also applies to topics that were added
 	// manually. If Exclusion is nil, topic patterns never stop a topic that is already mirrored, as in uReplicator.
 	Exclusion func(topic string) (reason string)
+	// Permit returns an error if the configuration does not allow copying a source topic to a target topic. Such a topic
+	// stays in the assignment, so that the status shows it as halted. Permit may be nil.
+	Permit func(topic, target string) error
 	// TargetName returns the name of a topic on the target, or "" if it is unknown. It may be nil.
 	TargetName func(topic string) string
 	// SameCluster is true if the source cluster is also the target cluster. Discovery then skips the route's own target

@@ -118,7 +118,17 @@ func (t *Term) WouldMirror(topic string) bool {
 	return t.discovers() && t.discovery.config.Load().unselected(topic) == "" && !t.cluster.State().Excluded[topic]
 }
 
-// Exclusion returns the reason why the configuration forbids mirroring a topic, or "".
-func (c *Controller) Exclusion(topic string) string {
-	return c.discovery.Load().stopReason(topic, coordination.OriginManual)
+// Permit returns an error if the configuration does not allow copying a source topic to a target topic.
+func (c *Controller) Permit(topic, target string) error {
+	return c.discovery.Load().permit(topic, target)
 }
+
+func (d *Discovery) permit(topic, target string) error {
+	if d.Permit == nil {
+		return nil
+	}
+	return d.Permit(topic, target)
+}
+
+// Selects reports whether the patterns of the route select a topic.
+func (c *Controller) Selects(topic string) bool { return c.discovery.Load().unselected(topic) == "" }

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -57,6 +58,11 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	}
 	if reason := t.discovery.config.Load().stopReason(name, coordination.OriginManual); reason != "" {
 		return &control.InvalidError{Key: "topic", Value: name, Reason: reason + "; change route.topics.exclude first"}
+	}
+	if d := t.discovery.config.Load(); d.TargetName != nil {
+		if err := d.permit(name, d.TargetName(name)); err != nil {
+			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+		}
 	}
 	if err := t.rejectPromoted(ctx, name); err != nil {
 		return err

@@ -111,7 +111,7 @@ func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation
 	}
 	stored, promoted := t.state.Load().promoted, map[string]*promotion{}
 	for _, name := range p.Topics {
-		if stored[name] == nil {
+		if stored[name] == nil || stored[name].Target != p.Mapping[name].Target {
 			return nil, nil, refusal(rule{code: status.NotPromoted}, name)
 		}
 		promoted[name] = stored[name].clone()
@@ -182,6 +182,10 @@ func (r *run) reverse(ctx context.Context, p *storedPlan) (*term, error) {
 	m := r.deps.Routes.Manager(p.ReverseRoute)
 	if m == nil { // an operator may have removed the route
 		return nil, errors.Join(fmt.Errorf("route %s is not running", p.ReverseRoute), r.deps.Routes.Prepare(ctx, p.ReverseRoute, p.reversed()))
+	}
+	// A stored plan can start at any step, and the steps change the state of the route that the plan names.
+	if _, err := r.deps.Routes.Choose(ctx, p.ReverseRoute, p.reversed()); err != nil {
+		return nil, err
 	}
 	t, err := m.leading(ctx)
 	if errors.Is(err, control.ErrNotLeader) { // its term begins shortly after the route has been created

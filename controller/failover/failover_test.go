@@ -96,6 +96,7 @@ func (*fakeRoute) Status(context.Context) (*status.Status, error) {
 	return &status.Status{Partitions: []status.Partition{p}}, nil
 }
 
+func (*fakeRoute) Permit(string, string) error                              { return nil }
 func (*fakeRoute) Discover(context.Context)                                 {}
 func (*fakeRoute) CommitCheckpoints(context.Context)                        {}
 func (*fakeRoute) Stopped(context.Context, []string) error                  { return nil }

@@ -35,6 +35,8 @@ type Config struct {
 	AtLeastOnce bool
 	// Spills is true if workers may have spill files that they do not report, for example because they are down.
 	Spills bool
+	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
+	ReadOnly bool
 }
 
 // DefaultConfig returns the defaults.
@@ -57,6 +59,8 @@ type Mirror interface {
 	Discover(ctx context.Context)
 	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
 	Topics(ctx context.Context) (map[string]Topic, error)
+	// Permit returns an error unless the configuration copies a source topic to a target topic, or would allow that.
+	Permit(topic, target string) error
 	// Status queries the workers, and returns the verdict.
 	Status(ctx context.Context) (*status.Status, error)
 	// CommitCheckpoints makes the workers store their checkpoints now.

@@ -222,6 +222,11 @@ func (r *run) record(ctx context.Context, p *storedPlan) (*findings, error) {
 	before, promoted, rows := r.state.Load().promoted, o.promotions(&p.Plan), map[string]row{}
 	var scans errgroup.Group
 	scans.SetLimit(concurrentScans)
+	for name := range promoted {
+		if before[name] == nil {
+			return nil, refusal(rule{code: status.NotPromoted}, name)
+		}
+	}
 	for name, one := range promoted {
 		one.At, one.Recorded, rows[keyPromoted+name] = before[name].At, true, row{Promoted: one}
 		for n := range one.Partitions {
@@ -290,16 +295,20 @@ const releaseAttempts = 5
 func (r *run) release(ctx context.Context, p *storedPlan) (*findings, error) {
 	f := &findings{}
 	if r.deps.Configs != nil {
-		var topics []metasync.Topic
-		for _, name := range p.Topics {
-			topics = append(topics, metasync.Topic{Source: name, Target: p.Mapping[name].Target, Partitions: p.Mapping[name].Partitions})
-		}
-		// The last attempt does not read the source, which may have been lost since the plan started.
-		last := r.attempts >= releaseAttempts-1
 		unapplied := rule{
 			code: status.ConfigDiffers, effect: warns, summary: "topic configs or ACLs were not applied on the target",
 			remedy: "Apply them manually.",
 		}
+		var topics []metasync.Topic
+		for _, name := range p.Topics {
+			if err := r.deps.Mirror.Permit(name, p.Mapping[name].Target); err != nil {
+				f.add(unapplied, err.Error())
+				continue
+			}
+			topics = append(topics, metasync.Topic{Source: name, Target: p.Mapping[name].Target, Partitions: p.Mapping[name].Partitions})
+		}
+		// The last attempt does not read the source, which may have been lost since the plan started.
+		last := r.attempts >= releaseAttempts-1
 		blocked, err := r.deps.Configs.Release(ctx, topics, p.WithSource && !last)
 		switch {
 		case err != nil && !last:

@@ -84,6 +84,8 @@ func (p *storedPlan) end(state State, reason string, now time.Time) {
 // errWatching means that a step has found no problem yet, but has not observed the source for long enough.
 var errWatching = errors.New("checking that the source topics have stopped growing")
 
+var errReadOnly = errors.New("the leader has server.read_only, so it does not execute cutovers")
+
 // attemptTimeout limits one attempt at a step.
 const attemptTimeout = 2 * time.Minute
 
@@ -137,7 +139,9 @@ func (r *run) attempt(ctx context.Context, p *storedPlan) (next *storedPlan, fin
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	s := stepsOf(p.Kind)[p.current()]
-	next = p.clone()
+	if next = p.clone(); r.cfg.ReadOnly {
+		s.do = func(*run, context.Context, *storedPlan) (*findings, error) { return nil, errReadOnly }
+	}
 	f, err := s.do(r, ctx, next)
 	if f == nil {
 		f = &findings{}

@@ -163,6 +163,12 @@ func (t *term) load(ctx context.Context) error {
 		return err
 	}
 	s := new(state).with(rows)
+	for id, p := range s.plans { // executing such a plan would crash every leader
+		if p.ID != id || p.State == Running && (len(p.Steps) != len(stepsOf(p.Kind)) || p.current() < 0) {
+			t.deps.Log.Error("ignoring a stored cutover plan that is invalid", "plan", id)
+			delete(s.plans, id)
+		}
+	}
 	if len(s.promoted) > 0 || len(s.returned) > 0 { // the first status after a cutover needs the topics
 		_, _ = t.topics(ctx) // watchOldSource repeats the call
 	}

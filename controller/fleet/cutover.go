@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +21,7 @@ import (
 func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
+	cfg.ReadOnly = c.file.Server.ReadOnly
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
@@ -28,7 +30,7 @@ func (c *Controller) newCutovers() *failover.Manager {
 		Source:    &failover.Cluster{Client: c.deps.Source.Control, ReadCommitted: c.readCommitted(), Records: records},
 		Target:    &failover.Cluster{Client: c.deps.Target.Control},
 		Inventory: c.inventory, Mirror: &cutoverMirror{c},
-		Routes: reverseRoutes{routes: c.deps.Routes, own: c.file.RouteName(), clustersOnly: c.file.Compat.ClustersOnly},
+		Routes: reverseRoutes{routes: c.deps.Routes, forward: c, own: c.file.RouteName(), clustersOnly: c.file.Compat.ClustersOnly},
 	}
 	if c.groups != nil {
 		deps.Groups = c.groups
@@ -41,6 +43,11 @@ func (c *Controller) newCutovers() *failover.Manager {
 
 // cutoverMirror implements failover.Mirror.
 type cutoverMirror struct{ controller *Controller }
+
+// Permit implements failover.Mirror.
+func (m *cutoverMirror) Permit(topic, target string) error {
+	return errors.Join(m.controller.checkMapping(topic, target), m.controller.Permit(topic, target))
+}
 
 // Discover implements failover.Mirror.
 func (m *cutoverMirror) Discover(ctx context.Context) {

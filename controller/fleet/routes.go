@@ -33,6 +33,7 @@ type Routes interface {
 // reverseRoutes implements failover.Routes.
 type reverseRoutes struct {
 	routes       Routes
+	forward      *Controller // the route that has promoted the topics
 	own          route.Route
 	clustersOnly bool // see config.Compat
 }
@@ -85,11 +86,20 @@ func (r reverseRoutes) hasPromoted(name string, mapping map[string]string) bool 
 	return running && c.hasPromoted(func(p failover.Promotion) bool { return mapping[p.Topic] == p.TargetTopic })
 }
 
-// check returns why a route cannot mirror the topics back.
+// check returns why a route cannot mirror the topics back. The mapping comes from stored state, so it must not make
+// Causeway write to a topic of the source that the files do not connect with the route.
 func (r reverseRoutes) check(ctx context.Context, name string, mapping map[string]string) error {
+	topics := slices.Sorted(maps.Keys(mapping))
+	for _, topic := range topics {
+		if err := r.forward.checkMapping(mapping[topic], topic); err != nil {
+			return err
+		}
+	}
 	e, exists := r.entry(name)
 	if !exists {
-		return r.routes.Check(ctx, r.spec(name, mapping))
+		spec := r.spec(name, mapping)
+		spec.Mapping = mapping // with the topics that keep their names, so that all topics are checked
+		return r.routes.Check(ctx, spec)
 	}
 	c, running := r.routes.Controller(name)
 	switch {
@@ -98,13 +108,25 @@ func (r reverseRoutes) check(ctx context.Context, name string, mapping map[strin
 	case !running || c.cutovers == nil:
 		return fmt.Errorf("route %s is not running", name)
 	}
-	for _, topic := range slices.Sorted(maps.Keys(mapping)) {
-		if reason := c.Exclusion(topic); reason != "" {
-			return fmt.Errorf("route %s cannot mirror topic %s: %s", name, topic, reason)
+	for _, topic := range topics {
+		if err := c.Permit(topic, mapping[topic]); err != nil {
+			return fmt.Errorf("route %s: %w", name, err)
 		}
-		if target := c.targetName(topic); target != mapping[topic] && e.Origin != control.OriginAPI {
+		switch target := c.targetName(topic); {
+		case e.Origin == control.OriginAPI:
+		case target != mapping[topic]:
 			return fmt.Errorf("route %s mirrors topic %s to topic %q instead of %s", name, topic, target, mapping[topic])
+		case !c.Selects(topic) && !r.forward.Selects(target):
+			return fmt.Errorf("topic %s is in route.topics.include of neither route %s nor route %s", topic, r.own.Key(), name)
 		}
+	}
+	return nil
+}
+
+// checkMapping returns an error unless the route gives a source topic the target topic that stored state claims.
+func (c *Controller) checkMapping(topic, target string) error {
+	if own := c.targetName(topic); c.deps.Handler != nil && own != target {
+		return fmt.Errorf("topic %s is stored with the target topic %s, but the route maps it to %q", topic, target, own)
 	}
 	return nil
 }
@@ -118,11 +140,11 @@ func (r reverseRoutes) spec(name string, mapping map[string]string) control.Rout
 
 // Prepare implements failover.Routes.
 func (r reverseRoutes) Prepare(ctx context.Context, name string, mapping map[string]string) error {
+	if _, err := r.Choose(ctx, name, mapping); err != nil {
+		return err
+	}
 	if _, exists := r.entry(name); !exists {
 		return r.routes.Add(ctx, r.spec(name, mapping))
-	}
-	if err := r.check(ctx, name, mapping); err != nil {
-		return err
 	}
 	c, running := r.routes.Controller(name)
 	missing := maps.Clone(mapping)

@@ -59,6 +59,9 @@ func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
 		topic := groupsync.Topic{
 			Target: cmp.Or(reports.targetName(name), m.controller.targetName(name)), Partitions: assigned.Partitions, Suspended: map[int32]string{},
 		}
+		if m.controller.Permit(name, topic.Target) != nil {
+			continue
+		}
 		for n := range assigned.Partitions {
 			if p := reports.of(assigned.Owner(n), route.Partition{Topic: name, Partition: n}); p != nil && p.Halt() != nil {
 				topic.Suspended[n] = p.Halt().String() // the cause may be a diverged log, for which the offset map is wrong
@@ -138,7 +141,7 @@ func (c *Controller) syncedTopics() (topics []metasync.Topic) {
 		t := syncedTopic(c.deps.Handler, name, state.Topics[name].Partitions)
 		t.Target = cmp.Or(t.Target, reports.targetName(name))
 		_, skipped := slices.BinarySearchFunc(excluded, name, func(e status.Excluded, name string) int { return cmp.Compare(e.Topic, name) })
-		if t.Target != "" && !skipped {
+		if t.Target != "" && !skipped && c.Permit(name, t.Target) == nil {
 			topics = append(topics, t)
 		}
 	}

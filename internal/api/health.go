@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -109,7 +111,11 @@ func (s *Server) info(ctx context.Context, h *HostedRoute) RouteInfo {
 func (h *HostedRoute) StoppedStatus() status.Route {
 	cause := status.RouteStarting.OfRoute("")
 	if h.Err != nil {
-		cause = status.RouteFailed.OfRoute(strings.ReplaceAll(h.Err.Error(), "\n", "; "))
+		code := status.RouteFailed
+		if errors.Is(h.Err, control.ErrNotAllowed) {
+			code = status.RouteNotAllowed
+		}
+		cause = code.OfRoute(strings.ReplaceAll(h.Err.Error(), "\n", "; "))
 	}
 	r := status.OfStopped(cause, time.Now()).Route
 	r.Name = h.Name

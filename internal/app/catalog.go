@@ -117,6 +117,7 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+	rs.logNewRoutes(c.stored.Routes, stored.Routes)
 	c.stored, c.err = stored, nil
 	rs.mergeLocked()
 	rs.reconcileLocked(ctx)

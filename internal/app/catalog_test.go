@@ -221,4 +221,10 @@ func TestRunTimeRoutesSurviveTheLossOfAnyOtherCluster(t *testing.T) {
 	}
 }
 
-func allowAllDirections(*config.File) {}
+func allowAllDirections(f *config.File) {
+	for source := range f.Clusters {
+		for target := range f.Clusters {
+			f.RuntimeRoutes.Allow = append(f.RuntimeRoutes.Allow, config.AllowedRoute{Source: source, Target: target})
+		}
+	}
+}

@@ -132,7 +132,12 @@ func (rs *Routes) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{Keys: []string{"routes", "route.topics.include"}, Apply: func(f *config.File) { p.backend.Reconfigure(f) }},
-		{Keys: []string{"routes"}, Apply: func(f *config.File) { rs.file = f; backoff.Wake(rs.wake); rs.rereadCatalogs() }},
+		{Keys: []string{"routes", "runtime_routes.allow"}, Apply: func(f *config.File) {
+			rs.reauthorizeLocked(f)
+			rs.file = f
+			backoff.Wake(rs.wake)
+			rs.rereadCatalogs()
+		}},
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -100,6 +101,12 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 				f.Routes = []config.NamedRoute{r}
 			},
 			func(m *liveMirror) bool { _, found := m.process.routes.Route("added"); return found },
+		},
+		"runtime_routes.allow": {
+			func(_ *liveMirror, f *config.File) { f.RuntimeRoutes.Allow = config.AllowList{} },
+			func(m *liveMirror) bool {
+				return m.process.routes.Check(m.t.Context(), control.RouteSpec{Name: "added", Source: "source", Target: "target"}) != nil
+			},
 		},
 		"route.topics.include": {
 			func(_ *liveMirror, f *config.File) { f.Route.Topics.Include = []string{"orders", "clicks"} },

@@ -84,7 +84,7 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 	if p.program.Worker {
 		r.Worker, err = worker.New(f, worker.Deps{
 			Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
-			Store: r.backend.Store, Member: r.backend.Member, Admit: r.check.Admit, Resources: p.resources,
+			Store: r.backend.Store, Member: r.backend.Member, Admit: p.routes.admit(r), Resources: p.resources,
 		})
 		if err != nil {
 			return nil, err

@@ -47,7 +47,10 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*cat
 	rs.mu.Lock()
 	stored := c.stored
 	rs.mu.Unlock()
-	return c, rs.apply(c, &stored, rs.adding(spec))
+	if err := rs.apply(c, &stored, rs.adding(spec)); err != nil {
+		return nil, err
+	}
+	return c, rs.checkPromoted(ctx, spec)
 }
 
 func (rs *Routes) adding(spec *control.RouteSpec) edit {

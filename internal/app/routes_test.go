@@ -26,6 +26,7 @@ func fileWith(patterns ...string) *config.File {
 	f := config.Default()
 	f.Compat.NoServer = true
 	f.Clusters = map[string]cluster.Config{"east": {Bootstrap: []string{"127.0.0.1:1"}}, "west": {Bootstrap: []string{"127.0.0.1:2"}}}
+	f.RuntimeRoutes.Allow = config.AllowList{{Source: "east", Target: "west"}, {Source: "west", Target: "east"}}
 	for i, pattern := range patterns {
 		var r config.NamedRoute
 		r.SetDefaults()

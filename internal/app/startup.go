@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -36,6 +37,9 @@ func (rs *Routes) startupObstacle(ctx context.Context) string {
 	l := rs.listed.Load()
 	for i := range l.routes {
 		hosted := &l.routes[i]
+		if errors.Is(hosted.Err, control.ErrNotAllowed) { // otherwise one stored record could block every rollout
+			continue
+		}
 		if r := l.built[hosted.Name]; r == nil {
 			return "route " + hosted.Name + ": " + hosted.StoppedStatus().Reason
 		} else if obstacle := r.startupObstacle(ctx); obstacle != "" {

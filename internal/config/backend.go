@@ -132,9 +132,6 @@ func (f *File) StateClusters() (all []cluster.Config) {
 	return all
 }
 
-// RuntimeTargets returns the sorted names of the clusters that run-time routes may write to.
-func (f *File) RuntimeTargets() []string { return sortedKeys(f.NamedClusters()) }
-
 // StateOnSource reports whether the bootstrap servers show that the state of the route in f.Route is lost together with
 // its source.
 func (f *File) StateOnSource() bool {

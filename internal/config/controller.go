@@ -35,8 +35,15 @@ func (f *File) Discovery(h *handler.Handler) controller.Discovery {
 	d.SameCluster = SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
 	d.Lists, d.Exclusion = filter.Lists(), filter.Exclusion
+	d.Permit = func(topic, target string) error { _, err := filter.Permit(topic, target); return err }
 	if len(topics.Include) > 0 {
-		d.SkipReason = func(topic string) string { return filter.SkipReason(topic, false) }
+		d.SkipReason = func(topic string) string {
+			reason := filter.SkipReason(topic, false)
+			if reason == "" && f.stored && d.Permit(topic, f.targetName(topic)) != nil {
+				return allowKey + " does not cover it"
+			}
+			return reason
+		}
 	}
 	if h != nil {
 		d.TargetName = h.TargetName
@@ -61,6 +68,9 @@ type Compat struct {
 	// the other settings. The controller then compares only cluster IDs with the recorded route, syncs no configs or
 	// ACLs, and cannot create a reverse route.
 	ClustersOnly bool
+	// Unrestricted means that no file limits the stored routes and topics. With uReplicator's options, ZooKeeper and the
+	// REST API define all of them.
+	Unrestricted bool
 	Tuning       *Tuning // nil selects the defaults
 }
 

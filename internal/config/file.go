@@ -31,17 +31,20 @@ type File struct {
 	// The named clusters of a deployment with [several routes](routes.md). Each has the same keys as route.source.
 	Clusters map[string]cluster.Config `yaml:"clusters,omitempty"`
 	// The routes between the named clusters. Each also has all other keys of the section route.
-	Routes       []NamedRoute `yaml:"routes,omitempty" reload:"process"`
-	Worker       Worker       `yaml:"worker"`
-	Coordination Coordination `yaml:"coordination"`
-	Offsets      Offsets      `yaml:"offsets"`
-	Controller   Controller   `yaml:"controller"`
-	Server       Server       `yaml:"server"`
-	Log          Log          `yaml:"log"`
+	Routes        []NamedRoute  `yaml:"routes,omitempty" reload:"process"`
+	RuntimeRoutes RuntimeRoutes `yaml:"runtime_routes,omitempty"`
+	Worker        Worker        `yaml:"worker"`
+	Coordination  Coordination  `yaml:"coordination"`
+	Offsets       Offsets       `yaml:"offsets"`
+	Controller    Controller    `yaml:"controller"`
+	Server        Server        `yaml:"server"`
+	Log           Log           `yaml:"log"`
 
 	Compat Compat `yaml:"-"`
 
-	routeName string          // set by ForRoute, except for the default route
+	routeName string // set by ForRoute, except for the default route
+	stored    bool   // set by ForRoute for a run-time route, which may copy only the topics that granted covers
+	granted   []grant
 	state     *cluster.Config // set by ForRoute, whose result no longer names the other clusters
 }
 

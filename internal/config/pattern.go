@@ -15,6 +15,12 @@ import (
 type Filter struct {
 	include, exclude []pattern
 	lists            selection.Lists
+
+	// The remaining fields are for Permit.
+	unrestricted bool // see Compat
+	selectedOnly bool // topics that were added by hand are not allowed
+	stored       bool // the route was added at run time, so each topic needs one of the permits
+	permits      []permit
 }
 
 // pattern is one RE2 expression that a topic's whole name must match.
@@ -30,7 +36,14 @@ var plainName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 func (f *File) Filter() (Filter, error) {
 	include, includeErr := compilePatterns("route.topics.include", "topics", f.Route.Topics.Include)
 	exclude, excludeErr := compilePatterns("route.topics.exclude", "topics", f.Route.Topics.Exclude)
-	return Filter{include, exclude, f.topicLists()}, errors.Join(includeErr, excludeErr)
+	filter := Filter{
+		include: include, exclude: exclude, lists: f.topicLists(),
+		unrestricted: f.Compat.Unrestricted, selectedOnly: f.Server.ReadOnly && len(include) > 0, stored: f.stored,
+	}
+	for i := range f.granted {
+		filter.permits = append(filter.permits, f.granted[i].compile(f.Route.Topics.Mapping))
+	}
+	return filter, errors.Join(includeErr, excludeErr)
 }
 
 // Selection compiles the group patterns.
@@ -78,11 +91,15 @@ const IncludeKey = "route.topics.include (--topics)"
 // topicLists returns all settings of the configuration file that refer to source topics.
 func (f *File) topicLists() selection.Lists {
 	t := &f.Route.Topics
+	overrides := slices.Sorted(maps.Keys(t.Overrides))
+	if f.stored { // they belong to the routes of the file, so this route need not select their topics
+		overrides = nil
+	}
 	return selection.Lists{
 		Include: selection.Entries(IncludeKey, t.Include...),
 		Exclude: selection.Entries("route.topics.exclude (--exclude)", t.Exclude...),
 		Settings: slices.Concat(
-			selection.Entries("route.topics.overrides", slices.Sorted(maps.Keys(t.Overrides))...),
+			selection.Entries("route.topics.overrides", overrides...),
 			selection.Entries("route.topics.mapping", slices.Sorted(maps.Keys(t.Mapping))...),
 			selection.Entries("route.topics.mapping_file", t.MappingFileTopics()...),
 		),
@@ -108,12 +125,14 @@ func (f Filter) SkipReason(topic string, internal bool) string {
 	if reason := f.Exclusion(topic); reason != "" {
 		return reason
 	}
-	for _, p := range f.include {
-		if p.re.MatchString(topic) {
-			return ""
-		}
+	if !f.included(topic) {
+		return "matches no include pattern"
 	}
-	return "matches no include pattern"
+	return ""
+}
+
+func (f Filter) included(topic string) bool {
+	return slices.ContainsFunc(f.include, func(p pattern) bool { return p.re.MatchString(topic) })
 }
 
 // Exclusion returns the reason why a topic is excluded. The reason quotes the first matching exclude pattern. The

@@ -97,7 +97,7 @@ func (r *reference) writeNested(key string, v reflect.Value) {
 	switch {
 	case key == "clusters":
 		r.row(Key{Name: key + ".NAME", value: reflect.Zero(v.Type().Elem())}, "a cluster, with the keys of `route.source` except `name`")
-	case key == "routes":
+	case key == "routes", key == allowKey:
 		r.walk(key+"[].", reflect.Zero(v.Type().Elem()))
 	case v.Kind() == reflect.Struct:
 		r.walk(key+".", v)

@@ -125,6 +125,9 @@ func (f *File) RouteSpecs() []control.RouteSpec {
 // ForRoute returns the configuration of one route, in which the section `route` describes that route and the state has
 // the route's own location. If the file defines a route with the name of spec, the other fields of spec are ignored.
 // Otherwise spec is validated, and the errors are *ValueError values. The result shares its maps and slices with f.
+//
+// If the file does not allow spec, the error wraps control.ErrNotAllowed. The result then still locates the route's state,
+// unless spec.FoundOn is set.
 func (f *File) ForRoute(spec *control.RouteSpec) (*File, error) {
 	if r, found := f.findRoute(spec.Name); found {
 		return f.only(&r)
@@ -137,14 +140,21 @@ func (f *File) ForRoute(spec *control.RouteSpec) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return one, renameKeys(one.validateOneRoute(), "")
+	if err = one.validateOneRoute(); err != nil {
+		return one, renameKeys(err, "")
+	}
+	return one, f.restrict(one, spec)
 }
 
 // routeOf converts the definition of a run-time route.
 func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 	if spec.FoundOn != "" {
-		return NamedRoute{}, InvalidValue("target", spec.Target, "can be written only by a route that is stored there, but this route is "+
-			"stored on cluster "+spec.FoundOn+"; remove it with `causeway routes remove "+spec.Name+"`")
+		return NamedRoute{}, fmt.Errorf("%w: %w", control.ErrNotAllowed, InvalidValue("target", spec.Target,
+			"can be written only by a route that is stored there, but this route is stored on cluster "+spec.FoundOn+
+				"; remove it with `causeway routes remove "+spec.Name+"`"))
+	}
+	if spec.Name == route.DefaultName {
+		return NamedRoute{}, InvalidValue("name", spec.Name, "is reserved for a route of the configuration file")
 	}
 	s := defaultRouteSettings()
 	if spec.Like != "" {
@@ -153,6 +163,9 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 			return NamedRoute{}, InvalidValue("like", spec.Like, "must be the name of a route in the configuration file")
 		}
 		s, s.ProgressGroup = like.RouteSettings, ""
+		// The file lets that route change topics that it did not create, but only on its own two clusters.
+		ends := []string{like.Source, like.Target}
+		s.Sync.Configs.ExistingTopics = s.Sync.Configs.ExistingTopics && slices.Contains(ends, spec.Source) && slices.Contains(ends, spec.Target)
 	}
 	s.Topics.Include, s.Topics.Exclude, s.Topics.Config = spec.Topics, spec.ExcludeTopics, handler.DefaultConfig()
 	s.Topics.Rename, s.Topics.Mapping = cmp.Or(spec.Rename, s.Topics.Rename), spec.Mapping
@@ -176,16 +189,12 @@ func (f *File) only(r *NamedRoute) (*File, error) {
 	if !validName.MatchString(r.Name) {
 		errs = append(errs, InvalidValue("name", r.Name, nameRule))
 	}
-	for _, end := range [][2]string{{"source", r.Source}, {"target", r.Target}} {
-		if _, known := clusters[end[1]]; !known {
-			errs = append(errs, unknownCluster(end[0], end[1], clusters))
-		}
-	}
+	errs = append(errs, checkCluster("source", r.Source, clusters), checkCluster("target", r.Target, clusters))
 	if r.OffsetsGroup != "" && (f.Offsets.Store != StoreZooKeeper || strings.Contains(r.OffsetsGroup, "/")) {
 		errs = append(errs, InvalidValue("offsets_group", r.OffsetsGroup, "needs offsets.store zookeeper, and must not contain /"))
 	}
-	if len(errs) > 0 {
-		return nil, errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
 	}
 	one.Route = Route{ID: f.Route.ID, Source: clusters[r.Source], Target: clusters[r.Target], RouteSettings: r.RouteSettings}
 	if r.Name != route.DefaultName {
@@ -210,6 +219,14 @@ func routeDir(dir, name string) string {
 		return dir
 	}
 	return filepath.Join(dir, "routes", name)
+}
+
+// checkCluster returns an error unless name is one of the clusters.
+func checkCluster(key, name string, clusters map[string]cluster.Config) error {
+	if _, known := clusters[name]; known {
+		return nil
+	}
+	return unknownCluster(key, name, clusters)
 }
 
 func unknownCluster(key, name string, clusters map[string]cluster.Config) error {
@@ -246,7 +263,7 @@ func renameKeys(err error, prefix string) error {
 // ValidateRoute validates the clusters, and the topics and policies of every route.
 func (f *File) ValidateRoute() error {
 	routes, specs := f.expand().routes, f.RouteSpecs()
-	errs := []error{f.validateClusters(len(routes) > len(f.Routes))}
+	errs := []error{f.validateClusters(len(routes) > len(f.Routes)), f.validateAllow()}
 	for i := range routes {
 		one, err := f.only(&routes[i])
 		if err == nil {
@@ -298,8 +315,8 @@ func (f *File) CheckOverlap(spec *control.RouteSpec, others []control.RouteSpec)
 		if strings.EqualFold(name, spec.Name) { // some file systems ignore case
 			return InvalidValue("name", spec.Name, "is already the name of another route")
 		}
-		other, err := f.ForRoute(&others[i])
-		if err != nil {
+		other, _ := f.ForRoute(&others[i]) // a route that is not allowed counts too, because a reload may allow it again
+		if other == nil {
 			continue
 		}
 		if f.Offsets.Store == StoreZooKeeper && own.Group() == other.Group() && own.OffsetsZooKeeper() == other.OffsetsZooKeeper() {

@@ -27,7 +27,7 @@ type Server struct {
 	Advertise string     `yaml:"advertise"`
 	TLS       ServerTLS  `yaml:"tls"`
 	Auth      ServerAuth `yaml:"auth"`
-	// Reject all write requests, even with a valid token.
+	// Reject all write requests, even with a valid token, and run [only what the file defines](security.md#stored-state).
 	ReadOnly bool `yaml:"read_only"`
 	// Serve [profiles](troubleshooting.md#profiles) at /debug/pprof/ to requests that have the token.
 	Pprof bool `yaml:"pprof"`

@@ -7,7 +7,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // AddRoute adds a run-time route to c. The error wraps control.ErrInvalid if the route is invalid with this file, or if
@@ -24,9 +23,6 @@ func (f *File) AddRoute(c *coordination.StoredRoutes, spec control.RouteSpec) er
 	if i := slices.IndexFunc(c.Removed, named(spec.Name)); i >= 0 && (c.Removed[i].Source != spec.Source || c.Removed[i].Target != spec.Target) {
 		err = InvalidValue("name", spec.Name, fmt.Sprintf("holds the checkpoints of a route from %s to %s; choose another name",
 			c.Removed[i].Source, c.Removed[i].Target))
-	}
-	if spec.Name == route.DefaultName {
-		err = InvalidValue("name", spec.Name, "is reserved for a route of the configuration file")
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %s", control.ErrInvalid, strings.ReplaceAll(err.Error(), "\n", "; "))

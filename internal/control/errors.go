@@ -18,6 +18,8 @@ var (
 	ErrNoCheckpoints = errors.New("the checkpoint store is not configured, so the lag is unknown")
 	// ErrUnsupported means that this process cannot run the command, whatever its arguments are.
 	ErrUnsupported = errors.New("not supported by this process")
+	// ErrNotAllowed means that the configuration file of this process does not allow a stored route or topic.
+	ErrNotAllowed = errors.New("not allowed")
 
 	// ErrExists is the sentinel error that errors.Is matches for an ExistsError.
 	ErrExists = errors.New("already exists")

@@ -29,10 +29,19 @@ func Reserved(topic string) bool { return strings.HasPrefix(topic, "__") }
 
 // Named reports whether a pattern, or one of its alternatives, is the literal name of the topic.
 func Named(pattern, topic string) bool {
-	return slices.ContainsFunc(alternatives(pattern), func(text string) bool {
-		name, ok := literal(text)
-		return ok && name == topic
-	})
+	return slices.Contains(Literals([]string{pattern}), topic)
+}
+
+// Literals returns the topics that the patterns, or their alternatives, name literally.
+func Literals(patterns []string) (names []string) {
+	for _, pattern := range patterns {
+		for _, text := range alternatives(pattern) {
+			if name, ok := literal(text); ok {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }
 
 // literal checks whether a pattern is just a literal topic name, and returns that name if so.

@@ -15,6 +15,19 @@
   records: true
   failover: not ready
   explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
+- code: route_not_allowed
+  severity: error
+  summary: the configuration does not allow this stored route
+  remedy: >-
+    If you want the route, add its clusters and topics to `runtime_routes.allow` in the file of every process, and send
+    SIGHUP. Otherwise remove it with `causeway routes remove NAME`.
+  details: >-
+    The route does not run in this process, and keeps its checkpoints. If the audit log does not show who added it, find
+    out who else can write to the state. A process with `server.read_only` allows no stored route.
+  state: failed
+  records: true
+  failover: not ready
+  explains: [source_unknown, target_unknown, topics_unknown, groups_unknown, inventory_unknown, nothing_mirrored]
 - code: draining
   severity: warning
   summary: a process is shutting down
@@ -364,6 +377,18 @@
   summary: halted, because of a conflict with another route
   remedy: >-
     Change one of the routes as the message says.
+  state: halted
+  records: true
+  failover: not ready
+- code: topic_not_allowed
+  severity: error
+  summary: halted, because the configuration does not allow the topic
+  remedy: >-
+    If you want the topic, change the key that the message names in the file of every process, and send SIGHUP.
+    Otherwise remove it with `causeway topics remove TOPIC`.
+  details: >-
+    The stored assignment has a topic that the file of its worker does not allow. Either the files differ or have
+    changed, or another client has written to the state.
   state: halted
   records: true
   failover: not ready

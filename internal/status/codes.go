@@ -5,8 +5,9 @@ type Code string
 
 // The route in one process.
 const (
-	RouteFailed Code = "route_failed"
-	Draining    Code = "draining"
+	RouteFailed     Code = "route_failed"
+	RouteNotAllowed Code = "route_not_allowed"
+	Draining        Code = "draining"
 )
 
 // Outages.
@@ -65,6 +66,7 @@ const (
 	SameCluster          Code = "same_cluster"
 	ReplicationLoop      Code = "replication_loop"
 	RouteConflict        Code = "route_conflict"
+	TopicNotAllowed      Code = "topic_not_allowed"
 	ConfigurationInvalid Code = "configuration_invalid"
 	PartitionHalted      Code = "partition_halted"
 )

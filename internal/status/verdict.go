@@ -168,7 +168,7 @@ func OfStopped(cause Condition, now time.Time) *Status {
 // blocksFailover reports whether the failover command cannot succeed while a condition of the controller holds. The
 // command needs a leader, the state and every target partition. It does not need the source or the workers.
 func blocksFailover(c Condition) bool {
-	needed := []Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, PromotionsUnknown, FailoverBlocked, FailedOver}
+	needed := []Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, RouteNotAllowed, PromotionsUnknown, FailoverBlocked, FailedOver}
 	return c.Code == TargetPartitionOffline || c.Scope == ScopeRoute && slices.Contains(needed, c.Code)
 }
 

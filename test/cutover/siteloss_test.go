@@ -133,7 +133,7 @@ server: {listen: "127.0.0.1:0"}
 }
 
 // startRoutes starts processes whose file has a route for each stream.
-func (d *deployment) startRoutes(processes int, coordination string) {
+func (d *deployment) startRoutes(processes int, coordination string, sections ...string) {
 	var file strings.Builder
 	fmt.Fprintf(&file, "%scoordination: {%s}\nclusters:\n", d.processSections(), coordination)
 	for _, s := range d.sites {
@@ -144,7 +144,7 @@ func (d *deployment) startRoutes(processes int, coordination string) {
 		fmt.Fprintf(&file, "  - {name: %s, source: %s, target: %s, topics: {include: [%s]}, sync: {groups: {include: [%q], interval: 200ms}}}\n",
 			s.route, s.from.name, s.to.name, s.topic, readers(".*"))
 	}
-	d.startFile(processes, file.String())
+	d.startFile(processes, file.String()+strings.Join(sections, "\n"))
 }
 
 // startOneRoute starts processes whose file has only the section route, for the first stream.
@@ -581,7 +581,7 @@ func TestRouteThatHaltsAtOnceIsNeverHealthy(t *testing.T) {
 	d.addStream(orders, a, b)
 	b.create(replies, 3)
 	b.produce(replies, 3)
-	d.startRoutes(2, "backend: kafka")
+	d.startRoutes(2, "backend: kafka", "runtime_routes: {allow: [{source: alias, target: "+b.name+"}]}")
 
 	d.last().succeed("routes", "add", "self", "--source", "alias", "--target", b.name, "--topics", replies)
 	await(t, func() (err error) {

@@ -110,9 +110,10 @@ func startTwoProcesses(t *testing.T) (liveDashboard, func(line string)) {
 	feed(t, clusters[:1])
 	ports, err := kafkad.FreePorts(3)
 	require.NoError(t, err)
-	for i, more := range []string{`c: {bootstrap: ["127.0.0.1:1"]}`, ""} {
+	for i, more := range [][2]string{{`c: {bootstrap: ["127.0.0.1:1"]}`, "{source: c, target: a}"}, {}} {
 		start(t, "run"+strconv.Itoa(i), binary(t, "causeway"), "run", "--listen", kafkad.Loopback(ports[i]), "--config", write(t, t.TempDir(), "causeway.yaml", `
-clusters: {a: {bootstrap: ["`+clusters[0]+`"]}, b: {bootstrap: ["`+clusters[1]+`"]}, `+more+`}
+clusters: {a: {bootstrap: ["`+clusters[0]+`"]}, b: {bootstrap: ["`+clusters[1]+`"]}, `+more[0]+`}
+runtime_routes: {allow: [{source: a, target: b}, `+more[1]+`]}
 routes:
   - {name: a-b, source: a, target: b, topics: {include: [orders]}}
   - {name: b-a, source: b, target: a, topics: {include: [replies]}}

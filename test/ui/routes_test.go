@@ -31,6 +31,7 @@ func severalRoutes(t *testing.T, program string) string {
 	text := "clusters:\n" + clusters.String() + `routes:
   - {name: sjc1-dca1, source: sjc1, target: dca1, topics: {include: [orders]}}
   - {name: dca1-sjc1, source: dca1, target: sjc1, topics: {include: [replies]}}
+runtime_routes: {allow: [{source: fra1, target: dca1}, {source: dca1, target: fra1}]}
 offsets: {dir: state}
 server: {auth: {token_file: token}}
 `

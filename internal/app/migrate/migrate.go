@@ -93,6 +93,9 @@ func pairRoute(from, to *config.File, spec control.RouteSpec) (pair, error) {
 	if from.HasRoute(spec.Name) && !to.HasRoute(spec.Name) {
 		return pair{}, errors.New("the route is missing from --to; a route keeps its state only under the same name")
 	}
+	// The state of a route that is not allowed moves too. No route runs here, and the new processes check it again.
+	from, to = new(*from), new(*to)
+	from.Compat.Unrestricted, to.Compat.Unrestricted = true, true
 	old, fromErr := from.ForRoute(&spec)
 	next, toErr := to.ForRoute(new(forBackend(spec, to)))
 	return pair{old, next}, errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "))

@@ -55,6 +55,7 @@ func (p Program) Parse(args []string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	f.Compat.Unrestricted = true
 	for _, o := range p.options {
 		if o.ignored && v.isSet(o.name) {
 			v.warn("-%s %s", o.name, o.usage)

@@ -1,0 +1,104 @@
+package app
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// forbidden returns an error for each topic that the route of f must not copy. targets maps source topics to target
+// topics.
+func (rs *Routes) forbidden(ctx context.Context, f *config.File, targets map[string]string) (map[string]error, error) {
+	filter, _ := f.Filter() // the file was validated
+	found, failedBack := map[string]error{}, map[string]map[string]string{}
+	for topic, target := range targets {
+		switch forward, err := filter.Permit(topic, target); {
+		case err != nil:
+			found[topic] = err
+		case failedBack[forward] != nil:
+			failedBack[forward][topic] = target
+		case forward != "":
+			failedBack[forward] = map[string]string{topic: target}
+		}
+	}
+	for name, topics := range failedBack {
+		forward, running := rs.Route(name)
+		if !running {
+			return nil, fmt.Errorf("cannot read the promoted topics of route %s, because that route is not running; "+
+				"correct that route, or add this route's clusters to runtime_routes.allow", name)
+		}
+		promoted, err := failover.Promoted(ctx, forward.backend.Store, slices.Collect(maps.Values(topics)))
+		if err != nil {
+			return nil, fmt.Errorf("route %s: %w", name, err)
+		}
+		for topic, target := range topics {
+			if !promoted[target] {
+				found[topic] = fmt.Errorf("topic %s is %w: runtime_routes.allow does not cover it, and route %s has not promoted it",
+					topic, control.ErrNotAllowed, name)
+			}
+		}
+	}
+	return found, nil
+}
+
+// admit returns the check that a worker runs before it starts topics. The assignment is stored state, so the worker does
+// not rely on the leader to have applied the file. A forbidden topic does not reach the route check, which would record it.
+func (rs *Routes) admit(r *Route) connector.AdmitFunc {
+	return func(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
+		forbidden, err := rs.forbidden(ctx, r.file.Load(), targets)
+		if err != nil {
+			return nil, err
+		}
+		targets = maps.Clone(targets)
+		for topic, reason := range forbidden {
+			forbidden[topic] = status.TopicNotAllowed.Halt(reason)
+			delete(targets, topic)
+		}
+		rejected, err := r.check.Admit(ctx, sourceID, targetID, targets)
+		maps.Copy(forbidden, rejected)
+		return forbidden, err
+	}
+}
+
+// checkPromoted rejects a new route that names a topic which only a promotion would allow. The route would halt that topic.
+func (rs *Routes) checkPromoted(ctx context.Context, spec *control.RouteSpec) error {
+	f, err := rs.listed.Load().file.ForRoute(spec)
+	if err != nil {
+		return err
+	}
+	forbidden, err := rs.forbidden(ctx, f, f.NamedTopics())
+	if len(forbidden) > 0 {
+		return fmt.Errorf("%w: %w", control.ErrInvalid, forbidden[slices.Min(slices.Collect(maps.Keys(forbidden)))])
+	}
+	return err
+}
+
+// reauthorizeLocked restarts the run-time routes whose permissions differ in a reloaded file. A route that is no longer
+// allowed then fails to start.
+func (rs *Routes) reauthorizeLocked(next *config.File) {
+	for _, s := range rs.slots {
+		if s.entry.Origin == control.OriginAPI && !rs.file.SameAuthority(next, &s.entry.RouteSpec) {
+			s.retired = true
+		}
+	}
+}
+
+// logNewRoutes logs the stored routes that are new or have changed. The audit log shows only the routes that were added
+// through the API of this process.
+func (rs *Routes) logNewRoutes(before, now []control.RouteSpec) {
+	for i := range now {
+		if !slices.ContainsFunc(before, func(old control.RouteSpec) bool { return reflect.DeepEqual(old, now[i]) }) {
+			definition, _ := json.Marshal(now[i]) // it has only strings and booleans
+			rs.process.log.Info("found a stored route", "route", now[i].Name, "definition", string(definition))
+		}
+	}
+}

@@ -1,0 +1,197 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// forgery is a mirror of the topic orders. The test writes to its state topic, as any client of the target could.
+type forgery struct {
+	t              *testing.T
+	source, target *kfake.Cluster
+	file           string
+	process        *running
+	at             string
+}
+
+// newForgery returns a mirror that has caught up. more is added to its file.
+func newForgery(t *testing.T, more string) *forgery {
+	t.Helper()
+	skipDeployment(t)
+	d := &forgery{t: t, source: embedded(t, "orders", "salaries", "payouts"), target: embedded(t, "evil")}
+	fill(t, d.source, "orders", sampleRecords()...)
+	fill(t, d.source, "salaries", sampleRecords()...)
+	fill(t, d.target, "evil", sampleRecords()...)
+	d.file = writeFile(t, "")
+	d.start(more)
+	exits(t, exitOK, "wait --timeout 2m", d.at)
+	return d
+}
+
+// start starts or restarts the process.
+func (d *forgery) start(more string) {
+	if d.process != nil {
+		require.Equal(d.t, exitOK, d.process.end(d.t))
+	}
+	require.NoError(d.t, os.WriteFile(d.file, []byte(more), 0o600))
+	d.process = startNode(d.t, d.source, d.target, "--config", d.file, "--topics", "orders", "--exclude", "salaries", "--id", "w")
+	d.at = "--api=" + d.process.api(d.t)
+}
+
+// put writes the first version of a key.
+func (d *forgery) put(key, value string) {
+	fill(d.t, d.target, "__causeway-state-causeway", kgo.Record{
+		Key: []byte(key + "#0123456789abcdef"), Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "causeway-v1", Value: []byte("1")}},
+	})
+}
+
+// putCutovers writes rows of the table "cutovers", and restarts the process, because only a new leader reads them.
+func (d *forgery) putCutovers(more string, rows map[string]string) {
+	documents := map[uint32]map[string]json.RawMessage{}
+	for key, row := range rows {
+		n := crc32.ChecksumIEEE([]byte(key)) % 32
+		if documents[n] == nil {
+			documents[n] = map[string]json.RawMessage{}
+		}
+		documents[n][key] = json.RawMessage(row)
+	}
+	for n, some := range documents {
+		text, err := json.Marshal(map[string]any{"v": 1, "rows": some})
+		require.NoError(d.t, err)
+		d.put(fmt.Sprintf("offsets/default/documents/cutovers-%02d", n), string(text))
+	}
+	d.start(more)
+}
+
+func (d *forgery) awaitCondition(route, code string) {
+	d.t.Helper()
+	awaitOutput(d.t, `"`+code+`"`, "status", "-o", "json", "--route", route, d.at)
+}
+
+// count returns the number of records in a topic, which need not exist.
+func count(c *kfake.Cluster, topic string) (n int64) {
+	for _, p := range c.PartitionInfos(topic) {
+		n += p.HighWatermark
+	}
+	return n
+}
+
+func TestForgedRoutesDoNotRun(t *testing.T) {
+	t.Parallel()
+	const routes = `{"name":"out","source":"source","target":"target","topics":["salaries"]},
+		{"name":"in","source":"target","target":"source","topics":["evil"],"mapping":{"evil":"payouts"}}`
+	for name, file := range map[string]string{
+		"default": "", "read-only": "server: {read_only: true}", "state of both directions on the target": "coordination: {kafka: {cluster: target}}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newForgery(t, file)
+			d.put("catalog", `{"v":1,"routes":[`+routes+`]}`)
+			d.awaitCondition("out", "route_not_allowed")
+			d.awaitCondition("in", "route_not_allowed")
+			exits(t, exitFailure, "status", d.at)
+			exits(t, exitOK, "wait --route default --timeout 2m", d.at)
+			require.Zero(t, count(d.target, "salaries")+count(d.source, "payouts"))
+			require.Contains(t, d.process.errs.String(), "payouts", "the log has the definition")
+
+			d.start("runtime_routes: {allow: []}\n" + strings.TrimPrefix(file, "server: {read_only: true}"))
+			d.awaitCondition("out", "route_not_allowed")
+			require.True(t, eventually(func() bool { code, _ := get(t, d.process.api(t)+"/startupz"); return code == 200 }, deploymentTimeout))
+			exits(t, exitOK, "routes remove out", d.at)
+			exits(t, exitOK, "routes remove in", d.at)
+			exits(t, exitOK, "wait --timeout 2m", d.at)
+		})
+	}
+}
+
+func TestForgedAssignmentCopiesNothing(t *testing.T) {
+	t.Parallel()
+	for topic, file := range map[string]string{
+		"salaries": "route: {topics: {discover_interval: 1h}}", // the next discovery would drop the topic
+		"payouts":  "server: {read_only: true}",
+	} {
+		t.Run(topic, func(t *testing.T) {
+			t.Parallel()
+			d := newForgery(t, file)
+			d.put("routes/default/topics/"+topic, `{"version":1,"partitions":2,"origin":"manual","assigned":{"w":{"ONLINE":[0,1]}}}`)
+			d.awaitCondition("default", "topic_not_allowed")
+			require.Empty(t, d.target.PartitionInfos(topic))
+		})
+	}
+}
+
+func TestReverseRouteCopiesOnlyPromotedTopics(t *testing.T) {
+	t.Parallel()
+	const add = "routes add back --source target --target source --topics orders --start latest"
+	d := newForgery(t, "coordination: {kafka: {cluster: target}}")
+	exits(t, exitFailure, add, d.at)
+	d.put("catalog", `{"v":1,"routes":[{"name":"forged","source":"target","target":"source"}]}`)
+	d.put("routes/forged/topics/evil", `{"version":1,"partitions":2,"origin":"manual","assigned":{"w":{"ONLINE":[0,1]}}}`)
+	d.awaitCondition("forged", "topic_not_allowed")
+	require.Empty(t, d.source.PartitionInfos("evil"))
+	exits(t, exitOK, "routes remove forged", d.at)
+
+	exits(t, exitOK, "promote --route default --yes", d.at)
+	exits(t, exitOK, "failback --route default --yes", d.at)
+	fill(t, d.target, "orders", sampleRecords()...)
+	exits(t, exitOK, "wait --route target-source --timeout 2m", d.at)
+	require.EqualValues(t, 10, count(d.source, "orders"))
+	exits(t, exitFailure, "topics add evil --route target-source", d.at)
+	exits(t, exitOK, "routes remove target-source", d.at)
+	exits(t, exitOK, add, d.at)
+}
+
+// failbackRows returns a promotion of a source topic, and a failback that has reached a step.
+func failbackRows(topic, target, reverse string, step int) map[string]string {
+	steps := []string{`{"state":"done"}`, `{"state":"done"}`, `{"state":"done"}`, `{"state":"done"}`}
+	steps[step] = `{"state":"running"}`
+	return map[string]string{
+		"promoted/" + topic: fmt.Sprintf(`{"promoted":{"target":%q,"kind":"promote","recorded":true,"partitions":[{"p":0},{"p":1}]}}`, target),
+		"plan/x": fmt.Sprintf(`{"plan":{"id":"x","kind":"failback","state":"running","force":true,"reverse_route":%q,"topics":[%q],"steps":[%s],
+			"mapping":{%[2]q:{"target":%[4]q,"partitions":2}}}}`, reverse, topic, strings.Join(steps, ","), target),
+	}
+}
+
+func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
+	t.Parallel()
+	const opposite = "routes: [{name: back, source: target, target: source, topics: {include: [evil]}}]"
+	for name, row := range map[string]struct {
+		file, topic, target, reverse string
+		step                         int
+		want                         string
+	}{
+		"other mapping":         {"", "orders", "evil", "back", 1, "the route maps it to"},
+		"unselected topic":      {"", "payouts", "payouts", "back", 1, "runtime_routes.allow"},
+		"read-only":             {"server: {read_only: true}", "orders", "orders", "back", 1, "server.read_only"},
+		"route of the file":     {opposite, "payouts", "payouts", "back", 3, "route.topics.include"},
+		"not the reverse route": {"", "orders", "orders", "default", 2, "not the opposite direction"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newForgery(t, "")
+			d.putCutovers(row.file, failbackRows(row.topic, row.target, row.reverse, row.step))
+			awaitOutput(t, row.want, "cutovers", "describe", "x", "--route", "default", "-o", "json", d.at)
+			require.Zero(t, count(d.source, "payouts"))
+			require.EqualValues(t, 5, count(d.source, "orders"))
+			if row.file != opposite {
+				require.Empty(t, d.source.PartitionInfos("__causeway-state-causeway"))
+			}
+		})
+	}
+}
+
+func TestMalformedPlanDoesNotEndTheProcess(t *testing.T) {
+	t.Parallel()
+	d := newForgery(t, "")
+	d.putCutovers("", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running"}}`})
+	exits(t, exitOK, "wait --timeout 2m", d.at)
+	exits(t, exitOK, "promote --yes", d.at)
+}

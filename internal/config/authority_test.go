@@ -1,0 +1,117 @@
+package config_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+)
+
+const guardedRoutes = `
+clusters: {a: {bootstrap: ["a:9092"]}, alias: {bootstrap: ["a:9092"]}, b: {bootstrap: ["b:9092"]}, c: {bootstrap: ["c:9092"]}}
+routes:
+  - name: a-b
+    source: a
+    target: b
+    topics: {include: ['ord.*'], exclude: [salaries, ordeals], rename: 'a.{topic}', overrides: {orders: {filter: {key: {matches: ^public}}}}}
+    sync: {groups: {include: ['app.*'], exclude: [app-secret]}}
+  - {name: a-b-2, source: a, target: b, topics: {include: [clicks]}}
+  - {name: a-c, source: a, target: c, topics: {include: [audit]}, sync: {acls: {enabled: true}, configs: {existing_topics: true}}}
+`
+
+func loadText(t *testing.T, text string) *config.File {
+	t.Helper()
+	path, f := filepath.Join(t.TempDir(), "causeway.yaml"), config.Default()
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	require.NoError(t, f.Load(path))
+	return &f
+}
+
+func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
+	t.Parallel()
+	const entry = "runtime_routes: {allow: [{source: b, target: a, topics: ['re.*'], exclude: [refunds]}]}"
+	type spec = control.RouteSpec
+	list := func(texts ...string) []string { return texts }
+	to := func(from, to string) map[string]string { return map[string]string{from: to} }
+	for name, row := range map[string]struct {
+		more    string
+		spec    spec
+		allowed bool
+	}{
+		"direction of the file":      {"", spec{Source: "a", Target: "b", Topics: list(".*"), Groups: list(".*")}, true},
+		"other direction":            {"", spec{Source: "b", Target: "c"}, false},
+		"excluded by another route":  {"", spec{Source: "a", Target: "b", Topics: list("x|salaries"), Like: "a-b-2"}, false},
+		"excluded, in the mapping":   {"", spec{Source: "a", Target: "b", Mapping: to("salaries", "x")}, false},
+		"internal topic":             {"", spec{Source: "a", Target: "b", Topics: list("__consumer_offsets")}, false},
+		"ACL sync":                   {"", spec{Source: "a", Target: "b", SyncACLs: true}, false},
+		"ACL sync through like":      {"", spec{Source: "a", Target: "b", Like: "a-c"}, false},
+		"ACL sync of the file":       {"", spec{Source: "a", Target: "c", SyncACLs: true}, true},
+		"offsets group":              {"", spec{Source: "a", Target: "b", OffsetsGroup: "billing"}, false},
+		"failback":                   {"", spec{Source: "b", Target: "a", Like: "a-b", Mapping: to("a.orders", "orders")}, true},
+		"failback with ACL sync":     {"", spec{Source: "c", Target: "a", Like: "a-c"}, true},
+		"ACL sync to the source":     {"", spec{Source: "b", Target: "a", SyncACLs: true}, false},
+		"other groups to the source": {"", spec{Source: "b", Target: "a", Groups: list(".*")}, false},
+		"pattern to the source":      {"", spec{Source: "b", Target: "a", Topics: list("cl.*")}, false},
+		"into an unselected topic":   {"", spec{Source: "b", Target: "a", Mapping: to("a.payouts", "payouts")}, false},
+		"into an excluded topic":     {"", spec{Source: "b", Target: "a", Mapping: to("a.ordeals", "ordeals")}, false},
+		"from another topic":         {"", spec{Source: "b", Target: "a", Mapping: to("evil", "orders")}, false},
+		"entry":                      {entry, spec{Source: "b", Target: "a", Topics: list("replies", "r.*")}, true},
+		"entry replaces the default": {entry, spec{Source: "a", Target: "b"}, false},
+		"entry, other topic":         {entry, spec{Source: "b", Target: "a", Topics: list("clicks")}, false},
+		"entry, excluded topic":      {entry, spec{Source: "b", Target: "a", Topics: list("refunds")}, false},
+		"entry, other target topic":  {entry, spec{Source: "b", Target: "a", Mapping: to("replies", "payouts")}, false},
+		"entry, ACL sync":            {entry, spec{Source: "b", Target: "a", SyncACLs: true}, false},
+		"entry with ACL sync":        {"runtime_routes: {allow: [{source: b, target: c, sync_acls: true}]}", spec{Source: "b", Target: "c", SyncACLs: true}, true},
+		"empty list":                 {"runtime_routes: {allow: []}", spec{Source: "a", Target: "b"}, false},
+		"read-only":                  {"server: {read_only: true}\n" + entry, spec{Source: "b", Target: "a"}, false},
+	} {
+		f := loadText(t, guardedRoutes+row.more)
+		require.NoError(t, f.ValidateRoute(), name)
+		row.spec.Name = "stored"
+		if _, err := f.ForRoute(&row.spec); row.allowed {
+			require.NoError(t, err, name)
+		} else {
+			require.ErrorIs(t, err, control.ErrNotAllowed, name)
+		}
+	}
+}
+
+func TestStoredRouteKeepsTheFiltersAndExcludesOfTheFile(t *testing.T) {
+	t.Parallel()
+	one, err := loadText(t, guardedRoutes).ForRoute(&control.RouteSpec{Name: "x", Source: "a", Target: "b", Topics: []string{".*"}, Groups: []string{".*"}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"app-secret"}, one.Route.Sync.Groups.Exclude)
+	discovery := one.Discovery(nil)
+	require.Empty(t, discovery.SkipReason("payments"))
+	require.NotEmpty(t, discovery.SkipReason("salaries"))
+	require.ErrorIs(t, discovery.Permit("salaries", "salaries"), control.ErrNotAllowed)
+	require.Empty(t, discovery.Lists.Settings, "an inherited filter for a topic that the route lacks is no mistake")
+
+	f := loadText(t, guardedRoutes+"runtime_routes: {allow: [{source: alias, target: b, sync_acls: true}]}")
+	one, err = f.ForRoute(&control.RouteSpec{Name: "x", Source: "alias", Target: "b", Like: "a-c"})
+	require.NoError(t, err)
+	require.NotNil(t, one.Route.Topics.Overrides["orders"].Filter)
+	require.False(t, one.Route.Sync.Configs.ExistingTopics)
+}
+
+func TestAllowListSurvivesPrintingAndNamesTheTargets(t *testing.T) {
+	t.Parallel()
+	for more, want := range map[string][]string{
+		"":                            {"a", "b", "c"},
+		"server: {read_only: true}":   nil,
+		"runtime_routes: {allow: []}": nil,
+		"runtime_routes: {allow: [{source: a, target: c}]}": {"c"},
+	} {
+		text, err := yaml.Marshal(loadText(t, guardedRoutes+more))
+		require.NoError(t, err)
+		require.Equal(t, want, loadText(t, string(text)).RuntimeTargets(), more)
+	}
+	err := loadText(t, guardedRoutes+"runtime_routes: {allow: [{source: x, target: b, topics: ['(']}]}").ValidateRoute()
+	require.ErrorContains(t, err, "runtime_routes.allow[0].source")
+	require.ErrorContains(t, err, "runtime_routes.allow[0].topics[0]")
+}
