@@ -30,6 +30,7 @@ func (p *checker) checkStateTopic(ctx context.Context, source, target *clusterIn
 	if len(c.unreadableGroups(ctx, []string{name})) > 0 {
 		denied(cluster.GroupACL("Read", name))
 	}
+	p.checkGroupCoordinator(ctx, c, name)
 	at := result{OK, stateTopicKey, name, "exists on the " + c.role + "; the mirror will resume from the checkpoints in it", ""}
 	found, err := c.describeTopics(ctx, []string{name})
 	topic := found[name]

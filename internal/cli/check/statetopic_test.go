@@ -34,7 +34,7 @@ func TestCheckReportsAnUnusableStateTopic(t *testing.T) {
 			}
 			opts := []kfake.Opt{kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "mirror", "s3cret", acls...)}
 			l := newFixture(t, opts, opts)
-			l.reads = []string{"FindCoordinator", "Heartbeat"}
+			l.reads = []string{"FindCoordinator", "Heartbeat", "OffsetFetch"}
 			if row.policy != "" {
 				require.NoError(t, l.target.CreateTopic(name, 1, map[string]string{"cleanup.policy": row.policy}))
 			}
