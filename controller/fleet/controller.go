@@ -74,6 +74,8 @@ type Store interface {
 type Backend interface {
 	// Problem returns the reason why the backend is unusable at the moment, or nil. It does no I/O.
 	Problem() error
+	// Conflict returns the reason why a live process is left out of the deployment, or nil. It does no I/O.
+	Conflict() error
 }
 
 // Controller is the controller of a route, together with the features that need the reports of the workers. Call Run to

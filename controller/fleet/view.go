@@ -125,6 +125,9 @@ func (c *Controller) processConditions() (all []status.Condition) {
 	problem := leader.err
 	if c.deps.Backend != nil {
 		problem = cmp.Or(c.deps.Backend.Problem(), problem)
+		if err := c.deps.Backend.Conflict(); err != nil {
+			all = append(all, status.DuplicateProcess.OfRoute(err.Error()))
+		}
 	}
 	_, notLeading := c.Term()
 	switch {

@@ -284,3 +284,17 @@ func BenchmarkLocalView(b *testing.B) {
 		v.Status()
 	}
 }
+
+// conflicted is a Backend that works, but omits a process.
+type conflicted struct{}
+
+func (conflicted) Problem() error  { return nil }
+func (conflicted) Conflict() error { return coordination.ErrDuplicateID }
+
+// An omitted process serves the leader's verdict, so its own problem would not be seen.
+func TestLeaderReportsAProcessWithADuplicateID(t *testing.T) {
+	t.Parallel()
+	r, _ := leadingRig(t, reporting(t, reportOf(copying(0))))
+	r.deps.Backend = conflicted{}
+	require.True(t, status.Has(r.polled().Route.Conditions, status.DuplicateProcess))
+}

@@ -248,6 +248,7 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 	t.Cleanup(winner.Close)
 	winner.Join()
 	require.Eventually(t, func() bool { return errors.Is(younger.Problem(), coordination.ErrDuplicateID) }, timeout, poll)
+	require.Eventually(t, func() bool { return errors.Is(winner.Conflict(), coordination.ErrDuplicateID) }, timeout, poll)
 	create("new")
 	require.NoError(t, leader.Drop(ctx, "dropped"))
 	require.NoError(t, leader.Configure(ctx, "paused", func(s *control.Topic) { s.Paused = true }))

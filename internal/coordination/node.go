@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -188,6 +189,15 @@ func (n *Node) RoutesOfOthers() []string {
 func (n *Node) Problem() error {
 	s, _ := n.snapshot()
 	return cmp.Or(s.refused, n.state.Problem(), s.foreign, s.problem, s.roster.Omitted[n.session])
+}
+
+// Conflict returns the reason why the roster omits a live process, or nil. It does no I/O.
+func (n *Node) Conflict() error {
+	s, _ := n.snapshot()
+	for _, session := range slices.Sorted(maps.Keys(s.roster.Omitted)) {
+		return s.roster.Omitted[session]
+	}
+	return nil
 }
 
 // reportInterval is how often Monitor checks for a problem.

@@ -129,6 +129,14 @@
   records: true
   failover: not ready
   explains: [partition_not_started]
+- code: duplicate_process
+  severity: warning
+  summary: two running processes have the same ID
+  remedy: >-
+    Restart one of the processes with another `--id`. The message names their hosts.
+  details: >-
+    The newer process starts no partition, and the leader cannot see which partitions that process still runs.
+  failover: not ready
 - code: no_leader
   severity: warning
   summary: no process leads the route

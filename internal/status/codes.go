@@ -18,6 +18,7 @@ const (
 	SourceBrokerUnreachable Code = "source_broker_unreachable"
 	TargetBrokerUnreachable Code = "target_broker_unreachable"
 	WorkerSuspended         Code = "worker_suspended"
+	DuplicateProcess        Code = "duplicate_process"
 	NoLeader                Code = "no_leader"
 	NoWorker                Code = "no_worker"
 	WorkerUnresponsive      Code = "worker_unresponsive"
