@@ -20,6 +20,7 @@ const singleFetchWaitMillis = 1000
 type SingleFetch struct {
 	Partition     route.Partition
 	At            route.Offset
+	LeaderEpoch   *int32 // if it is set, a broker that has another leader epoch rejects the fetch
 	ReadCommitted bool
 	Pool          *slab.Pool
 	Bytes         int32 // soft limit on the response size; FetchOne reserves this much memory before it fetches
@@ -36,6 +37,9 @@ func (c *Conn) FetchOne(ctx context.Context, o SingleFetch) (*kmsg.FetchResponse
 	t, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	t.Topic = o.Partition.Topic
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = o.Partition.Partition, int64(o.At), o.Bytes, -1
+	if o.LeaderEpoch != nil {
+		part.CurrentLeaderEpoch = *o.LeaderEpoch
+	}
 	t.Partitions = append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
 	if err := o.Pool.Budget().Reserve(ctx, int64(o.Bytes)); err != nil {
@@ -46,6 +50,9 @@ func (c *Conn) FetchOne(ctx context.Context, o SingleFetch) (*kmsg.FetchResponse
 		return nil, nil, err
 	}
 	err = kerr.ErrorForCode(resp.ErrorCode)
+	if err == nil && len(resp.Topics) == 0 && resp.ThrottleMillis > 0 { // the broker returns nothing while it throttles
+		err = kerr.ThrottlingQuotaExceeded
+	}
 	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
 		err = errWrongPartition
 	}
