@@ -1,9 +1,12 @@
 package producer
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -205,6 +208,9 @@ func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Tim
 
 // hasCapacityLocked reports whether another request may be in flight.
 func (l *link) hasCapacityLocked(now time.Time) bool {
+	if limit := l.window.quotaBytes; limit > 0 && l.bytes >= int64(limit) {
+		return false
+	}
 	if l.p.cfg.InFlightBytes > 0 {
 		return l.bytes < l.p.cfg.InFlightBytes
 	}
@@ -215,7 +221,9 @@ func (l *link) hasCapacityLocked(now time.Time) bool {
 func (l *link) build(conn *wire.Conn) *request {
 	r := l.p.request(l)
 	header, brokerLimit := l.p.client.ProduceOverhead(), l.limit.bytes()
-	limit := min(brokerLimit, l.p.cfg.MaxRequestBytes)
+	l.mu.Lock()
+	limit := min(brokerLimit, l.p.cfg.MaxRequestBytes, cmp.Or(l.window.quotaBytes, brokerLimit))
+	l.mu.Unlock()
 	r.overhead = header
 	number := l.p.builds.Add(1)
 	var again *Slot
@@ -318,7 +326,7 @@ func (l *link) redirect(s *Slot) bool {
 //
 // complete also clears Slot.fast, which keeps each partition on its dedicated connection until its result is delivered.
 // Otherwise the partition could move to the shared connection too early and receive responses out of order.
-func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) {
+func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kmsg.ProduceResponse) {
 	l.mu.Lock()
 	for i, q := range l.requests {
 		if q == r {
@@ -336,8 +344,9 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, ok bool) 
 			l.activeSlots--
 		}
 	}
-	if ok {
+	if resp != nil {
 		l.window.observe(now, int64(r.size), trip, r.alone)
+		l.window.observeThrottle(r.size, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 		l.sizes.completed = max(l.sizes.completed, r.size+r.overhead)
 	} else {
 		l.sizes.lost = max(l.sizes.lost, r.size+r.overhead)

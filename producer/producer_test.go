@@ -353,6 +353,36 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 	}
 }
 
+// The throttle time of all clients of a user grows with the bytes by which the producer exceeds the quota.
+func TestLongThrottleTimeLimitsTheBytesInFlight(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	l := r.lane(0, 0)
+	l.with(func() { l.size = 64 << 10 })
+	r.k.with(func() { r.k.throttle = longThrottle })
+	l.add(1)
+	r.finish(l)
+	r.k.with(func() { r.k.throttle = 0 })
+	l.add(8)
+	r.finish(l)
+	require.LessOrEqual(t, l.maxInFlight, 2, "one more batch may be taken while a response is being delivered")
+}
+
+func TestLimitOfAThrottledConnectionEndsWithTheQuota(t *testing.T) {
+	t.Parallel()
+	var w window
+	w.observeThrottle(1<<20, longThrottle/2)
+	require.Zero(t, w.quotaBytes, "a high quota must not limit the connection")
+	for range 10 {
+		w.observeThrottle(1<<20, longThrottle)
+	}
+	require.Equal(t, minQuotaBytes, w.quotaBytes)
+	for range 100 {
+		w.observeThrottle(w.quotaBytes, 0)
+	}
+	require.Zero(t, w.quotaBytes)
+}
+
 // Regression test: closing a connection must not block the partitions. Closing a TLS connection takes seconds if the
 // peer does not read. The producer used to hold link.mu during that time, which blocked every call to Wake.
 func TestSlowConnectionIsNotClosedUnderLock(t *testing.T) {

@@ -66,7 +66,7 @@ func (r *request) seal(cfg Config) {
 func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 	now := time.Now()
 	trip := now.Sub(r.sent)
-	r.link.complete(r, now, trip, err == nil)
+	r.link.complete(r, now, trip, resp)
 	var f *route.PartitionError
 	a := response{resp: resp}
 	if err != nil {

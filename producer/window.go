@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -14,6 +15,8 @@ const (
 	windowTime          = 200 * time.Millisecond
 	latencyKept         = 64
 	minTripTTL          = 10 * time.Second // lifetime of the measured minimum round-trip time; the network path may change
+	longThrottle        = time.Second      // a throttle time that makes the connection send less at once
+	minQuotaBytes       = 16 << 10         // lower bound of window.quotaBytes
 )
 
 // window measures a connection's throughput and latency, and derives the in-flight limits from them. It is guarded by
@@ -29,6 +32,19 @@ type window struct {
 	at          int
 	latencies   [latencyKept]time.Duration
 	counted     int
+	quotaBytes  int // if it is not 0, the limit of a request and of the bytes in flight; see observeThrottle
+}
+
+// observeThrottle limits how far the connection exceeds a quota. A broker throttles every client of the user for as long
+// as the excess takes at the rate of the quota. A full window would delay each write to the state topic by many seconds.
+func (w *window) observeThrottle(bytes int, throttle time.Duration) {
+	if throttle >= longThrottle {
+		w.quotaBytes = max(cmp.Or(w.quotaBytes, bytes)/2, minQuotaBytes)
+	} else if w.quotaBytes > 0 && throttle == 0 {
+		if w.quotaBytes += bytes / 16; w.quotaBytes > minInFlightBytes {
+			w.quotaBytes = 0
+		}
+	}
 }
 
 // observe records the size and round-trip time of a completed request. The argument "alone" is true if no other request
