@@ -75,8 +75,8 @@ func New(cfg Config, deps Deps) *Mirror {
 	return m
 }
 
-// Run runs all streams until ctx is done or the checkpoint store returns an error other than offsets.ErrUnavailable.
-// Errors of single partitions never stop it.
+// Run runs all streams until ctx is done or the checkpoint store returns an error other than offsets.ErrUnavailable
+// and offsets.ErrRejected. Errors of single partitions never stop it.
 func (m *Mirror) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, s := range m.streams {
@@ -347,6 +347,7 @@ func (s *Stream) commitLoop(ctx context.Context) error {
 		switch {
 		case err == nil, ctx.Err() != nil:
 			unavailable = false
+		case errors.Is(err, offsets.ErrRejected): // a condition of this route; returning it would stop all routes
 		case !errors.Is(err, offsets.ErrUnavailable):
 			return err
 		case !unavailable: // log only once per outage

@@ -81,6 +81,18 @@ var ErrMissing = fmt.Errorf("%w: a previously stored checkpoint is missing", Err
 // not have been applied. The caller should retry later.
 var ErrUnavailable = errors.New("checkpoint store is unavailable")
 
+// ErrRejected means that the store cannot hold one value, for example because it is too large. The store stays usable, and
+// reports the rejection as a condition of the route.
+var ErrRejected = errors.New("cannot store the value")
+
+// Conditions returns the problems that leave a store usable, if the store reports such problems. It does no I/O.
+func Conditions(store any) []status.Condition {
+	if reporter, ok := store.(interface{ Conditions() []status.Condition }); ok {
+		return reporter.Conditions()
+	}
+	return nil
+}
+
 // WrapError wraps an error of the store. Only an unavailable store is retriable; other errors halt the partition.
 func WrapError(operation string, err error) error {
 	err = fmt.Errorf("%s: %w", operation, err)

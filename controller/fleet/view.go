@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 const (
@@ -112,7 +113,8 @@ func reachability(cluster *clients.Set, now time.Time) status.Observation {
 	return cluster.Status()
 }
 
-func (c *Controller) processConditions() (all []status.Condition) {
+func (c *Controller) processConditions() []status.Condition {
+	all := offsets.Conditions(c.deps.Store)
 	if c.draining.Load() {
 		all = append(all, status.Draining.OfRoute(""))
 	}

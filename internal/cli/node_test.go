@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"net/http"
 	"strings"
 	"testing"
@@ -8,11 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 const (
@@ -153,6 +158,40 @@ func TestRunServesTheAPIOnEveryProcessAndNeverMirrorsItsState(t *testing.T) {
 	require.Zero(t, follower.end(t))
 }
 
+func TestRunKeepsMirroringDespiteAForeignRecordAndARejectedCheckpoint(t *testing.T) {
+	t.Parallel()
+	skipDeployment(t)
+	source, target := embedded(t, "orders"), embedded(t)
+	write := func(to *kfake.Cluster, record *kgo.Record) {
+		client, err := kgo.NewClient(kgo.SeedBrokers(to.ListenAddrs()...))
+		require.NoError(t, err)
+		defer client.Close()
+		require.NoError(t, client.ProduceSync(t.Context(), record).FirstErr())
+	}
+	p := startNode(t, source, target, "--topics", "orders")
+	p.awaitReady(t)
+	write(target, &kgo.Record{Topic: stateTopic, Key: []byte("typo"), Value: []byte("hello")})
+	awaitOutput(t, string(status.StateForeignRecord), "status", "--api", p.api(t), "-o", "json")
+	write(target, &kgo.Record{Topic: stateTopic, Key: []byte("typo")})
+	p.awaitReady(t)
+
+	fault := target.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: stateTopic, Err: kerr.MessageTooLarge, Count: -1, When: func(r kmsg.Request) (found bool) {
+		if req, ok := r.(*kmsg.ProduceRequest); ok {
+			_ = batch.Each(req.Topics[0].Partitions[0].Records, func(k *batch.Record) error {
+				found = found || bytes.Contains(k.Key, []byte("/checkpoints/"))
+				return nil
+			})
+		}
+		return found
+	}})
+	write(source, &kgo.Record{Topic: "orders", Value: []byte("x")})
+	awaitOutput(t, string(status.StateWriteRejected), "status", "--api", p.api(t), "-o", "json")
+	_, stdout, _ := command(t.Context(), "status", "--api", p.api(t), "-o", "json")
+	require.NotContains(t, stdout, status.StateUnavailable)
+	fault.Remove()
+	require.Zero(t, p.end(t))
+}
+
 func TestRunReportsAnUnusableStateTopicAndRecovers(t *testing.T) {
 	t.Parallel()
 	skipDeployment(t)
@@ -163,11 +202,12 @@ func TestRunReportsAnUnusableStateTopicAndRecovers(t *testing.T) {
 	first := startNode(t, source, target, "--topics", "orders")
 	first.awaitReady(t)
 
-	require.NoError(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("typo", "hello")).FirstErr())
+	const key = "typo#AAAAAAAAAAAAAAAA" // it may have replaced a versioned key
+	require.NoError(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord(key, "hello")).FirstErr())
 	second := startNode(t, source, target, "--topics", "orders")
 	first.awaitProblem(t, "produce a tombstone")
 	second.awaitProblem(t, "produce a tombstone")
-	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: []byte("typo")}).FirstErr())
+	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: []byte(key)}).FirstErr())
 	first.awaitReady(t)
 	second.awaitReady(t)
 

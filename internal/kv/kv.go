@@ -16,6 +16,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // The errors of a store. A method may also return the error of its context.
@@ -24,13 +26,17 @@ var (
 	ErrUnavailable = errors.New("the state store is unavailable")
 	// ErrDamaged means that the store has lost data, or holds data that Causeway did not write. It needs an operator.
 	ErrDamaged = errors.New("the state store is damaged")
+	// ErrRejected means that one key or its value cannot be stored, for example because it is too large. A retry does
+	// not help. The store stays usable.
+	ErrRejected = errors.New("the state store has rejected a write")
 	// ErrWriteFailed means that the local disk has rejected a write, for example because it is full. The store accepts
 	// no further write until it is opened again, so the process should stop.
 	ErrWriteFailed = errors.New("the state file cannot be written")
 )
 
-// Store is one process's connection to the state. It is safe for concurrent use. A key must not contain "#". An empty
-// value is the same as an absent key. Callers must not modify a value that they have passed or received.
+// Store is one process's connection to the state. It is safe for concurrent use. A key must not contain "#". A key
+// of the form KIND/ROUTE/REST belongs to that route. An empty value is the same as an absent key.
+// Callers must not modify a value that they have passed or received.
 type Store interface {
 	// String names the store for an operator, such as "directory /var/lib/causeway".
 	fmt.Stringer
@@ -53,6 +59,8 @@ type Store interface {
 	Watch(prefix string) Watch
 	// Problem returns the reason why the store is unusable at the moment, or nil. It does no I/O.
 	Problem() error
+	// Conditions returns the problems that leave the store usable, as far as they concern a route. It does no I/O.
+	Conditions(routeName string) []status.Condition
 	// Close releases the store and keeps its data. It may be called more than once.
 	Close() error
 }

@@ -85,6 +85,16 @@
   failover: not ready
   explains: [no_leader, discovery_failed, routes_unknown, topics_unknown, groups_unknown, inventory_unknown,
     nothing_mirrored]
+- code: state_write_rejected
+  severity: error
+  summary: a part of the route's state cannot be stored
+  remedy: >-
+    If `max.message.bytes` of the state topic was lowered, set it to 1048588 with `kafka-configs.sh`. Otherwise undo the
+    change that has made the value of the named key too large.
+  details: >-
+    Other routes are not affected. The condition ends one minute after the last rejected write.
+  state: degraded
+  failover: not ready
 - code: source_partition_offline
   severity: error
   summary: source partitions have no leader
@@ -683,6 +693,20 @@
     change, grant the missing ACL, allow the value on the target, or make the change manually. If a config should
     differ, add it to `route.sync.configs.overrides` or `route.sync.configs.exclude`.
   failover: ready with limits
+- code: state_foreign_record
+  severity: warning
+  summary: another program writes to the state topic
+  remedy: >-
+    Stop that program, and produce a tombstone for the key that the message names. The record is ignored until then.
+- code: state_not_compacted
+  severity: warning
+  summary: the log cleaner does not compact the state topic
+  remedy: >-
+    Read `log-cleaner.log` on the broker that leads the state topic, and restart the broker if its cleaner thread has died.
+    Check that `log.cleaner.enable` is true, and that `min.compaction.lag.ms` of the topic is 0.
+  details: >-
+    The topic grows until then, and a starting process must read all of it. The condition begins two to three minutes
+    after a replaced record has outlasted more than twice `segment.bytes` of later records.
 - code: certificate_expiring
   severity: warning
   summary: a client certificate has expired or expires soon
@@ -948,6 +972,11 @@
   remedy: >-
     None, if the groups do not exist yet. Otherwise correct `route.sync.groups.include` (`--groups`), or grant Describe
     on the groups to the principal of the mirror.
+- code: state_not_durable
+  severity: info
+  summary: a broker failure can lose records of the state topic
+  remedy: >-
+    Change the topic as the message says. If fewer replicas are intended, set `coordination.kafka.replication_factor`.
 - code: throttled
   severity: info
   summary: a broker quota slows down the route

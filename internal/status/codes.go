@@ -24,6 +24,14 @@ const (
 	WorkerUnresponsive      Code = "worker_unresponsive"
 )
 
+// Problems of a state store that is still usable.
+const (
+	StateWriteRejected Code = "state_write_rejected"
+	StateForeignRecord Code = "state_foreign_record"
+	StateNotCompacted  Code = "state_not_compacted"
+	StateNotDurable    Code = "state_not_durable"
+)
+
 // Cutovers that have happened.
 const (
 	MirroredAfterCutover      Code = "mirrored_after_cutover"

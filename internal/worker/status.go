@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Report returns the facts and the conditions of the worker and its partitions. It does no I/O, and the caller owns the
@@ -42,7 +43,7 @@ const storeFailingAfter = 7 * time.Second
 func (w *Worker) conditions(now time.Time) []status.Condition {
 	source, target := w.deps.Source.Status(), w.deps.Target.Status()
 	all := slices.Concat(source.Current(now, status.SourceUnknown), target.Current(now, status.TargetUnknown),
-		w.data.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions())
+		w.data.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions(), offsets.Conditions(w.deps.Store))
 	membership := w.deps.Member.Status()
 	switch since, suspended := w.model.Suspended(); {
 	case w.draining.Load():

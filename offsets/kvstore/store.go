@@ -14,12 +14,14 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Store is an offsets.Store for one route. It is safe for concurrent use.
 type Store struct {
 	state  kv.Store
+	name   string
 	prefix string
 }
 
@@ -27,7 +29,7 @@ var _ offsets.Store = (*Store)(nil)
 
 // New returns the store of the route with the given name. The caller remains responsible for closing state.
 func New(state kv.Store, routeName string) *Store {
-	return &Store{state: state, prefix: "offsets/" + routeName + "/"}
+	return &Store{state: state, name: routeName, prefix: "offsets/" + routeName + "/"}
 }
 
 // Close does nothing, because the kv.Store is shared.
@@ -36,12 +38,17 @@ func (*Store) Close() error { return nil }
 // LastError returns the reason why the store is unusable at the moment, or nil.
 func (s *Store) LastError() error { return s.classify(s.state.Problem()) }
 
+// Conditions returns the route's problems that leave the store usable.
+func (s *Store) Conditions() []status.Condition { return s.state.Conditions(s.name) }
+
 // classify adds the matching error of package offsets to an error of the kv.Store. Damage makes the whole store
 // unavailable. offsets.ErrCorrupt would describe single checkpoints, and would make running partitions halt.
 func (s *Store) classify(err error) error {
 	switch {
 	case errors.Is(err, kv.ErrUnavailable), errors.Is(err, kv.ErrDamaged):
 		return fmt.Errorf("%w: %w", offsets.ErrUnavailable, err)
+	case errors.Is(err, kv.ErrRejected):
+		return fmt.Errorf("%w: %w", offsets.ErrRejected, err)
 	case errors.Is(err, kv.ErrWriteFailed):
 		return &offsets.StorageError{Op: "store checkpoints", Path: s.state.String(), Err: err}
 	}

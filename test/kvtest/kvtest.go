@@ -3,14 +3,17 @@ package kvtest
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Run tests a store. For each test, the function create makes empty storage and returns a function that opens the
@@ -19,7 +22,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() kv.Store)) {
 	t.Helper()
 	for name, test := range map[string]func(*testing.T, func() kv.Store){
 		"Restart": restart, "Contention": contention, "RejectedChange": rejectedChange, "ChangeUsesTheStore": changeUsesTheStore,
-		"Revisions": revisions, "Watch": watch, "Canceled": canceled, "Closed": closed,
+		"Revisions": revisions, "Watch": watch, "Canceled": canceled, "Closed": closed, "Limits": limits,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -84,6 +87,31 @@ func rejectedChange(t *testing.T, open func() kv.Store) {
 	require.ErrorIs(t, s.Update(t.Context(), []string{"n/a"}, func(string, []byte) ([]byte, error) { return []byte("x"), rejected }), rejected)
 	require.Empty(t, All(t, s, "n/"))
 	require.NoError(t, s.Problem())
+}
+
+func limits(t *testing.T, open func() kv.Store) {
+	t.Helper()
+	s, ctx := open(), t.Context()
+	const key = "kind/big/value"
+	largest := make([]byte, kv.MaxEntryBytes-len(key))
+	_, _ = rand.Read(largest) // it does not compress
+	set := func(key string, value []byte) error {
+		return s.Update(ctx, []string{key}, func(string, []byte) ([]byte, error) { return value, nil })
+	}
+	require.NoError(t, set(key, largest))
+	require.NoError(t, Increment(ctx, s, strings.Repeat("k", kv.MaxKeyBytes)))
+	require.False(t, status.Has(s.Conditions("big"), status.StateWriteRejected))
+	for invalid, value := range map[string][]byte{key: make([]byte, len(largest)+1), "": {1}, "a#b": {1}, strings.Repeat("k", 40_000): {1}} {
+		for _, err := range []error{set(invalid, value), s.Put(ctx, map[string][]byte{invalid: value})} {
+			require.ErrorIs(t, err, kv.ErrRejected)
+			require.NotErrorIs(t, err, kv.ErrUnavailable)
+			require.ErrorContains(t, err, invalid[:min(len(invalid), 100)])
+		}
+		require.NoError(t, s.Problem())
+	}
+	require.True(t, status.Has(s.Conditions("big"), status.StateWriteRejected))
+	require.False(t, status.Has(s.Conditions("other"), status.StateWriteRejected))
+	require.Equal(t, map[string]string{"value": string(largest)}, All(t, s, "kind/big/"))
 }
 
 func changeUsesTheStore(t *testing.T, open func() kv.Store) {

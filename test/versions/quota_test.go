@@ -8,10 +8,13 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kvtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -49,6 +52,45 @@ func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The state topic shares a quota for the user with the data path, which uses all of it. The test has its own broker,
+// because the quota applies to every client.
+func TestStateWritesSucceedWhileTheDataPathIsThrottled(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	r := newRig(t, kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4}))
+	kafkatest.Load(t, r.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: r.source, Records: 30_000, ValueBytes: 1000, Codec: "none"})
+	cfg := statelog.DefaultConfig()
+	cfg.Cluster, cfg.Topic = cluster.Config{Name: "dst", Bootstrap: r.kafka.Bootstrap()}, "state"
+	state, err := statelog.Open(t.Context(), cfg, hclog.NewNullLogger()) // it creates the topic, which may take long
+	require.NoError(t, err)
+	require.NoError(t, kvtest.Increment(t.Context(), state, "n"))
+	require.NoError(t, state.Close())
+	cfg.Timeout = 2 * time.Second // less than the throttle times
+	state, err = statelog.Open(t.Context(), cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	defer state.Close()
+	r.poll(pollTick, func() (bool, any) { err := kvtest.Increment(t.Context(), state, "n"); return err == nil, err })
+
+	altered, err := kadm.NewClient(r.kafka.Client(t)).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user"}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 200_000}, {Key: "consumer_byte_rate", Value: 1_000_000}},
+	}})
+	require.NoError(t, err)
+	require.NoError(t, altered[0].Err)
+	r.cfg.ShutdownTimeout, r.deadline = time.Second, 2*time.Minute
+	r.start()
+	var longest time.Duration
+	r.poll(pollTick, func() (bool, any) {
+		started := time.Now()
+		require.NoError(t, kvtest.Increment(t.Context(), state, "n"))
+		require.NoError(t, state.Problem())
+		longest = max(longest, time.Since(started))
+		s := r.shown()
+		return s.Acked > 6000 && status.Has(state.Conditions("any"), status.Throttled), s // more than two quota windows
+	})
+	t.Log("the longest write took", longest)
 }
 
 // setQuota sets a quota for the rig's client ID as kafka-configs.sh does with ZooKeeper.

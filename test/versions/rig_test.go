@@ -55,20 +55,25 @@ func onVersions(t *testing.T, versions []string, test func(r *rig)) {
 	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			topic := strings.NewReplacer("/", "-", ".", "-").Replace(t.Name())
-			cfg, err := worker.Config(new(config.Default()), time.Now())
-			require.NoError(t, err)
-			r := &rig{
-				t: t, kafka: kafkatest.Shared(t, version), source: topic, target: topic + "-copy", state: t.TempDir(),
-				cfg: cfg, deadline: deadline,
-			}
-			r.cfg.CommitInterval, r.cfg.LoopInterval = 100*time.Millisecond, 200*time.Millisecond
-			r.cfg.DataLossGracePeriod = time.Second
-			r.kafka.CreateTopic(t, r.source, 1, nil)
-			r.kafka.CreateTopic(t, r.target, 1, nil)
-			test(r)
+			test(newRig(t, kafkatest.Shared(t, version)))
 		})
 	}
+}
+
+func newRig(t *testing.T, kafka *kafkatest.Cluster) *rig {
+	t.Helper()
+	topic := strings.NewReplacer("/", "-", ".", "-").Replace(t.Name())
+	cfg, err := worker.Config(new(config.Default()), time.Now())
+	require.NoError(t, err)
+	r := &rig{
+		t: t, kafka: kafka, source: topic, target: topic + "-copy", state: t.TempDir(),
+		cfg: cfg, deadline: deadline,
+	}
+	r.cfg.CommitInterval, r.cfg.LoopInterval = 100*time.Millisecond, 200*time.Millisecond
+	r.cfg.DataLossGracePeriod = time.Second
+	r.kafka.CreateTopic(t, r.source, 1, nil)
+	r.kafka.CreateTopic(t, r.target, 1, nil)
+	return r
 }
 
 func (r *rig) partition() route.Partition { return route.Partition{Topic: r.source} }

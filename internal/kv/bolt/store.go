@@ -20,11 +20,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Store is a kv.Store in a local directory.
 type Store struct {
-	dir string
+	dir        string
+	rejections kv.Rejections
 
 	committing sync.Mutex // held during a transaction; taken before mu
 	file       *file      // guarded by committing
@@ -84,6 +86,11 @@ func (s *Store) Problem() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.failure
+}
+
+// Conditions implements kv.Store.
+func (s *Store) Conditions(routeName string) []status.Condition {
+	return s.rejections.Conditions(routeName)
 }
 
 // read calls visit with the lock held. After a failed transaction, the file may or may not hold that transaction, so
@@ -167,6 +174,11 @@ func (s *Store) Update(ctx context.Context, keys []string, change kv.Change) err
 func (s *Store) submit(ctx context.Context, w *write) (conflicts []string, err error) {
 	if err = ctx.Err(); err != nil || len(w.values) == 0 {
 		return nil, err
+	}
+	for key, value := range w.values {
+		if err = s.rejections.Check(key, value); err != nil {
+			return nil, err
+		}
 	}
 	s.mu.Lock()
 	s.queue = append(s.queue, w)

@@ -2,6 +2,6 @@
 // topic and holds the current values in memory. docs/adr/028-kafka-backend.md explains the protocol and why it stays
 // correct while the log cleaner runs.
 //
-// If the topic is deleted, truncated or holds a record that this package did not write, every operation fails with
-// kv.ErrDamaged.
+// If the topic is deleted or truncated, or holds a record that may have replaced state, every operation fails with
+// kv.ErrDamaged. Other foreign records, a log cleaner that is behind, and a quota are conditions.
 package statelog

@@ -4,17 +4,24 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // Config describes a state topic.
@@ -26,30 +33,37 @@ type Config struct {
 	ReplicationFactor int
 	// TopicConfigs override the configs with which the topic is created.
 	TopicConfigs map[string]string
-	// Timeout limits each round trip to the topic.
+	// Timeout limits each round trip to the topic. The time for which a quota throttles the round trip does not count.
 	Timeout time.Duration
 	// InspectInterval is how often the identity and the configs of the topic are checked.
 	InspectInterval time.Duration
+	// CleanerInterval is how often the progress of the log cleaner is checked.
+	CleanerInterval time.Duration
 }
 
 // DefaultConfig returns a configuration without a cluster and a topic.
 func DefaultConfig() Config {
-	return Config{Timeout: 30 * time.Second, InspectInterval: 3 * time.Second}
+	return Config{Timeout: 30 * time.Second, InspectInterval: 3 * time.Second, CleanerInterval: time.Minute}
 }
 
 // Log is one process's connection to a state topic. It implements kv.Store.
 type Log struct {
-	cfg     Config
-	log     hclog.Logger
-	client  *kgo.Client
-	admin   *cluster.Admin
-	stop    func()
-	running sync.WaitGroup
-	topicID kadm.TopicID // used only by prepare and then by inspect; zero before Kafka 2.8
+	cfg        Config
+	log        hclog.Logger
+	client     *kgo.Client               // produces
+	wire       *wire.Client              // fetches
+	conn       atomic.Pointer[wire.Conn] // the reader's latest connection
+	admin      *cluster.Admin
+	stop       func()
+	running    sync.WaitGroup
+	throttle   throttleClock
+	rejections kv.Rejections
 
-	mu     sync.Mutex
-	table  *table
-	writer writer
+	mu       sync.Mutex
+	topicID  route.TopicID // zero before Kafka 2.8
+	settings settings      // from the latest inspection
+	table    *table
+	writer   writer
 	// pending holds the versioned writes of this process that wait to be read back, and whether they were accepted.
 	pending  map[proposal]bool
 	watches  map[*watch]bool
@@ -58,14 +72,19 @@ type Log struct {
 	// complete is false from a gap until the reader has reached the high watermark. In between, the table may lack a
 	// key, because the record that replaced the removed one is still ahead.
 	complete bool
-	prepared bool             // the topic exists and has safe configs
-	problem  error            // the latest failure; nil after a successful round trip
-	damage   error            // permanent: the topic was deleted or truncated
-	unusable error            // the result of the latest inspection
-	foreign  map[string]error // by Kafka record key: foreign records that have no tombstone yet
-	progress chan struct{}    // closed and replaced whenever one of the fields above changes
-	barrier  *barrier         // the round trip that new callers of sync share; it has not started yet
-	syncing  sync.Mutex       // held during the round trip of a barrier
+	prepared bool  // the topic exists and has safe configs
+	problem  error // the latest failure; nil after a successful round trip
+	damage   error // permanent: the topic was deleted or truncated
+	unusable error // the result of the latest inspection
+	// foreign and unreadable hold the records that could not be decoded and have no tombstone yet, by Kafka record key.
+	// An unreadable record may have replaced state, and a foreign record is harmless.
+	foreign, unreadable map[string]error
+	uncompacted         error         // the evidence that the log cleaner is behind
+	buffered            int           // the bytes of the records that wait for the broker
+	isolating           int           // the writes that search for a rejected record; no other write is sent meanwhile
+	progress            chan struct{} // closed and replaced whenever one of the fields above changes
+	barrier             *barrier      // the round trip that new callers of sync share; it has not started yet
+	syncing             sync.Mutex    // held during the round trip of a barrier
 }
 
 var _ kv.Store = (*Log)(nil)
@@ -79,36 +98,38 @@ type proposal struct {
 // Open starts to read a state topic, and creates the topic if it is missing. It does not wait for the cluster. The
 // caller must call Close.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
-	client, err := clients.NewFranz(cfg.Cluster, "state",
-		kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-		kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
-		kgo.MaxBufferedRecords(maxBuffered),
-		kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepRetryableFetchErrors(), kgo.FetchMaxPartitionBytes(16<<20))
+	cfg.Cluster.ClientID = cluster.DefaultClientID + "-state" // a quota for the client ID of the data path does not apply
+	l := &Log{
+		cfg: cfg, log: log, table: newTable(), progress: make(chan struct{}),
+		writer:  writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
+		pending: map[proposal]bool{}, watches: map[*watch]bool{}, foreign: map[string]error{}, unreadable: map[string]error{},
+	}
+	var err error
+	if l.wire, err = wire.NewClient(cfg.Cluster, log); err == nil { // it has no connection yet, so it needs no Close
+		l.client, err = clients.NewFranz(cfg.Cluster, "state",
+			kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+			kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
+			kgo.MaxBufferedRecords(math.MaxInt32),                 // Log.send applies the limit
+			kgo.RecordDeliveryTimeout(max(cfg.Timeout, time.Second)), kgo.MetadataMinAge(100*time.Millisecond), kgo.WithHooks(&l.throttle))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("state topic %s: %w", cfg.Topic, err)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l := &Log{
-		cfg: cfg, log: log, client: client, admin: cluster.NewAdmin(cfg.Cluster, log), stop: cancel, table: newTable(),
-		writer:  writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
-		pending: map[proposal]bool{}, watches: map[*watch]bool{}, foreign: map[string]error{}, progress: make(chan struct{}),
-	}
+	l.admin, l.stop = cluster.NewAdmin(cfg.Cluster, log), cancel
 	l.admin.SetBootstrapTopic(cfg.Topic)
 	l.running.Go(func() { l.read(ctx) })
 	return l, nil
 }
 
-const (
-	slotLength  = 16        // base32 characters, or 80 random bits
-	maxBuffered = 1_000_000 // records that may wait for the broker
-)
+const slotLength = 16 // base32 characters, or 80 random bits
 
 // Close stops reading and closes the connections. It may be called more than once.
 func (l *Log) Close() error {
 	l.stop()
 	l.update(func() { l.damage = fmt.Errorf("%w: the connection is closed", kv.ErrUnavailable) })
 	l.client.Close()
+	l.wire.Close()
 	l.running.Wait()
 	_ = l.admin.Close() // nothing is buffered
 	return nil
@@ -127,9 +148,30 @@ func (l *Log) Problem() error {
 	return l.unavailable(l.problem)
 }
 
+// Conditions implements kv.Store.
+func (l *Log) Conditions(routeName string) []status.Condition {
+	all := l.rejections.Conditions(routeName)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var foreign error
+	if len(l.foreign) > 0 {
+		foreign = l.foreign[slices.Min(slices.Collect(maps.Keys(l.foreign)))]
+	}
+	add := func(code status.Code, err error) {
+		if err != nil {
+			all = append(all, code.OfRoute(err.Error()))
+		}
+	}
+	add(status.StateForeignRecord, foreign)
+	add(status.StateNotCompacted, l.uncompacted)
+	add(status.StateNotDurable, l.settings.risk)
+	add(status.Throttled, l.throttled())
+	return all
+}
+
 func (l *Log) damageLocked() error {
 	if l.damage == nil && l.complete {
-		for _, err := range l.foreign {
+		for _, err := range l.unreadable {
 			return err
 		}
 	}
@@ -145,12 +187,20 @@ func (l *Log) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
+	l.wakeLocked()
+}
+
+func (l *Log) wakeLocked() {
 	close(l.progress)
 	l.progress = make(chan struct{})
 }
 
-// await waits until done returns true, for at most Config.Timeout. done is called with the lock held.
+// await waits until done returns true, for at most Config.Timeout plus the time for which the process is throttled.
+// done is called with the lock held.
 func (l *Log) await(ctx context.Context, done func() bool) error {
+	started := time.Now()
+	total, left := l.throttle.read()
+	before := total - max(left, 0) // the rest of the current throttle time extends this wait too
 	timeout := time.NewTimer(l.cfg.Timeout)
 	defer timeout.Stop()
 	for {
@@ -164,10 +214,21 @@ func (l *Log) await(ctx context.Context, done func() bool) error {
 		select {
 		case <-progress:
 		case <-ctx.Done():
+			if quota := l.throttled(); quota != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return fmt.Errorf("%w: %w", ctx.Err(), quota)
+			}
 			return ctx.Err()
 		case <-timeout.C:
+			total, _ = l.throttle.read()
+			if left = l.cfg.Timeout + min(total-before, maxThrottleWait) - time.Since(started); left > 0 {
+				timeout.Reset(left)
+				continue
+			}
 			if problem == nil {
 				problem = fmt.Errorf("no response within %s", l.cfg.Timeout)
+				if total-before >= maxThrottleWait {
+					problem = cmp.Or(l.throttled(), problem)
+				}
 				l.update(func() { l.problem = problem })
 			}
 			return l.unavailable(problem)

@@ -16,12 +16,16 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kvtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const timeout, poll = 90 * time.Second, 20 * time.Millisecond
+
+// slotKey has the form of the Kafka record key of a versioned key.
+const slotKey = "n#AAAAAAAAAAAAAAAA"
 
 func config(t *testing.T, bootstrap []string) statelog.Config {
 	t.Helper()
@@ -97,6 +101,28 @@ func TestCompetingWritersLoseNoUpdateWhileTheLogCleanerRuns(t *testing.T) {
 	}
 }
 
+func TestOnlyALogCleanerThatIsBehindIsReported(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	k := kafkatest.Shared(t, kafkatest.Kafka4)
+	cfg := config(t, k.Bootstrap())
+	cfg.CleanerInterval = time.Second
+	cfg.TopicConfigs = map[string]string{"segment.bytes": strconv.Itoa(1 << 20), "min.compaction.lag.ms": "3600000"}
+	l := open(t, cfg)
+	write := func(kilobytes int) {
+		for range kilobytes / 50 {
+			require.NoError(t, l.Put(t.Context(), map[string][]byte{"p": random(50_000)}))
+		}
+	}
+	write(4000)
+	awaitCondition(t, l, status.StateNotCompacted, true)
+	_, err := kadm.NewClient(k.Client(t)).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "min.compaction.lag.ms", Value: new("0")}}, cfg.Topic)
+	require.NoError(t, err)
+	awaitCondition(t, l, status.StateNotCompacted, false)
+	write(900) // the cleaner leaves these records in the active segment
+	require.Never(t, func() bool { return len(l.Conditions("any")) > 0 }, 4*cfg.CleanerInterval, poll)
+}
+
 func TestConformance(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
@@ -163,14 +189,14 @@ func TestDamagedTopicIsNeverReadAsEmpty(t *testing.T) {
 		k.RecreateTopic(t, cfg.Topic, 1)
 		awaitDamage(t, l)
 	})
-	t.Run("foreign record", func(t *testing.T) {
+	t.Run("foreign record that may replace state", func(t *testing.T) {
 		t.Parallel()
 		cfg, l := start(t)
 		client := k.Client(t, kgo.DefaultProduceTopic(cfg.Topic))
-		require.NoError(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("typo", "hello")).FirstErr())
+		require.NoError(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord(slotKey, "hello")).FirstErr())
 		awaitDamage(t, l)
 		awaitDamage(t, open(t, cfg))
-		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: []byte("typo")}).FirstErr())
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: []byte(slotKey)}).FirstErr())
 		require.Eventually(t, func() bool { return synchronize(t, l) == nil }, timeout, poll)
 		require.Equal(t, "1", value(t, open(t, cfg), "n"))
 	})

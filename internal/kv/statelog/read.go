@@ -1,102 +1,12 @@
 package statelog
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kv"
 )
-
-// read prepares the topic and then applies its records until ctx ends.
-func (l *Log) read(ctx context.Context) {
-	for retry := backoff.New(50*time.Millisecond, 5*time.Second); ; {
-		err := l.prepare(ctx)
-		if !errors.Is(err, errCreated) { // creating the topic is part of a normal first start
-			l.update(func() { l.prepared, l.problem = err == nil, err })
-		}
-		if err == nil {
-			break
-		}
-		if retry.Wait(ctx) != nil {
-			return
-		}
-	}
-	l.running.Go(func() { backoff.Every(ctx, l.cfg.InspectInterval, func() { l.inspect(ctx) }) })
-	l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{l.cfg.Topic: {0: kgo.NewOffset().At(0)}})
-	for {
-		fetches := l.client.PollFetches(ctx)
-		if ctx.Err() != nil || fetches.IsClientClosed() {
-			return
-		}
-		l.update(func() { fetches.EachPartition(func(p kgo.FetchTopicPartition) { l.applyLocked(&p.FetchPartition) }) })
-	}
-}
-
-// applyLocked processes one fetch response.
-func (l *Log) applyLocked(p *kgo.FetchPartition) {
-	_, truncated := errors.AsType[*kgo.ErrDataLoss](p.Err)
-	switch {
-	case l.damage != nil:
-		return
-	case truncated, errors.Is(p.Err, kerr.OffsetOutOfRange), p.Err == nil && p.LogStartOffset > 0:
-		l.damage = l.lost()
-		return
-	case p.Err != nil:
-		l.problem = l.explain("Read", p.Err)
-	}
-	for _, k := range p.Records {
-		if k.Offset > l.position {
-			l.gaps++
-			l.complete = false
-		}
-		l.position = k.Offset + 1
-		l.applyRecordLocked(k)
-	}
-	if len(p.Records) > 0 {
-		l.complete = l.complete || l.position >= p.HighWatermark
-		for w := range l.watches {
-			w.notifyLocked()
-		}
-	}
-}
-
-func (l *Log) applyRecordLocked(k *kgo.Record) {
-	r, err := decode(k)
-	if err != nil {
-		l.foreign[string(k.Key)] = fmt.Errorf("%w: %s: the record at offset %d with the key %.300q cannot be read: %w; "+
-			"if it is not Causeway's, produce a tombstone for that key", kv.ErrDamaged, l, k.Offset, k.Key, err)
-		return
-	}
-	delete(l.foreign, string(k.Key))
-	r.value = bytes.Clone(r.value) // otherwise one small value would keep a whole fetch response in memory
-	if !l.table.apply(r) {
-		return
-	}
-	if _, waiting := l.pending[proposal{r.slot, r.version}]; waiting {
-		l.pending[proposal{r.slot, r.version}] = true
-	}
-	for w := range l.watches {
-		if strings.HasPrefix(r.key, w.prefix) {
-			w.changed[r.key] = true
-		}
-	}
-}
-
-// recovery is the procedure after the loss of the state.
-const recovery = "stop all processes, delete the topic, and start them again with route.start (--start) set to target"
-
-// lost returns the error for a topic that no longer has all of its records.
-func (l *Log) lost() error {
-	return fmt.Errorf("%w: %s was truncated or recreated, so checkpoints and settings are lost; %s", kv.ErrDamaged, l, recovery)
-}
 
 // Get implements kv.Store.
 func (l *Log) Get(ctx context.Context, keys ...string) (map[string]kv.Entry, error) {

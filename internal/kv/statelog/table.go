@@ -3,15 +3,21 @@ package statelog
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
 // formatHeader is the record header that marks format 1. Its value is the version of the key in decimal, or 0 for a
 // plain key. docs/formats.md describes the format.
-const formatHeader = "causeway-v1"
+const formatHeader = formatPrefix + "1"
+
+// formatPrefix is the beginning of the header of every format.
+const formatPrefix = "causeway-v"
 
 // slotSeparator separates the key from the slot in the Kafka record key of a versioned key.
 const slotSeparator = "#"
@@ -42,21 +48,26 @@ func (r record) encode() *kgo.Record {
 	}
 }
 
+// errForeign marks a record that no release of Causeway has written.
+var errForeign = errors.New("it was written by another program")
+
 // decode parses a Kafka record. A tombstone needs no header, so that an operator can remove a foreign record with any
-// Kafka client.
-func decode(k *kgo.Record) (record, error) {
-	r := record{value: k.Value, offset: k.Offset}
+// Kafka client. The value is a view of k.
+func decode(k *batch.Record) (record, error) {
+	r := record{value: k.Value, offset: int64(k.Offset)}
 	r.key, r.slot, _ = strings.Cut(string(k.Key), slotSeparator)
-	if k.Value == nil {
+	switch {
+	case k.Value == nil:
 		return r, nil
-	}
-	if len(k.Headers) != 1 || k.Headers[0].Key != formatHeader {
-		return r, errors.New("it was written by another program or by a newer release of Causeway")
+	case !slices.ContainsFunc(k.Headers, func(h batch.Header) bool { return strings.HasPrefix(h.Key, formatPrefix) }):
+		return r, errForeign
+	case len(k.Headers) != 1 || k.Headers[0].Key != formatHeader:
+		return r, errors.New("it may have been written by a newer release of Causeway")
 	}
 	var err error
 	r.version, err = strconv.ParseInt(string(k.Headers[0].Value), 10, 64)
 	if err != nil || r.version < 0 || (r.version == 0) != (r.slot == "") {
-		return r, fmt.Errorf("its version %q is invalid", k.Headers[0].Value)
+		return r, fmt.Errorf("its version %.30q is invalid", k.Headers[0].Value)
 	}
 	return r, nil
 }

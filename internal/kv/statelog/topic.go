@@ -14,21 +14,26 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // maxReplicas is the replication factor of the state topic on a cluster with at least that many brokers.
 const maxReplicas = 3
 
-const uncleanElection = "unclean.leader.election.enable"
+const (
+	cleanupPolicy, uncleanElection = "cleanup.policy", "unclean.leader.election.enable"
+	segmentBytes, dirtyRatio       = "segment.bytes", "min.cleanable.dirty.ratio"
+	maxMessageBytes                = "1048588" // Kafka's default; the broker may be configured with a lower one
+)
 
 // topicConfigs returns the configs of a new state topic. The log cleaner never compacts the active segment, so small
 // segments bound the size of the topic and the time that a starting process needs to read it.
 func (c Config) topicConfigs(replicas int) map[string]string {
 	configs := map[string]string{
-		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.3", "min.compaction.lag.ms": "0",
-		"segment.bytes": strconv.Itoa(16 << 20), "segment.ms": "3600000",
+		cleanupPolicy: "compact", dirtyRatio: "0.3", "min.compaction.lag.ms": "0",
+		segmentBytes: strconv.Itoa(16 << 20), "segment.ms": "3600000",
 		uncleanElection: "false", "min.insync.replicas": strconv.Itoa(max(1, replicas-1)),
-		"max.message.bytes": "1048588", // Kafka's default; the broker may be configured with a lower one
+		"max.message.bytes": maxMessageBytes,
 	}
 	maps.Copy(configs, c.TopicConfigs)
 	return configs
@@ -45,17 +50,43 @@ var errUnsafe = errors.New("the topic cannot hold state safely")
 
 // CheckTopic returns an error if an existing topic cannot hold state safely, or if its configs cannot be read.
 func CheckTopic(ctx context.Context, admin *cluster.Admin, topic string, partitions int) error {
+	_, err := checkedConfigs(ctx, admin, topic, partitions)
+	return err
+}
+
+// checkedConfigs is like CheckTopic, but also returns the configs that this package uses.
+func checkedConfigs(ctx context.Context, admin *cluster.Admin, topic string, partitions int) (map[string]string, error) {
 	if partitions != 1 {
-		return fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", errUnsafe, partitions, recovery)
+		return nil, fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", errUnsafe, partitions, repair)
 	}
-	configs, failed := admin.DescribeTopicConfigs(ctx, []string{"cleanup.policy"}, topic)
+	configs, failed := admin.DescribeTopicConfigs(ctx, []string{cleanupPolicy, uncleanElection, segmentBytes, dirtyRatio}, topic)
 	if err := failed[topic]; err != nil {
-		return err
+		return nil, err
 	}
-	if policy := configs[topic]["cleanup.policy"]; policy != "compact" {
-		return fmt.Errorf("%w: its cleanup.policy is %q, so the broker would delete state; set cleanup.policy=compact", errUnsafe, policy)
+	if policy := configs[topic][cleanupPolicy]; policy != "compact" {
+		return nil, fmt.Errorf("%w: its cleanup.policy is %q, so the broker would delete state; set cleanup.policy=compact", errUnsafe, policy)
 	}
-	return nil
+	return configs[topic], nil
+}
+
+// The faults that a restart does not repair, and their remedy.
+const (
+	wasRecreated      = "was deleted and created again"
+	lacksFirstRecords = "no longer has its first records, because they were deleted"
+	repair            = "stop all processes, and follow " + repairGuide
+	repairGuide       = "docs/run.md#repair-the-state-topic"
+)
+
+// lost returns the error for a topic that has lost old records, and therefore any part of the state.
+func (l *Log) lost(fault string) error {
+	return fmt.Errorf("%w: %s %s, so checkpoints, settings and promotions are lost; %s", kv.ErrDamaged, l, fault, repair)
+}
+
+// truncated returns the error for a topic that has lost its latest records. The rest is a consistent earlier state, and
+// old checkpoints create no duplicates. The process does not continue by itself, because that could undo a promotion.
+func (l *Log) truncated() error {
+	return fmt.Errorf("%w: %s has lost its latest records, for example in an unclean leader election; restart all processes, and "+
+		"repeat the commands that ran shortly before, such as promote, failover and pause (see %s)", kv.ErrDamaged, l, repairGuide)
 }
 
 // prepare creates the state topic if it is missing, and checks that it can hold state safely.
@@ -79,27 +110,27 @@ func (l *Log) prepare(ctx context.Context) error {
 	if err = CheckTopic(ctx, l.admin, l.cfg.Topic, len(topic.Partitions)); err != nil {
 		return err
 	}
-	l.topicID = topic.ID
-	if err = l.pinLogStart(ctx, client); err != nil {
-		return err
-	}
-	configs, _ := l.admin.DescribeTopicConfigs(ctx, []string{uncleanElection}, l.cfg.Topic) // an error only omits a warning
-	for _, risk := range durabilityRisks(len(topic.Partitions[0].Replicas), len(metadata.Brokers), configs[l.cfg.Topic]) {
-		l.log.Warn("a broker failure can lose checkpoints in the state topic", "topic", l.cfg.Topic, "problem", risk)
-	}
-	return nil
+	l.acceptID(route.TopicID(topic.ID))
+	return l.pinLogStart(ctx, client)
 }
 
-// durabilityRisks lists the settings of a usable state topic that can lose records when a broker fails. For example, a
-// topic that was created while other brokers were down has too few replicas.
-func durabilityRisks(replicas, brokers int, configs map[string]string) (risks []string) {
-	if want := min(brokers, maxReplicas); replicas < want {
-		risks = append(risks, fmt.Sprintf("its replication factor is %d; increase it to %d with kafka-reassign-partitions.sh", replicas, want))
+// settings holds what an inspection has found out about a usable topic.
+type settings struct {
+	segmentBytes, dirtyRatio float64 // 0 if the broker does not report the config
+	risk                     error   // why a broker failure can lose records, or nil
+}
+
+// settingsOf interprets the configs of the topic. A topic that was created while other brokers were down has too few
+// replicas, for example. A replication factor that the operator has chosen is not reported.
+func (l *Log) settingsOf(configs map[string]string, replicas, brokers int) (s settings) {
+	s.segmentBytes, _ = strconv.ParseFloat(configs[segmentBytes], 64)
+	s.dirtyRatio, _ = strconv.ParseFloat(configs[dirtyRatio], 64)
+	if want := int(l.cfg.Spec(brokers).ReplicationFactor); replicas < want {
+		s.risk = fmt.Errorf("%s: its replication factor is %d; increase it to %d with kafka-reassign-partitions.sh", l, replicas, want)
+	} else if replicas > 1 && configs[uncleanElection] == "true" {
+		s.risk = fmt.Errorf("%s: %s is true; set it to false", l, uncleanElection)
 	}
-	if configs[uncleanElection] == "true" {
-		risks = append(risks, uncleanElection+" is true; set it to false")
-	}
-	return risks
+	return s
 }
 
 // errCreated makes the caller of prepare try again, because the metadata of a new topic takes a moment to spread.
@@ -118,7 +149,7 @@ func (l *Log) pinLogStart(ctx context.Context, client *kadm.Client) error {
 	if end, _ := ends.Lookup(l.cfg.Topic, 0); end.Offset > 0 {
 		return nil
 	}
-	_, err = l.produce(ctx, []record{{key: "start/" + rand.Text(), value: []byte("{}")}})
+	_, err = l.produce(ctx, []record{{key: "start/" + rand.Text(), value: []byte("{}")}}, false)
 	return err
 }
 
@@ -127,30 +158,40 @@ func (l *Log) pinLogStart(ctx context.Context, client *kadm.Client) error {
 func (l *Log) inspect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 	defer cancel()
-	metadata, err := kadm.NewClient(l.client).Metadata(ctx, l.cfg.Topic)
+	metadata, err := l.wire.Metadata(ctx, l.cfg.Topic)
+	if err != nil {
+		return
+	}
 	switch topic, ok := metadata.Topics[l.cfg.Topic]; {
-	case err != nil || !ok:
 	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition): // not permanent, because the broker's metadata may be stale
 		l.update(func() {
-			l.unusable = fmt.Errorf("%w: %s no longer exists; if it was deleted, %s", kv.ErrDamaged, l, recovery)
+			l.unusable = fmt.Errorf("%w: %s no longer exists; if it was deleted, %s", kv.ErrDamaged, l, repair)
 		})
-	case topic.Err != nil:
+	case !ok || topic.Err != nil || len(topic.Partitions) == 0:
 	case !l.acceptID(topic.ID):
-		l.update(func() { l.damage = cmp.Or(l.damage, l.lost()) })
+		l.update(func() { l.damage = l.lost(wasRecreated) }) // a write may have taken it for a truncation
 	default:
-		if err = CheckTopic(ctx, l.admin, l.cfg.Topic, len(topic.Partitions)); errors.Is(err, errUnsafe) {
+		// A leader that hangs does not reject the pending fetch when it is replaced.
+		if conn, leader := l.conn.Load(), metadata.Brokers[topic.Partitions[0].Leader]; conn != nil && leader.Addr != "" && leader.Addr != conn.Addr() {
+			conn.Abort()
+		}
+		if configs, err := checkedConfigs(ctx, l.admin, l.cfg.Topic, len(topic.Partitions)); errors.Is(err, errUnsafe) {
 			l.update(func() { l.unusable = l.unavailable(err) })
 		} else if err == nil {
-			l.update(func() { l.unusable = nil })
+			l.update(func() {
+				l.unusable, l.settings = nil, l.settingsOf(configs, len(topic.Partitions[0].Replicas), len(metadata.Brokers))
+			})
 		}
 	}
 }
 
 // acceptID reports whether a topic ID can belong to the prepared topic, and remembers the first ID that is not zero.
 // Brokers before Kafka 2.8 report a zero ID, and an upgrade gives the existing topic an ID.
-func (l *Log) acceptID(id kadm.TopicID) bool {
+func (l *Log) acceptID(id route.TopicID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.topicID = cmp.Or(l.topicID, id)
-	return id == l.topicID || id == kadm.TopicID{}
+	return id == l.topicID || id == route.TopicID{}
 }
 
 // explain names the missing ACL if err is an authorization error.

@@ -4,22 +4,27 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func TestTopicIDFromABrokerUpgradeIsNotLostState(t *testing.T) {
 	t.Parallel()
 	l := &Log{}
-	require.True(t, l.acceptID(kadm.TopicID{}))
-	require.True(t, l.acceptID(kadm.TopicID{1}))
-	require.True(t, l.acceptID(kadm.TopicID{}), "a broker that is not upgraded yet")
-	require.False(t, l.acceptID(kadm.TopicID{2}))
+	require.True(t, l.acceptID(route.TopicID{}))
+	require.True(t, l.acceptID(route.TopicID{1}))
+	require.True(t, l.acceptID(route.TopicID{}), "a broker that is not upgraded yet")
+	require.False(t, l.acceptID(route.TopicID{2}))
 }
 
 func TestTooFewReplicasAndUncleanElectionAreRisks(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, durabilityRisks(1, 1, nil))
-	require.Empty(t, durabilityRisks(3, 5, map[string]string{uncleanElection: "false"}))
-	require.Len(t, durabilityRisks(1, 3, nil), 1)
-	require.Len(t, durabilityRisks(3, 3, map[string]string{uncleanElection: "true"}), 1)
+	l, unclean := &Log{}, map[string]string{uncleanElection: "true"}
+	require.NoError(t, l.settingsOf(nil, 1, 1).risk)
+	require.NoError(t, l.settingsOf(map[string]string{uncleanElection: "false"}, 3, 5).risk)
+	require.NoError(t, l.settingsOf(unclean, 1, 1).risk, "a single replica cannot be elected uncleanly")
+	require.Error(t, l.settingsOf(nil, 1, 3).risk)
+	require.Error(t, l.settingsOf(unclean, 3, 3).risk)
+	l.cfg.ReplicationFactor = 1
+	require.NoError(t, l.settingsOf(nil, 1, 3).risk, "the operator has chosen one replica")
 }

@@ -2,12 +2,15 @@ package statelog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
+	"slices"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -55,6 +58,11 @@ func (l *Log) pass(ctx context.Context, b *barrier) {
 	l.barrier = nil // a later caller may depend on a write that completes after this barrier's record
 	l.mu.Unlock()
 	b.err = l.roundTrip(ctx, []record{{key: "sync", value: []byte("{}")}})
+	if errors.Is(b.err, kv.ErrRejected) { // no caller can use a topic that rejects this record
+		problem := fmt.Errorf("the topic accepts no record: %s", b.err.Error()) // not wrapped, because it is retriable
+		l.update(func() { l.problem = problem })
+		b.err = l.unavailable(problem)
+	}
 }
 
 // roundTrip appends records and waits until this process has read them back.
@@ -63,12 +71,12 @@ func (l *Log) roundTrip(ctx context.Context, records []record) error {
 	if err := l.await(ctx, func() bool { position = l.position; return l.prepared }); err != nil {
 		return err
 	}
-	last, err := l.produce(ctx, records)
+	last, err := l.produce(ctx, records, false)
 	if err != nil {
 		return err
 	}
 	if last < position {
-		l.update(func() { l.damage = l.lost() })
+		l.update(func() { l.damage = cmp.Or(l.damage, l.truncated()) })
 	}
 	return l.await(ctx, func() bool {
 		if !l.complete || l.position <= last {
@@ -79,49 +87,98 @@ func (l *Log) roundTrip(ctx context.Context, records []record) error {
 	})
 }
 
-// produce appends records with acks=all and returns the offset of the last one.
-func (l *Log) produce(ctx context.Context, records []record) (int64, error) {
-	var last int64
-	var failure error
-	left := len(records)
+// produce appends records with acks=all and returns the highest offset. If alone is true, no other write is in flight
+// at the same time.
+//
+// A broker rejects a whole batch, and franz-go then fails all buffered records, also those of other callers. None of them
+// was appended. Each caller therefore sends its records again, alone and in halves, until one record is rejected by itself.
+func (l *Log) produce(ctx context.Context, records []record, alone bool) (last int64, err error) {
+	sent, err := l.send(ctx, records, alone)
+	if err != nil || len(sent.failed) == 0 {
+		return sent.last, err
+	}
+	rejected := errors.Is(sent.cause, kerr.MessageTooLarge) || errors.Is(sent.cause, kerr.RecordListTooLarge) || errors.Is(sent.cause, kerr.InvalidRecord)
+	switch {
+	case rejected && alone && len(records) == 1:
+		return 0, l.rejections.Reject(records[0].key, fmt.Errorf("%s does not accept its value of %d bytes "+
+			"(max.message.bytes should be at least %s): %w", l, len(records[0].value), maxMessageBytes, sent.cause))
+	case rejected:
+		alone = true
+		l.update(func() { l.isolating++ })
+		defer l.update(func() { l.isolating-- })
+	case errors.Is(sent.cause, kgo.ErrRecordTimeout) && sent.throttled: // the timeout of franz-go includes throttle time
+		last, err = l.produce(ctx, sent.failed, alone)
+		return max(last, sent.last), err
+	default:
+		l.update(func() { l.problem = sent.cause })
+		return 0, l.unavailable(sent.cause)
+	}
+	for half := range slices.Chunk(sent.failed, (len(sent.failed)+1)/2) {
+		if last, err = l.produce(ctx, half, alone); err != nil {
+			return 0, err
+		}
+		sent.last = max(sent.last, last)
+	}
+	return sent.last, nil
+}
+
+// maxBuffered is the size of the buffered records at which further writes wait. A record stays buffered after its caller
+// has given up, so the retries during an outage would otherwise add up.
+const maxBuffered = 2 << 20
+
+// outcome is the result of Log.send.
+type outcome struct {
+	last      int64    // the highest offset of the appended records
+	failed    []record // in their original order
+	cause     error    // of the first failure
+	throttled bool     // a quota has delayed the records
+}
+
+// send passes records to franz-go, and waits for the result of each.
+func (l *Log) send(ctx context.Context, records []record, alone bool) (outcome, error) {
+	size := 0
+	for i := range records {
+		size += len(records[i].key) + len(records[i].value) + 2*recordOverhead
+	}
+	err := l.await(ctx, func() bool {
+		free := alone && l.buffered == 0 || !alone && l.isolating == 0 && l.buffered < maxBuffered
+		if free {
+			l.buffered += size
+		}
+		return free
+	})
+	if err != nil {
+		return outcome{}, err
+	}
+	var result outcome // guarded by l.mu until left is 0
+	left, started := len(records), time.Now()
 	for _, r := range records {
 		// When the context of one record ends, franz-go fails all buffered records, also those of other callers.
 		l.client.TryProduce(context.WithoutCancel(ctx), r.encode(), func(k *kgo.Record, err error) {
 			l.mu.Lock()
-			if left--; err != nil && failure == nil {
-				failure = l.explain("Write", err)
-				l.problem = failure
+			defer l.mu.Unlock()
+			if result.last = max(result.last, k.Offset); err != nil {
+				result.failed, result.cause = append(result.failed, r), cmp.Or(result.cause, l.explain("Write", err))
 			}
-			last = max(last, k.Offset)
-			finished := left == 0
-			l.mu.Unlock()
-			if finished {
-				l.update(func() {})
+			if left--; left == 0 {
+				l.buffered -= size
+				l.wakeLocked()
 			}
 		})
 	}
 	if err := l.await(ctx, func() bool { return left == 0 }); err != nil {
-		return 0, err
+		return outcome{}, err
 	}
-	if failure != nil {
-		return 0, l.unavailable(failure)
-	}
-	return last, nil
-}
-
-// checkKey rejects a key that could not be distinguished from its slot.
-func checkKey(key string) error {
-	if strings.Contains(key, slotSeparator) {
-		return fmt.Errorf("invalid key %q: it must not contain %q", key, slotSeparator)
-	}
-	return nil
+	_, untilEnd := l.throttle.read()
+	result.throttled = untilEnd > -time.Since(started)
+	return result, nil
 }
 
 // Put implements kv.Store. It returns when this process has read the keys back.
 func (l *Log) Put(ctx context.Context, values map[string][]byte) error {
 	records := make([]record, 0, len(values))
 	for key, value := range values {
-		if err := checkKey(key); err != nil {
+		if err := l.rejections.Check(key, value); err != nil {
 			return err
 		}
 		records = append(records, record{key: key, value: value})
@@ -136,9 +193,6 @@ func (l *Log) Put(ctx context.Context, values map[string][]byte) error {
 func (l *Log) Update(ctx context.Context, keys []string, change kv.Change) error {
 	open := make(map[string]bool, len(keys))
 	for _, key := range keys {
-		if err := checkKey(key); err != nil {
-			return err
-		}
 		open[key] = true
 	}
 	if err := l.sync(ctx); err != nil {
@@ -176,6 +230,8 @@ func (l *Log) attempt(ctx context.Context, open map[string]bool, change kv.Chang
 		if bytes.Equal(values[key], old.value) {
 			delete(values, key)
 			delete(open, key)
+		} else if err = l.rejections.Check(key, values[key]); err != nil {
+			return err
 		}
 	}
 	if err := ctx.Err(); err != nil {

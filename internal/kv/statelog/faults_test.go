@@ -1,0 +1,397 @@
+package statelog_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kvtest"
+)
+
+// embedded is a state topic on an embedded cluster.
+type embedded struct {
+	*kfake.Cluster
+
+	cfg statelog.Config
+}
+
+func newEmbedded(t *testing.T, brokers int) *embedded {
+	t.Helper()
+	c, err := kfake.NewCluster(kfake.NumBrokers(brokers))
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	e := &embedded{Cluster: c, cfg: config(t, c.ListenAddrs())}
+	e.cfg.InspectInterval, e.cfg.CleanerInterval = 50*time.Millisecond, time.Millisecond
+	return e
+}
+
+// start opens the topic, and sets the key n to 1.
+func (e *embedded) start(t *testing.T) *statelog.Log {
+	t.Helper()
+	l := open(t, e.cfg)
+	require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
+	return l
+}
+
+func (e *embedded) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(e.ListenAddrs()...), kgo.DefaultProduceTopic(e.cfg.Topic))...)
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return client
+}
+
+func (e *embedded) setConfig(t *testing.T, name, value string) {
+	t.Helper()
+	_, err := kadm.NewClient(e.client(t)).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, e.cfg.Topic)
+	require.NoError(t, err)
+}
+
+func random(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.Read(b)
+	return b
+}
+
+func awaitCondition(t *testing.T, l *statelog.Log, code status.Code, want bool) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		return synchronize(t, l) == nil && status.Has(l.Conditions("any"), code) == want
+	}, timeout, poll)
+}
+
+// allocated returns the bytes that the process allocates during a call. That is an upper bound for the growth of the heap.
+func allocated(call func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	call()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// peakHeap returns by how much the live heap grows during a call.
+func peakHeap(call func()) (peak uint64) {
+	live := func() uint64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return stats.HeapAlloc
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(10)) // garbage that is allocated during a collection counts as live
+	before, done := live(), make(chan struct{})
+	go func() { defer close(done); call() }()
+	for {
+		select {
+		case <-done:
+			return peak
+		default:
+			peak = max(peak, max(live(), before)-before)
+		}
+	}
+}
+
+func TestConformanceOnAnEmbeddedCluster(t *testing.T) {
+	t.Parallel()
+	kvtest.Run(t, func(t *testing.T) func() kv.Store {
+		t.Helper()
+		e := newEmbedded(t, 1)
+		return func() kv.Store { return open(t, e.cfg) }
+	})
+}
+
+// The test is not parallel, because it measures the heap of the process.
+func TestReplayNeedsLittleMemory(t *testing.T) {
+	e := newEmbedded(t, 1)
+	require.NoError(t, e.start(t).Close())
+	const versions = 100_000
+	client, padding := e.client(t, kgo.ProducerBatchCompression(kgo.SnappyCompression())), bytes.Repeat([]byte("checkpoint"), 100)
+	for v := 1; v <= versions; v++ { // 100 MB, which are about 6 MB in the topic
+		client.Produce(t.Context(), &kgo.Record{
+			Key: []byte("k#AAAAAAAAAAAAAAAA"), Value: padding, Headers: []kgo.RecordHeader{{Key: "causeway-v1", Value: []byte(strconv.Itoa(v))}},
+		}, nil)
+	}
+	require.NoError(t, client.Flush(t.Context()))
+	client.Close()
+	var stores errgroup.Group
+	peak := peakHeap(func() {
+		for range 2 {
+			l := open(t, e.cfg)
+			stores.Go(func() error { return synchronize(t, l) })
+		}
+		_ = stores.Wait()
+	})
+	require.NoError(t, stores.Wait())
+	require.Less(t, peak, uint64(64<<20), "this includes the buffers of the embedded broker")
+}
+
+// The test is not parallel, because it measures the allocations of the process.
+func TestBatchThatDecompressesToAHugeSizeIsIgnored(t *testing.T) {
+	e := newEmbedded(t, 1)
+	require.NoError(t, e.start(t).Close())
+	client := e.client(t, kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(90<<20))
+	require.NoError(t, client.ProduceSync(t.Context(), kgo.KeySliceRecord([]byte("bomb"), make([]byte, 80<<20))).FirstErr())
+	l := open(t, e.cfg)
+	require.Less(t, allocated(func() { require.Equal(t, "1", value(t, l, "n")) }), uint64(48<<20))
+	require.True(t, status.Has(l.Conditions("any"), status.StateForeignRecord))
+}
+
+func TestRetriesDuringAnOutageDoNotAddUpInTheProduceBuffer(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 1)
+	l, ended := e.start(t), make(chan struct{})
+	e.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		e.DropControl()
+		e.SleepControl(func() { <-ended })
+		return nil, nil, false
+	})
+	for i := range 30 {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		require.Error(t, l.Put(ctx, map[string][]byte{"p/" + strconv.Itoa(i): make([]byte, 900_000)}))
+		cancel()
+	}
+	close(ended)
+	require.Less(t, len(kvtest.All(t, l, "p/")), 5)
+}
+
+func TestRecordThatTheBrokerRejectsFailsOnlyItsOwnWrite(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 1)
+	l, ctx := e.start(t), t.Context()
+	e.setConfig(t, "max.message.bytes", "10000")
+	var writers errgroup.Group
+	const rounds = 10
+	for range 4 {
+		writers.Go(func() (err error) {
+			for i := 0; i < rounds && err == nil; i++ {
+				err = errors.Join(kvtest.Increment(ctx, l, "kind/small/n"), l.Problem())
+			}
+			return err
+		})
+	}
+	many := map[string][]byte{} // each fits, but a batch of them does not
+	for i := range 50 {
+		many["kind/many/"+strconv.Itoa(i)] = random(3000)
+	}
+	writers.Go(func() error { return l.Put(ctx, many) })
+	for range rounds {
+		err := l.Put(ctx, map[string][]byte{"kind/big/value": random(20_000), "kind/big/other": {1}})
+		require.ErrorIs(t, err, kv.ErrRejected)
+		require.NotErrorIs(t, err, kv.ErrUnavailable)
+		require.ErrorContains(t, err, "kind/big/value")
+	}
+	require.NoError(t, writers.Wait())
+	other := open(t, e.cfg)
+	require.Equal(t, strconv.Itoa(4*rounds), value(t, other, "kind/small/n"))
+	require.Len(t, kvtest.All(t, other, "kind/many/"), len(many))
+	require.True(t, status.Has(l.Conditions("big"), status.StateWriteRejected))
+	require.Empty(t, append(l.Conditions("small"), l.Conditions("many")...))
+}
+
+func TestTopicThatRejectsEveryRecordIsUnavailable(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 1)
+	l := e.start(t)
+	fault := e.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.InvalidRecord, Count: -1})
+	err := kvtest.Increment(t.Context(), l, "n")
+	require.ErrorIs(t, err, kv.ErrUnavailable)
+	require.NotErrorIs(t, err, kv.ErrRejected)
+	require.ErrorIs(t, l.Problem(), kv.ErrUnavailable)
+	fault.Remove()
+	require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
+}
+
+func TestForeignRecordStopsTheStoreOnlyIfItMayHaveReplacedState(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		record  *kgo.Record
+		damages bool
+	}{
+		"other key":     {record: kgo.KeyStringRecord("typo", "hello")},
+		"plain key":     {record: kgo.KeyStringRecord("n", "hello")},
+		"versioned key": {kgo.KeyStringRecord(slotKey, "hello"), true},
+		"newer release": {&kgo.Record{Key: []byte("new"), Value: []byte("{}"), Headers: []kgo.RecordHeader{{Key: "causeway-v2"}}}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := newEmbedded(t, 1)
+			running, client := e.start(t), e.client(t)
+			require.NoError(t, client.ProduceSync(t.Context(), c.record).FirstErr())
+			stores := []*statelog.Log{running, open(t, e.cfg)}
+			for _, l := range stores {
+				if c.damages {
+					awaitDamage(t, l)
+					continue
+				}
+				require.Equal(t, map[string]string{"": "1"}, kvtest.All(t, l, "n"))
+				require.Empty(t, value(t, l, "typo"))
+				require.True(t, status.Has(l.Conditions("any"), status.StateForeignRecord))
+			}
+			require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: c.record.Key}).FirstErr())
+			for _, l := range stores {
+				awaitCondition(t, l, status.StateForeignRecord, false)
+				require.Equal(t, "1", value(t, l, "n"))
+			}
+		})
+	}
+}
+
+func TestLogCleanerThatIsBehindIsACondition(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 1)
+	const segment = 100_000
+	e.cfg.TopicConfigs = map[string]string{"segment.bytes": strconv.Itoa(segment)}
+	l := e.start(t)
+	appendSegment := func() {
+		for range 20 {
+			require.NoError(t, l.Put(t.Context(), map[string][]byte{"p": random(segment / 20)}))
+			require.NoError(t, l.Problem())
+		}
+	}
+	for range 8 { // a healthy cleaner leaves the active segment alone
+		appendSegment()
+		require.Empty(t, l.Conditions("any"))
+		e.Compact()
+	}
+	for range 6 {
+		appendSegment()
+	}
+	stores := []*statelog.Log{l, open(t, e.cfg)}
+	for _, l := range stores {
+		awaitCondition(t, l, status.StateNotCompacted, true)
+	}
+	e.Compact()
+	for _, l := range stores {
+		awaitCondition(t, l, status.StateNotCompacted, false)
+	}
+}
+
+func TestTooFewReplicasAreACondition(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 1)
+	l := e.start(t)
+	require.Empty(t, l.Conditions("any"))
+	_, _, err := e.AddNode(1, 0)
+	require.NoError(t, err)
+	awaitCondition(t, l, status.StateNotDurable, true)
+}
+
+func TestThrottleTimeDoesNotCountTowardTheTimeout(t *testing.T) {
+	t.Parallel()
+	const throttleMillis = 2500
+	for name, respond := range map[kmsg.Key]func(kmsg.Request) kmsg.Response{
+		kmsg.Produce: func(request kmsg.Request) kmsg.Response {
+			req, _ := request.(*kmsg.ProduceRequest)
+			return &kmsg.ProduceResponse{Version: req.Version, ThrottleMillis: throttleMillis, Topics: []kmsg.ProduceResponseTopic{{
+				Topic: req.Topics[0].Topic, TopicID: req.Topics[0].TopicID,
+				Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.NotEnoughReplicas.Code}},
+			}}}
+		},
+		kmsg.Fetch: func(request kmsg.Request) kmsg.Response { // a throttled response has no topics
+			return &kmsg.FetchResponse{Version: request.GetVersion(), ThrottleMillis: throttleMillis}
+		},
+	} {
+		t.Run(name.Name(), func(t *testing.T) {
+			t.Parallel()
+			e := newEmbedded(t, 1)
+			e.cfg.Timeout = 2 * time.Second
+			l := open(t, e.cfg)
+			require.Eventually(t, func() bool { return synchronize(t, l) == nil }, timeout, poll)
+			var throttled atomic.Bool
+			e.ControlKey(int16(name), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				throttled.Store(true)
+				return respond(req), nil, true
+			})
+			for last := false; !last; {
+				last = throttled.Load()
+				require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
+			}
+			require.NoError(t, l.Problem())
+			require.True(t, status.Has(l.Conditions("any"), status.Throttled))
+		})
+	}
+}
+
+func TestReaderFollowsTheLeader(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 3)
+	l := e.start(t)
+	for i := range int32(6) {
+		require.NoError(t, e.MoveTopicPartition(e.cfg.Topic, 0, i%3))
+		require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
+		require.NoError(t, l.Problem())
+	}
+	require.Equal(t, "7", value(t, l, "n"))
+}
+
+func TestReaderLeavesAFormerLeaderThatHangs(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t, 2)
+	e.cfg.Timeout = 15 * time.Second // less than the timeout of a fetch
+	l, former := e.start(t), e.LeaderFor(e.cfg.Topic, 0)
+	var hangs atomic.Bool
+	e.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+		hangs.Store(true)
+		return nil, nil, true
+	})
+	require.Eventually(t, hangs.Load, timeout, poll)
+	require.NoError(t, e.MoveTopicPartition(e.cfg.Topic, 0, 1-former))
+	require.Equal(t, "1", value(t, l, "n"))
+}
+
+func TestAdviceDependsOnTheDamage(t *testing.T) {
+	t.Parallel()
+	const restart, restore = "restart all processes", "stop all processes, and follow docs/run.md"
+	for name, c := range map[string]struct {
+		damage func(*embedded) error
+		advice string
+	}{
+		"unclean election": {func(e *embedded) error {
+			e.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				return &kmsg.OffsetForLeaderEpochResponse{Version: req.GetVersion(), Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{
+					Topic: e.cfg.Topic, Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: 1}},
+				}}}, nil, true
+			})
+			return e.MoveTopicPartition(e.cfg.Topic, 0, 1-e.LeaderFor(e.cfg.Topic, 0))
+		}, restart},
+		"shorter log": {func(e *embedded) error {
+			e.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.OffsetOutOfRange})
+			return nil
+		}, restart},
+		"first records deleted": {func(e *embedded) error { return e.DeleteRecords(e.cfg.Topic, 0, 1) }, restore},
+		"deleted":               {func(e *embedded) error { return e.DeleteTopic(e.cfg.Topic) }, restore},
+		"recreated": {func(e *embedded) error {
+			return errors.Join(e.DeleteTopic(e.cfg.Topic), e.CreateTopic(e.cfg.Topic, 1, map[string]string{"cleanup.policy": "compact"}))
+		}, restore},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := newEmbedded(t, 2)
+			l := e.start(t)
+			require.NoError(t, c.damage(e))
+			awaitDamage(t, l)
+			require.Eventually(t, func() bool { return bytes.Contains(fmt.Append(nil, l.Problem()), []byte(c.advice)) }, timeout, poll)
+			if c.advice == restart {
+				require.Equal(t, "1", value(t, open(t, e.cfg), "n"))
+			}
+		})
+	}
+}
