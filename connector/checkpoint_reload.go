@@ -74,7 +74,8 @@ func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads,
 }
 
 // reload restarts a partition if its stored checkpoint has a newer producer epoch or was written by another program. It
-// also restarts a partition if the checkpoint is missing or corrupt; that partition then halts.
+// also restarts a partition if the checkpoint is missing or corrupt, or if another route owns its topic. That partition
+// then halts.
 func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneCheckpoint) error {
 	stored, err := c.deps.Store.Load(ctx, slices.Collect(maps.Keys(due)))
 	_, storeFailed := errors.AsType[*offsets.StorageError](err)
@@ -86,11 +87,17 @@ func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneChec
 		}
 		return errors.Join(errs...)
 	}
+	var lost map[string]bool
+	if err == nil {
+		lost = c.lostTopics(ctx, due)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for source, was := range due {
 		switch now, found := stored[source]; {
 		case was.part.state != running: // the partition is stopping, and a restart loads the checkpoint again
+		case lost[source.Topic]:
+			c.drainLocked(ctx, was.part)
 		case !found && err != nil && !corrupt: // the checkpoint may still exist
 		case !found || now.Foreign || now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch:
 			c.drainLocked(ctx, was.part)

@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
@@ -41,7 +42,8 @@ type Deps struct {
 	Store          offsets.Store
 	Events         *events.Log
 	Handler        *handler.Handler
-	Admit          AdmitFunc // nil admits every topic
+	Admit          AdmitFunc        // nil admits every topic
+	Owners         *ownership.Table // nil if no other route can write to the target
 	// Buffers and SpillSpace are the route's shares of the limits of a process with several routes. If they are nil, the
 	// route has Config.MemoryBytes and Config.Spill.MaxBytes to itself.
 	Buffers    *slab.Pool

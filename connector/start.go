@@ -221,6 +221,9 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if err = a.admit(ctx, ends); err != nil || len(a.topics) == 0 {
 		return err
 	}
+	if err = a.checkTargetNames(ctx, target); err != nil || len(a.topics) == 0 {
+		return err
+	}
 	failed, changed := a.c.topics.Provision(ctx, a.pairs(), target)
 	for name, err := range failed {
 		a.exclude(name, err)
@@ -237,7 +240,10 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	for name, err := range failed {
 		a.exclude(name, err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return a.claimTopics(ctx)
 }
 
 // admit excludes the topics that Deps.Admit rejects.

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -38,9 +39,8 @@ type Deps struct {
 	StartJobs func(ctx context.Context, t *Term, jobs *sync.WaitGroup)
 	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
 	IgnoredPatterns func() []string
-	// TakenTopics returns, by source topic, another route that was given the topic by hand and copies it to the same
-	// target topic. It may be nil.
-	TakenTopics func(ctx context.Context) map[string]string
+	// Owners may be nil if no other route can write to the target.
+	Owners *ownership.Table
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
 	// Retired reports whether all topics of the route are retired. Discovery then adds no topic. It may be nil.

@@ -48,6 +48,7 @@ type discoveryReport struct {
 	missing  map[string]bool     // mirrored topics that the source does not list
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
 	promoted map[string]bool
+	listed   map[string]int32 // the partition counts of all source topics
 }
 
 // SetDiscovery replaces the topic selection and starts a topic discovery. d.Interval and d.First must keep their
@@ -167,7 +168,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
 		}
 	}
-	if found, err = t.withoutPromoted(ctx, t.withoutTaken(ctx, found, report), report); err == nil {
+	if found, err = t.withoutPromoted(ctx, found, report); err == nil {
 		err = t.saveFirstDiscovery(ctx, s, source, found)
 	}
 	if err == nil && len(found) > 0 {
@@ -180,7 +181,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 			report.excluded[p.Text] = p.Reason
 		}
 	}
-	t.discovery.report.Store(report)
+	t.forgetDeleted(ctx, t.discovery.report.Swap(report).listed, source)
 	return errors.Join(errs...)
 }
 
@@ -198,7 +199,7 @@ func listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
 func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.State, source map[string]int32) *discoveryReport {
 	before := t.discovery.report.Load()
 	report := &discoveryReport{
-		excluded: map[string]string{}, missing: map[string]bool{}, sources: map[string][]string{},
+		excluded: map[string]string{}, missing: map[string]bool{}, sources: map[string][]string{}, listed: source,
 	}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if _, mirrored := s.Topics[name]; d.TargetName != nil && (mirrored || d.SkipReason != nil && d.SkipReason(name) == "") {
@@ -294,7 +295,7 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 			if err := t.savePartitionPauses(ctx, topic); err != nil {
 				return err
 			}
-			if err := t.cluster.Drop(ctx, name); err != nil {
+			if err := t.drop(ctx, false, name); err != nil {
 				return err
 			}
 			t.deps.Events.Emit(events.Event{

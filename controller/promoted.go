@@ -75,7 +75,7 @@ func (t *Term) StopTopics(ctx context.Context, topics []string) error {
 		if len(assigned) == 0 {
 			return nil
 		}
-		return t.cluster.Drop(ctx, assigned...)
+		return t.drop(ctx, true, assigned...)
 	})
 }
 
@@ -88,6 +88,9 @@ func resumeAll(settings *control.Topic) {
 
 // ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. It is idempotent.
 func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error {
+	if err := t.claimReturned(ctx, counts); err != nil {
+		return err
+	}
 	return t.change(ctx, func(s *coordination.State) error {
 		err := t.cluster.Exclude(ctx, false, slices.Sorted(maps.Keys(counts))...)
 		var topics []coordination.Topic

@@ -197,7 +197,7 @@ func (t *Term) Delete(ctx context.Context, name string) error {
 		if _, ok := s.Topics[name]; !ok && !s.Unreadable[name] {
 			return &control.NotFoundError{What: "topic", Name: name}
 		}
-		return t.cluster.Drop(ctx, name)
+		return t.drop(ctx, false, name)
 	})
 }
 

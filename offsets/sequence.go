@@ -1,6 +1,8 @@
 package offsets
 
 import (
+	"math"
+
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -105,3 +107,7 @@ func (r *Run) Add(sequence int32, digest uint64) {
 	r.Sum += x ^ x>>31
 	r.Records++
 }
+
+// NextEpochWithoutID returns the epoch after the given one, for a checkpoint without a producer ID. The store only
+// compares epochs for equality, so they can wrap around.
+func NextEpochWithoutID(epoch int16) int16 { return epoch%math.MaxInt16 + 1 }

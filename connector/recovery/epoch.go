@@ -69,7 +69,7 @@ func (d *decision) overrideEpoch(ctx context.Context) error {
 // not reveal the newest epoch. A new ID does not fence the previous owner, but guessing an epoch could lose records.
 func (d *decision) chooseEpoch(ctx context.Context) (err error) {
 	if d.cfg.AtLeastOnce {
-		d.next.ProducerID, d.next.ProducerEpoch = noProducerID, nextEpochWithoutID(d.at.ProducerEpoch)
+		d.next.ProducerID, d.next.ProducerEpoch = noProducerID, offsets.NextEpochWithoutID(d.at.ProducerEpoch)
 		return nil
 	}
 	known := d.next.ProducerID >= 0
@@ -149,17 +149,13 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 // noProducerID is the producer ID of checkpoints and batches with at-least-once delivery.
 const noProducerID = -1
 
-// nextEpochWithoutID returns the epoch after the given one. The store only compares epochs for equality, so they can
-// wrap around.
-func nextEpochWithoutID(epoch int16) int16 { return epoch%math.MaxInt16 + 1 }
-
 // fencePreviousOwner resumes at the stored checkpoint. If the previous owner did not stop cleanly, it may only be
 // paused, and would later send old records after newer ones. A new epoch prevents that.
 func (d *decision) fencePreviousOwner(ctx context.Context) error {
 	if d.at.Idempotent() || d.at.Clean {
 		return nil
 	}
-	d.next.ProducerEpoch, d.next.Writer = nextEpochWithoutID(d.at.ProducerEpoch), d.cfg.Worker
+	d.next.ProducerEpoch, d.next.Writer = offsets.NextEpochWithoutID(d.at.ProducerEpoch), d.cfg.Worker
 	if err := d.deps.Store.Begin(ctx, &d.at, d.next); err != nil {
 		return fmt.Errorf("start a new epoch for %s: %w", d.source, err)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -59,6 +60,8 @@ type Deps struct {
 	ResetError error
 	// Routes are all routes of the deployment, including this one.
 	Routes Routes
+	// Owners may be nil if no other route can write to the target.
+	Owners *ownership.Table
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *controller.Pool
 }
@@ -121,7 +124,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
 		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,
 		Source: controller.NewKafka(deps.Source, c.readCommitted()), Target: controller.NewKafka(deps.Target, c.readCommitted()),
-		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool, TakenTopics: c.manualTopicsOfOthers,
+		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool, Owners: deps.Owners,
 	}
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)

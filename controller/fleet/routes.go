@@ -7,13 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -164,45 +160,6 @@ func (r reverseRoutes) Prepare(ctx context.Context, name string, mapping map[str
 func (r reverseRoutes) Manager(name string) *failover.Manager {
 	if c, running := r.routes.Controller(name); running {
 		return c.cutovers
-	}
-	return nil
-}
-
-const (
-	// otherTermsTimeout limits the wait for the terms of the other routes, which start separately after an election.
-	otherTermsTimeout = 5 * time.Second
-	otherTermsPoll    = 20 * time.Millisecond
-)
-
-// manualTopicsOfOthers implements controller.Deps.TakenTopics. The workers detect overlapping patterns from the
-// configuration, but only the leader knows the topics that were added by hand.
-func (c *Controller) manualTopicsOfOthers(ctx context.Context) map[string]string {
-	if c.deps.Routes == nil || c.deps.Handler == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, otherTermsTimeout)
-	defer cancel()
-	taken, entries := map[string]string{}, c.deps.Routes.Entries()
-	for i := range entries {
-		other, running := c.deps.Routes.Controller(entries[i].Name)
-		if !running || other == c || other.deps.Handler == nil || !other.file.SameClusters(c.file) {
-			continue
-		}
-		for name, topic := range topicsOnceLeading(ctx, other.Controller) {
-			if topic.Origin != coordination.OriginDiscovered && other.targetName(name) == c.targetName(name) {
-				taken[name] = entries[i].Name
-			}
-		}
-	}
-	return taken
-}
-
-// topicsOnceLeading waits for the term of a controller, and returns its topics. It returns nil if ctx ends first.
-func topicsOnceLeading(ctx context.Context, c *controller.Controller) map[string]coordination.Topic {
-	for again := true; again; again = backoff.Sleep(ctx, otherTermsPoll) {
-		if term, err := c.Term(); err == nil {
-			return term.State().Topics
-		}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
@@ -36,6 +37,7 @@ type RouteBackend struct {
 	Store       Store                    // nil only in a controller with config.Compat.NoCheckpoints
 	Member      coordination.Member      // may be nil in a process without a worker
 	Coordinator coordination.Coordinator // may be nil in a process without a controller
+	Shared      ownership.Store
 	Close       func() error
 
 	// The remaining fields are optional. fleet.Deps describes the first two.

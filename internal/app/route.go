@@ -84,7 +84,7 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 	if p.program.Worker {
 		r.Worker, err = worker.New(f, worker.Deps{
 			Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
-			Store: r.backend.Store, Member: r.backend.Member, Admit: p.routes.admit(r), Resources: p.resources,
+			Store: r.backend.Store, Member: r.backend.Member, Admit: p.routes.admit(r), Owners: r.check.Owners, Resources: p.resources,
 		})
 		if err != nil {
 			return nil, err
@@ -126,7 +126,7 @@ func (p *Process) routeCheck(r *Route) *coordination.RouteCheck {
 	f := r.initial
 	c := f.RouteCheck(r.handler)
 	c.Log, c.Store = r.Log, r.backend.Coordinator
-	c.Overlaps = func(targets map[string]string) map[string]string { return p.routes.overlaps(r, targets) }
+	c.Owners = p.owners(r, c.Scope)
 	if !p.program.Controller { // a worker cannot become the leader, and Admit keeps it from copying for the wrong route
 		c.Store, c.SourceBootstrap, c.TargetBootstrap = r.backend.Member, nil, nil
 	}
@@ -144,7 +144,7 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	deps := fleet.Deps{
 		Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
 		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, IgnoredPatterns: r.backend.IgnoredPatterns,
-		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError,
+		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError, Owners: r.check.Owners,
 	}
 	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil
 		deps.Worker = r.Worker

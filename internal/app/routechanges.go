@@ -20,6 +20,9 @@ type edit func(*coordination.StoredRoutes, *config.File) error
 // failed to. The error wraps control.ErrExists if the name is in use, and control.ErrInvalid if the route is invalid.
 func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
 	c, err := rs.catalogFor(ctx, &spec) // first, so that a rejected route creates no state topic
+	if err == nil {
+		err = rs.process.checkOwners(ctx, &spec)
+	}
 	if err != nil {
 		return err
 	}

@@ -218,7 +218,7 @@ func (rs *Routes) reconcileLocked(ctx context.Context) {
 			rs.slots[name] = rs.buildLocked(ctx, wanted[name])
 		}
 	}
-	rs.publishLocked() // before any route starts, because a route compares its topics with those of the other routes
+	rs.publishLocked()
 	for _, s := range rs.slots {
 		if s.route != nil && s.stop == nil && rs.started {
 			own, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -380,23 +380,4 @@ func (rs *Routes) Progress() []status.Route {
 		all[i].Name = l.routes[i].Name
 	}
 	return all
-}
-
-// overlaps implements coordination.RouteCheck.Overlaps for a route. It uses only the configuration, so every process
-// gets the same result, and two routes cannot both win a race for a new topic.
-func (rs *Routes) overlaps(own *Route, targets map[string]string) map[string]string {
-	name, found := own.initial.RouteName().Key(), map[string]string{}
-	for otherName, other := range rs.listed.Load().built {
-		f := other.file.Load()
-		if otherName == name || other.handler == nil || len(f.Route.Topics.Include) == 0 || !f.SameClusters(own.file.Load()) {
-			continue
-		}
-		filter, _ := f.Filter() // the file was validated
-		for topic, target := range targets {
-			if filter.SkipReason(topic, false) == "" && other.handler.TargetName(topic) == target {
-				found[topic] = otherName
-			}
-		}
-	}
-	return found
 }

@@ -191,22 +191,6 @@ func TestUnsafeChangesOfRoutesAreRejected(t *testing.T) {
 	})
 }
 
-func TestNewTopicThatTwoRoutesSelectIsRejected(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		h := startScripted(t, fileWith("ord.*", ".*ers"), untilStopped)
-		check := *h.built(t, "a").check
-		check.Overlaps = nil
-		_, err := check.Admit(t.Context(), "s", "t", map[string]string{"ordered-users": "ordered-users"})
-		require.NoError(t, err)
-		check.Overlaps = h.built(t, "a").check.Overlaps
-		rejected, err := check.Admit(t.Context(), "s", "t", map[string]string{"orders": "orders", "ordinals": "ordinals", "ordered-users": "ordered-users"})
-		require.NoError(t, err)
-		require.Len(t, rejected, 1)
-		require.ErrorIs(t, rejected["orders"], coordination.ErrOverlap)
-	})
-}
-
 func TestRejectedReloadChangesNoRoute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

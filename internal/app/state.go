@@ -104,6 +104,7 @@ func (s *state) OpenRoute(ctx context.Context, f *config.File, _ prometheus.Regi
 	return &RouteBackend{
 		Store: kvstore.New(l.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
 		Health: l.node, IgnoredPatterns: func() []string { return l.node.IgnoredPatternsOf(name) }, HoldUntil: client.HoldUntil,
+		Shared: client.Shared(),
 	}, nil
 }
 

@@ -9,10 +9,11 @@ import (
 // the topic mapping.
 func (f *File) RouteCheck(h *handler.Handler) *coordination.RouteCheck {
 	if f.Compat.ClustersOnly {
-		return &coordination.RouteCheck{}
+		return &coordination.RouteCheck{SourceName: f.Route.Source.Name, TargetName: f.Route.Target.Name}
 	}
 	c := &coordination.RouteCheck{
 		Route: coordination.Route{Rename: f.RenamePattern()}, SourceBootstrap: f.Route.Source.Bootstrap, TargetBootstrap: f.Route.Target.Bootstrap,
+		SourceName: f.Route.Source.Name, TargetName: f.Route.Target.Name,
 	}
 	switch {
 	case f.OnZooKeeper():
@@ -25,7 +26,7 @@ func (f *File) RouteCheck(h *handler.Handler) *coordination.RouteCheck {
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
 	c.TargetTopic = func(topic string) string {
 		// Skip topics that the configuration does not select, because an operator may remove a topic's mapping together
-		// with its include pattern. Admit checks the topics that were added by hand.
+		// with its include pattern. The worker checks the topics that were added by hand.
 		if h == nil || filter.Exclusion(topic) != "" || len(f.Route.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
 			return ""
 		}

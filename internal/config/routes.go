@@ -208,9 +208,17 @@ func (f *File) only(r *NamedRoute) (*File, error) {
 // stored format.
 func (f *File) separateState(name string) {
 	f.routeName = name
-	f.Coordination.Cluster += "-" + name
+	f.Coordination.Cluster = RouteCluster(f.Coordination.Cluster, name)
 	f.Offsets.Group = f.Group() + "-" + name
 	f.Worker.Spill.Dir, f.Controller.Backup.Dir = routeDir(f.Worker.Spill.Dir, name), routeDir(f.Controller.Backup.Dir, name)
+}
+
+// RouteCluster returns the Helix cluster of a route. main is coordination.cluster.
+func RouteCluster(main, name string) string {
+	if name == route.DefaultName {
+		return main
+	}
+	return main + "-" + name
 }
 
 // routeDir returns the subdirectory of a named route. The default route, whose name is empty, uses dir itself.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -33,6 +34,11 @@ type StoredRoutes struct {
 	// OtherTargets names the other clusters whose catalogs have had routes. If such a cluster is lost, a new process thus
 	// knows that its list of routes may be incomplete.
 	OtherTargets []string `json:"other_targets,omitempty"`
+}
+
+// Has reports whether a route is stored and has not been removed.
+func (s StoredRoutes) Has(name string) bool {
+	return slices.ContainsFunc(s.Routes, func(r control.RouteSpec) bool { return r.Name == name })
 }
 
 // ReadRoutes returns the routes in a catalog.

@@ -54,7 +54,7 @@ type Cluster interface {
 	// differs, it returns control.ErrConflict. Some topics may then have been written, and State shows the other
 	// writer's change.
 	Write(ctx context.Context, topics []Topic) error
-	// Drop removes each topic, with its pending commands, its partition pins and its entry in Route.Topics. The
+	// Drop removes each topic, with its pending commands and its partition pins. The
 	// workers stop the topic's partitions and discard their state. The topic's settings are kept, because they include
 	// the pause state. Without the settings, a paused partition would briefly be mirrored again before its worker
 	// stops.

@@ -162,27 +162,32 @@ func (m *member) publish(ctx context.Context) error {
 }
 
 // leave drains the worker's partitions and then notifies the other nodes. The last worker skips the handover, because the
-// process is stopping and the data path then drains all partitions with a single commit.
+// process is stopping and the data path then drains all partitions with a single commit. Its partition states stay until
+// RouteClient.Close, so that no other route takes the topics over during that drain.
 func (m *member) leave(ctx context.Context, h Handler) {
 	s, id := m.refresh(), m.node.cfg.ID
 	if !m.joined(s) {
 		return
 	}
-	for _, w := range s.Workers {
-		if w.Live && w.ID != id {
-			h.Reset(ctx, m.partitions.all())
-			break
-		}
-	}
-	records := map[string][]byte{}
+	records, left := map[string][]byte{}, map[string][]byte{keyWorker + id: encode(storedWorker{})}
 	for _, key := range s.keysOfWorker(id) {
 		records[key] = nil
 	}
-	records[keyWorker+id] = encode(storedWorker{})
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
-	defer cancel()
-	if err := m.put(ctx, records); err != nil {
-		m.log.Warn("failed to record that the worker has left; its partitions move when it leaves the group", "error", err)
+	maps.Copy(records, left)
+	put := func(records map[string][]byte) error {
+		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+		defer cancel()
+		err := m.put(ctx, records)
+		if err != nil {
+			m.log.Warn("failed to record that the worker has left; its partitions move when it leaves the group", "error", err)
+		}
+		return err
+	}
+	if slices.ContainsFunc(slices.Collect(maps.Values(s.Workers)), func(w Worker) bool { return w.Live && w.ID != id }) {
+		h.Reset(ctx, m.partitions.all())
+		_ = put(records) // put has logged the error
+	} else if put(left) == nil {
+		m.drained.Store(new(func() { _ = put(records) }))
 	}
 }
 

@@ -1,10 +1,9 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 )
 
@@ -32,13 +31,12 @@ type Route struct {
 	// instead of the cluster IDs. Merge does not compare the addresses.
 	SourceBootstrap string `json:"source_bootstrap,omitempty"`
 	TargetBootstrap string `json:"target_bootstrap,omitempty"`
-	// Topics maps source topic names to target topic names. A topic is added when a worker starts to mirror it, and is
-	// removed by Cluster.Drop.
-	Topics map[string]string `json:"topics,omitempty"`
+	// Token is a random string that changes only if the record is deleted. Merge does not compare it.
+	Token string `json:"token,omitempty"`
 }
 
-// Merge fills the empty fields of r from the other route, own. It also makes r.Topics non-nil. If the two routes have
-// conflicting values, Merge returns the differences and changes nothing.
+// Merge fills the empty fields of r from the other route, own. If the two routes have conflicting values, Merge
+// returns the differences and changes nothing.
 func (r *Route) Merge(own Route) (differences []Difference) {
 	merged := *r
 	merge := func(key, recorded, value string) string {
@@ -55,11 +53,7 @@ func (r *Route) Merge(own Route) (differences []Difference) {
 	merged.Group = merge("offsets.group", r.Group, own.Group)
 	merged.ID = merge("route.id", r.ID, own.ID)
 	merged.Rename = merge("route.topics.rename", r.Rename, own.Rename)
-	merged.Topics = make(map[string]string, len(r.Topics))
-	maps.Copy(merged.Topics, r.Topics)
-	for _, topic := range slices.Sorted(maps.Keys(own.Topics)) {
-		merged.Topics[topic] = merge(MappingKey+topic, r.Topics[topic], own.Topics[topic])
-	}
+	merged.Token = cmp.Or(r.Token, own.Token)
 	if differences == nil {
 		*r = merged
 	}

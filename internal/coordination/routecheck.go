@@ -1,9 +1,12 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 )
 
 const (
@@ -21,9 +25,6 @@ const (
 	checkRetryInterval = 5 * time.Second
 	checkTimeout       = 30 * time.Second
 )
-
-// ErrOverlap means that two routes of a deployment would copy a topic to the same target topic.
-var ErrOverlap = errors.New("two routes select the topic")
 
 // Probe reads the ID of a Kafka cluster. The ID is empty if the brokers do not report one.
 type Probe func(ctx context.Context) (string, error)
@@ -53,9 +54,10 @@ type RouteCheck struct {
 	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. They are set only for a
 	// controller, which compares them with the recorded addresses while it cannot read a cluster ID.
 	SourceBootstrap, TargetBootstrap []string
-	// Overlaps returns, by source topic, another route of the deployment that selects the topic and gives it the same
-	// target topic. The argument maps source topics to target topics. The function may be nil.
-	Overlaps func(targets map[string]string) map[string]string
+	// Owners holds the target topics that TargetTopic is compared with. It may be nil.
+	Owners *ownership.Table
+	// SourceName and TargetName stand in for the cluster IDs of brokers before Kafka 0.10.1, which have none.
+	SourceName, TargetName string
 	// Hint is RouteMismatchError.Hint.
 	Hint string
 	Log  hclog.Logger
@@ -113,12 +115,7 @@ func (c *RouteCheck) check(ctx context.Context) error {
 	for {
 		err := c.Store.UpdateRoute(ctx, func(recorded *Route) error {
 			own := c.Route
-			own.SourceID, own.TargetID, own.Topics = c.sourceID, c.targetID, map[string]string{}
-			for topic := range recorded.Topics {
-				if c.TargetTopic != nil {
-					own.Topics[topic] = c.TargetTopic(topic)
-				}
-			}
+			own.SourceID, own.TargetID, own.Token = c.sourceID, c.targetID, rand.Text()
 			if err := c.mismatch(recorded.Merge(own)); err != nil {
 				return err
 			}
@@ -127,6 +124,9 @@ func (c *RouteCheck) check(ctx context.Context) error {
 				confirm("route.target.bootstrap", c.TargetBootstrap, c.Target == nil, &recorded.TargetBootstrap),
 			)
 		})
+		if err == nil {
+			err = c.checkMapping(ctx)
+		}
 		if _, mismatch := errors.AsType[*RouteMismatchError](err); mismatch {
 			return err
 		}
@@ -137,6 +137,40 @@ func (c *RouteCheck) check(ctx context.Context) error {
 		backoff.Sleep(ctx, checkRetryInterval)
 		c.probe(ctx, checkTimeout)
 	}
+}
+
+// checkMapping compares the target topic of each selected topic that the route mirrors.
+func (c *RouteCheck) checkMapping(ctx context.Context) error {
+	if c.Owners == nil || c.TargetTopic == nil {
+		return nil
+	}
+	targets, err := c.Owners.Targets(ctx, c.TargetTopic)
+	if err != nil {
+		return err
+	}
+	rejected, err := c.Owners.CheckTargets(ctx, targets)
+	var differences []Difference
+	for _, topic := range slices.Sorted(maps.Keys(rejected)) {
+		if e, remapped := errors.AsType[*ownership.RemappedError](rejected[topic]); remapped {
+			differences = append(differences, Difference{Key: MappingKey + topic, Recorded: e.Recorded, Own: e.Own})
+		}
+	}
+	return cmp.Or(err, c.mismatch(differences))
+}
+
+// Scope implements ownership.Table.Scope. It uses the recorded cluster IDs, so it works while a cluster is down.
+func (c *RouteCheck) Scope(ctx context.Context) (s ownership.Scope, err error) {
+	err = c.Store.UpdateRoute(ctx, func(r *Route) error {
+		s = c.ScopeOf(r.SourceID, r.TargetID)
+		s.Record, s.Confirmed = r.Token, r.SourceID+r.SourceBootstrap != "" && r.TargetID+r.TargetBootstrap != ""
+		return nil
+	})
+	return s, err
+}
+
+// ScopeOf returns the scope of a route between two clusters.
+func (c *RouteCheck) ScopeOf(sourceID, targetID string) ownership.Scope {
+	return ownership.Scope{Source: cmp.Or(sourceID, "@"+c.SourceName), Target: cmp.Or(targetID, "@"+c.TargetName)}
 }
 
 // confirm checks and updates the bootstrap addresses in the route record. If the Kafka cluster ID was read, confirm
@@ -157,38 +191,25 @@ func confirm(key string, own []string, hasID bool, recorded *string) error {
 	return nil
 }
 
-// Admit is a connector.AdmitFunc. It stores the target topic name for each new source topic. It rejects a source topic
-// if a different target name is already stored. The other topics keep running, which allows a rolling change of the
-// topic mapping.
+// Admit is a connector.AdmitFunc. It stores the cluster IDs, and rejects all topics if the record is for another route.
 func (c *RouteCheck) Admit(ctx context.Context, sourceID, targetID string, targets map[string]string) (map[string]error, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	own := c.Route
-	own.SourceID, own.TargetID = sourceID, targetID
-	rejected, overlaps := map[string]error{}, map[string]string{}
-	if c.Overlaps != nil {
-		overlaps = c.Overlaps(targets)
-	}
+	own.SourceID, own.TargetID, own.Token = sourceID, targetID, rand.Text()
+	var mismatch error
 	err := c.Store.UpdateRoute(ctx, func(recorded *Route) error {
-		clear(rejected)
-		routeErr := c.mismatch(recorded.Merge(own))
-		for topic, target := range targets {
-			switch was := recorded.Topics[topic]; {
-			case routeErr != nil:
-				rejected[topic] = routeErr
-			case was != "" && was != target:
-				rejected[topic] = c.mismatch([]Difference{{Key: MappingKey + topic, Recorded: was, Own: target}})
-			case was == "" && overlaps[topic] != "": // a route that already mirrors the topic continues
-				rejected[topic] = fmt.Errorf("%w: route %s also copies %s to %s, so every record would be stored twice; "+
-					"exclude the topic from one of the routes", ErrOverlap, overlaps[topic], topic, target)
-			default:
-				recorded.Topics[topic] = target
-			}
-		}
+		mismatch = c.mismatch(recorded.Merge(own))
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("check the route record: %w", err)
+	}
+	rejected := map[string]error{}
+	if mismatch != nil {
+		for topic := range targets {
+			rejected[topic] = mismatch
+		}
 	}
 	return rejected, nil
 }

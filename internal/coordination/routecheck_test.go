@@ -3,7 +3,6 @@ package coordination_test
 import (
 	"context"
 	"errors"
-	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/coordinationtest"
 )
 
 // record is a route store in memory.
@@ -21,7 +23,6 @@ func (*record) RouteLocation() string { return "the record in memory" }
 
 func (r *record) UpdateRoute(_ context.Context, change func(*coordination.Route) error) error {
 	next := r.route
-	next.Topics = maps.Clone(next.Topics)
 	err := change(&next)
 	if err == nil {
 		r.route = next
@@ -54,6 +55,11 @@ func recorded(t *testing.T) coordination.RouteCheck {
 		Source: id("s"), Target: id("t"), Log: hclog.NewNullLogger(),
 	}
 	rejected, err := c.Admit(t.Context(), "s", "t", map[string]string{"orders": "orders"})
+	require.NoError(t, err)
+	require.Empty(t, rejected)
+	shared := coordinationtest.NewLocal(t, coordinationtest.OpenStore(t, t.TempDir())).Shared("w1", true)
+	c.Owners = &ownership.Table{Route: "r", Store: shared, Scope: c.Scope}
+	rejected, err = c.Owners.Claim(t.Context(), map[string]ownership.Claim{"orders": {Pair: ownership.Pair{Target: "orders"}}})
 	require.NoError(t, err)
 	require.Empty(t, rejected)
 	return c
@@ -143,14 +149,34 @@ func TestAdmitRejectsEveryTopicOfAnotherClusterButOnlyTheTopicWithAnotherTarget(
 	require.NoError(t, err)
 	require.Len(t, rejected, 2)
 
-	rejected, err = c.Admit(t.Context(), "s", "t", map[string]string{"orders": "x", "clicks": "clicks"})
+	rejected, err = c.Owners.Claim(t.Context(), map[string]ownership.Claim{"orders": {Pair: ownership.Pair{Target: "x"}}, "clicks": {Pair: ownership.Pair{Target: "clicks"}}})
 	require.NoError(t, err)
 	require.Len(t, rejected, 1)
-	require.Equal(t, []coordination.Difference{{Key: "route.topics.mapping.orders", Recorded: "orders", Own: "x"}}, differences(t, rejected["orders"]))
+	require.True(t, status.IsHalt(rejected["orders"]))
 
-	rejected, err = c.Admit(t.Context(), "s", "t", map[string]string{"clicks": "x"})
+	rejected, err = c.Owners.Claim(t.Context(), map[string]ownership.Claim{"clicks": {Pair: ownership.Pair{Target: "x"}}})
 	require.NoError(t, err)
 	require.Contains(t, rejected, "clicks")
+}
+
+func TestTargetTopicMayChangeAfterTheTopicOrTheRouteRecordWasRemoved(t *testing.T) {
+	t.Parallel()
+	for _, remove := range []func(*coordination.RouteCheck) error{
+		func(c *coordination.RouteCheck) error {
+			return c.Owners.Release(t.Context(), []string{"orders"}, false)
+		},
+		func(c *coordination.RouteCheck) error {
+			return c.Store.UpdateRoute(t.Context(), func(r *coordination.Route) error { *r = coordination.Route{}; return nil })
+		},
+	} {
+		c := recorded(t)
+		c.TargetTopic = mapping("orders", "x")
+		require.NoError(t, remove(&c))
+		require.NoError(t, c.Verify(t.Context()))
+		rejected, err := c.Owners.Claim(t.Context(), map[string]ownership.Claim{"orders": {Pair: ownership.Pair{Target: "x"}}})
+		require.NoError(t, err)
+		require.Empty(t, rejected)
+	}
 }
 
 // Regression test: a controller that is configured for another route must not become the leader, even if it cannot read

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -34,7 +35,8 @@ type RouteClient struct {
 	watch   kv.Watch
 	stop    func()
 	running sync.WaitGroup
-	elected <-chan struct{} // see HoldUntil; may be nil
+	elected <-chan struct{}        // see HoldUntil; may be nil
+	drained atomic.Pointer[func()] // what Close has to do for a worker that has left; see member.leave
 
 	mu      sync.Mutex
 	current *snapshot
@@ -55,8 +57,11 @@ func (n *Node) Route(name string) *RouteClient {
 	return r
 }
 
-// Close stops following the route. It may be called more than once.
+// Close stops following the route. Call it after the data path has stopped. It may be called more than once.
 func (r *RouteClient) Close() {
+	if finish := r.drained.Swap(nil); finish != nil {
+		(*finish)()
+	}
 	r.stop()
 	r.running.Wait()
 	r.watch.Close()

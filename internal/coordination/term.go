@@ -127,17 +127,6 @@ func (t *term) Drop(ctx context.Context, topics ...string) error {
 	if err := write(ctx, t, keys, remove); err != nil {
 		return err
 	}
-	err := write(ctx, t, []string{keyRoute}, func(_ string, record *Route) (*Route, error) {
-		if record != nil {
-			for _, topic := range topics {
-				delete(record.Topics, topic)
-			}
-		}
-		return record, nil
-	})
-	if err != nil {
-		return err
-	}
 	return write(ctx, t, prefixed(keyTopic, topics), remove)
 }
 

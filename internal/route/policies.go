@@ -31,6 +31,11 @@ func ResetCommand(routeName string, p Partition, to string) string {
 	return command(routeName, fmt.Sprintf("partitions reset --topic %s --partition %d --to %s", p.Topic, p.Partition, to))
 }
 
+// RemoveTopicCommand returns the command that removes a topic from a route, for an error message.
+func RemoveTopicCommand(routeName, topic string) string {
+	return "`causeway topics remove " + topic + " --route " + routeName + "`"
+}
+
 // command returns a command line in backquotes. It names the route, because a deployment may have several.
 func command(routeName, args string) string {
 	if routeName != "" && routeName != DefaultName {

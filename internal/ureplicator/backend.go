@@ -39,7 +39,7 @@ func (b *backend) OpenRoute(ctx context.Context, f *config.File, reg prometheus.
 	if err != nil {
 		return nil, err
 	}
-	opened := &app.RouteBackend{Member: r.Member, Coordinator: r.Coordinator, Monitor: r.Run, Close: r.Close}
+	opened := &app.RouteBackend{Member: r.Member, Coordinator: r.Coordinator, Shared: r.Shared, Monitor: r.Run, Close: r.Close}
 	if r.Store != nil { // a nil pointer in an interface would not compare equal to nil
 		opened.Store = r.Store
 	}

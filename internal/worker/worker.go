@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -44,6 +45,7 @@ type Deps struct {
 	Store          Store
 	Member         coordination.Member
 	Admit          connector.AdmitFunc
+	Owners         *ownership.Table
 	Resources      *Resources // shared with the workers of the process's other routes
 }
 
@@ -84,7 +86,8 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	}
 	w.data = connector.New(cfg, connector.Deps{
 		Log: deps.Log, Registerer: deps.Registry, Route: name, Worker: deps.ID, Source: deps.Source, Target: deps.Target,
-		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Buffers: w.share.buffers, SpillSpace: w.share.spill,
+		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Owners: deps.Owners,
+		Buffers: w.share.buffers, SpillSpace: w.share.spill,
 	})
 	w.model = statemodel.New(statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
 	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -21,6 +22,8 @@ const timeout, poll = 30 * time.Second, 2 * time.Millisecond
 type Backend interface {
 	Coordinator(id, address string) coordination.Coordinator
 	Member(id, address string) coordination.Member
+	// Shared returns the shared state as another route sees it. To that route, the route under test is called RouteName.
+	Shared(id string, worker bool) ownership.Store
 }
 
 // background runs a function until stop is called or the test ends. stop fails the test if the function returned an

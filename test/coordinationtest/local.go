@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 )
 
 // RouteName is the name of the route that Nodes connects to.
@@ -63,6 +64,12 @@ func (n Nodes) Coordinator(id, address string) coordination.Coordinator {
 func (n Nodes) Member(id, address string) coordination.Member {
 	r, stop := n.start(id, address, true)
 	return workerProcess{r.Member(), stop}
+}
+
+// Shared implements Backend.
+func (n Nodes) Shared(id string, _ bool) ownership.Store {
+	r, _ := n.start(id, "", true)
+	return r.Shared()
 }
 
 type controllerProcess struct {

@@ -2,14 +2,17 @@ package coordinationtest
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 )
 
 // Run tests a backend. For each test, the function create makes empty storage and returns a function that opens the
@@ -20,6 +23,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() Backend)) {
 		"Election": election, "Topics": topics, "AdminState": adminState, "Membership": membership,
 		"Transitions": transitions, "Handover": handover, "FailedTransition": failedTransition, "Settings": settings,
 		"Commands": commands, "Rejection": rejection, "Drop": drop, "RouteRecord": routeRecord,
+		"SharedKeys": sharedKeys, "Activity": activity,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -273,7 +277,6 @@ func drop(t *testing.T, b Backend) {
 	}
 	require.NoError(t, c.Pin(ctx, orders(0), "w1"))
 	require.NoError(t, c.Command(ctx, orders(0), resetTo(t, "5")))
-	setRoute(t, w.member, coordination.Route{Topics: map[string]string{"orders": "a", "clicks": "b"}})
 
 	require.NoError(t, c.Drop(ctx, "orders"))
 	require.Equal(t, []string{"clicks"}, c.State().TopicNames())
@@ -285,7 +288,6 @@ func drop(t *testing.T, b Backend) {
 	pending, err := receive(t, w.commands).Pending(ctx)
 	require.NoError(t, err)
 	require.Empty(t, pending)
-	require.Equal(t, map[string]string{"clicks": "b"}, getRoute(t, w.member).Topics)
 	require.NoError(t, c.Create(ctx, newTopic("orders", 1)))
 	require.Eventually(t, func() bool { return w.count(coordination.Online) == 2 }, timeout, poll)
 }
@@ -304,7 +306,7 @@ func getRoute(t *testing.T, store coordination.RouteStore) (got coordination.Rou
 func someRoute() coordination.Route {
 	return coordination.Route{
 		SourceID: "s", TargetID: "t", Group: "g", Rename: "a.{topic}", SourceBootstrap: "a:1,b:1", TargetBootstrap: "c:1",
-		Topics: map[string]string{"orders": "x"},
+		Token: "token",
 	}
 }
 
@@ -315,12 +317,77 @@ func routeRecord(t *testing.T, b Backend) {
 	require.Zero(t, getRoute(t, controller))
 	setRoute(t, member, someRoute())
 	require.ErrorIs(t, controller.UpdateRoute(t.Context(), func(r *coordination.Route) error {
-		r.SourceID, r.Topics["orders"] = "other", "other"
+		r.SourceID = "other"
 		return errTransition
 	}), errTransition)
 	require.Equal(t, someRoute(), getRoute(t, controller))
 	require.NotEmpty(t, member.RouteLocation())
 	require.Equal(t, member.RouteLocation(), controller.RouteLocation())
+}
+
+// sharedKeys tests the keys that hold the owners of topics, with a controller and a worker that write at the same time.
+func sharedKeys(t *testing.T, b Backend) {
+	t.Helper()
+	const prefix, rounds = ownership.KeyPrefix + "t/s/", 5
+	lead(t, b)
+	ctx, stores := t.Context(), []ownership.Store{b.Shared("c2", false), b.Shared("w2", true)}
+	var writers errgroup.Group
+	for i := range rounds * len(stores) {
+		writers.Go(func() error {
+			return stores[i%len(stores)].Update(ctx, []string{prefix + "a", prefix + "b"}, func(_ string, old []byte) ([]byte, error) {
+				return append(slices.Clone(old), '1'), nil
+			})
+		})
+	}
+	require.NoError(t, writers.Wait())
+	var last []byte
+	require.NoError(t, stores[0].Update(ctx, []string{prefix + "a", prefix + "absent"}, func(_ string, old []byte) (none []byte, _ error) {
+		if old != nil {
+			last = old
+		}
+		return none, nil
+	}))
+	require.Len(t, last, rounds*len(stores), "a write was lost")
+	keys, err := stores[1].Keys(ctx, prefix)
+	require.NoError(t, err)
+	require.Equal(t, []string{"b"}, keys)
+}
+
+// activity tests what one route sees of another route.
+func activity(t *testing.T, b Backend) {
+	t.Helper()
+	draining, drained := make(chan struct{}), make(chan struct{})
+	c, other := lead(t, b), b.Shared("c2", false)
+	w := join(t, b, "w1", func(ctx context.Context, w *worker, to string) error {
+		if to == coordination.Offline && w.count(coordination.Dropped) == 0 {
+			close(draining)
+			select {
+			case <-drained:
+			case <-ctx.Done():
+			}
+		}
+		return nil
+	})
+	await := func(topic string, assigned, running bool) {
+		require.Eventually(t, func() bool {
+			a, err := other.Inspect(t.Context(), RouteName)
+			return err == nil && !a.Stored && a.Assigned[topic] == assigned && a.Running[topic] == running
+		}, timeout, poll)
+	}
+	require.NoError(t, c.Create(t.Context(), newTopic("orders", 1), newTopic("clicks", 1)))
+	c.awaitView(t, "orders", "w1", coordination.Online)
+	await("orders", true, true)
+	require.NoError(t, c.Drop(t.Context(), "orders"))
+	receive(t, draining)
+	await("orders", false, true)
+	close(drained)
+	await("orders", false, false)
+	await("clicks", true, true)
+	w.stop()
+	await("clicks", true, false)
+	unknown, err := other.Inspect(t.Context(), "unknown")
+	require.NoError(t, err)
+	require.Empty(t, unknown.Assigned)
 }
 
 func restart(t *testing.T, open func() Backend) {

@@ -199,7 +199,7 @@ func (s *side) export(ctx context.Context, c coordination.Cluster, mayBeUnused b
 	if err != nil {
 		return nil, err
 	}
-	if !mayBeUnused && (len(all.checkpoints) == 0 || len(all.record.Topics)+len(all.topics) == 0) {
+	if !mayBeUnused && (len(all.checkpoints) == 0 || all.record == coordination.Route{} && len(all.topics) == 0) {
 		return nil, ErrNoState
 	}
 	if err = s.merge(&all.record, s.identity()); err != nil {

@@ -38,7 +38,7 @@ func example(t *testing.T) *state {
 	to, err := control.ParseOffsetSpec("earliest")
 	require.NoError(t, err)
 	return &state{
-		record:      coordination.Route{SourceID: "a", TargetID: "b", ID: "1", Rename: "{topic}", Topics: map[string]string{"orders": "orders"}},
+		record:      coordination.Route{SourceID: "a", TargetID: "b", ID: "1", Rename: "{topic}"},
 		route:       offsets.Route{SourceCluster: "a", TargetCluster: "b", ProducerID: 7, Version: 1},
 		checkpoints: map[route.Partition]offsets.Checkpoint{p: {Partition: p, SourceOffset: 5, TargetOffset: 4, Sequence: 4, ProducerID: 7}},
 		documents:   map[string][]byte{"groups-07": []byte(`{"v":1,"rows":{}}`)},

@@ -347,6 +347,28 @@ func (a *Admin) DropResource(ctx context.Context, resource string) error {
 	return a.remove(ctx, a.cluster.idealState(resource), a.cluster.configResource(resource))
 }
 
+// ResourcesInUse returns the resources that have an ideal state, and those for which a live instance has a current state.
+func (a *Admin) ResourcesInUse(ctx context.Context) (assigned, running map[string]bool, err error) {
+	assigned, running = map[string]bool{}, map[string]bool{}
+	add := func(to map[string]bool, dir string) error {
+		names, err := a.session.ChildrenIfExists(ctx, dir)
+		for _, name := range names {
+			to[name] = true
+		}
+		return err
+	}
+	live := map[string]bool{}
+	err = errors.Join(add(assigned, a.cluster.idealStates()), add(live, a.cluster.liveInstances()))
+	for instance := range live {
+		sessions, listErr := a.session.ChildrenIfExists(ctx, a.cluster.currentStates(instance))
+		err = errors.Join(err, listErr)
+		for _, session := range sessions {
+			err = errors.Join(err, add(running, a.cluster.sessionStates(instance, session)))
+		}
+	}
+	return assigned, running, err
+}
+
 // CurrentStates returns the state that a live instance reports for each partition of a resource. It returns ErrNotFound
 // if the instance is not live.
 func (a *Admin) CurrentStates(ctx context.Context, instance, resource string) (map[string]State, error) {

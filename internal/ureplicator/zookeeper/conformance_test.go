@@ -6,15 +6,18 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 type backend struct {
-	t   *testing.T
-	cfg helix.Config
+	t    *testing.T
+	cfg  helix.Config
+	main helix.Cluster
 }
 
 func (b backend) Coordinator(id, address string) coordination.Coordinator {
@@ -31,12 +34,20 @@ func (b backend) Member(id, address string) coordination.Member {
 	return NewMember(cfg, address, hclog.NewNullLogger(), prometheus.NewRegistry())
 }
 
+func (b backend) Shared(id string, worker bool) ownership.Store {
+	if worker {
+		return shared{main: b.main, session: b.Member(id, "").(*Member).withSession}
+	}
+	return shared{main: b.main, session: b.Coordinator(id, "").(*Coordinator).withSession}
+}
+
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	coordinationtest.Run(t, func(t *testing.T) func() coordinationtest.Backend {
 		t.Helper()
 		cfg := helix.DefaultConfig()
-		cfg.ZooKeeper, cfg.Cluster = kafkatest.SharedZooKeeper(t).Addr(), helix.Cluster(kafkatest.Name(t, "mirrors"))
-		return func() coordinationtest.Backend { return backend{t, cfg} }
+		main := kafkatest.Name(t, "mirrors")
+		cfg.ZooKeeper, cfg.Cluster = kafkatest.SharedZooKeeper(t).Addr(), helix.Cluster(config.RouteCluster(main, coordinationtest.RouteName))
+		return func() coordinationtest.Backend { return backend{t, cfg, helix.Cluster(main)} }
 	})
 }

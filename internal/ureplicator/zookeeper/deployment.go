@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,10 +14,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 const (
@@ -42,6 +45,7 @@ type Deployment struct {
 	// Catalog holds the routes that were added at run time. It is nil with config.Compat.NoCatalog.
 	Catalog coordination.Catalog
 
+	main    helix.Cluster
 	process Process
 	log     hclog.Logger
 	// idle takes part in the election if the deployment has no default route, whose controller would do that.
@@ -55,7 +59,7 @@ func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, er
 	if err != nil {
 		return nil, err
 	}
-	d, cfg := &Deployment{process: p, log: log}, helixConfig(f, trees)
+	d, cfg := &Deployment{main: helix.Cluster(f.Coordination.Cluster), process: p, log: log}, helixConfig(f, trees)
 	if p.Controller {
 		d.Election = NewElection()
 	}
@@ -116,7 +120,8 @@ type Route struct {
 	Coordinator coordination.Coordinator // nil in a worker
 	Member      coordination.Member      // nil in a controller
 	// Alone is like Coordinator, but leads the route even if this process does not lead the deployment.
-	Alone *Coordinator
+	Alone  *Coordinator
+	Shared ownership.Store
 
 	trees config.ZooKeeperTrees
 	log   hclog.Logger
@@ -130,6 +135,9 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 	}
 	r, name := &Route{trees: trees, log: log}, f.RouteName()
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.Key()}, reg)
+	common := shared{main: d.main, catalog: d.Catalog, open: func(ctx context.Context, group string) (offsets.Store, error) {
+		return openOffsets(ctx, f, trees, cmp.Or(group, f.Group()), log) // without a recorded group, there is nothing to inherit
+	}}
 	if d.process.Controller {
 		if r.Alone, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
 			return nil, err
@@ -137,24 +145,30 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 		if r.Coordinator = d.Follow(r.Alone); name.Key() == route.DefaultName {
 			r.Coordinator = d.Main(r.Alone)
 		}
+		common.session = r.Alone.withSession
 	} else {
 		cfg := helix.DefaultParticipantConfig()
 		cfg.Config, cfg.Instance = helixConfig(f, trees), d.process.ID
 		if err = cfg.Validate(); err != nil {
 			return nil, config.PrefixEach(err, "coordination: ")
 		}
-		r.Member = NewMember(cfg, d.process.Address, log, reg)
+		member := NewMember(cfg, d.process.Address, log, reg)
+		r.Member, common.session = member, member.withSession
 	}
-	if trees.Offsets.Address == "" {
+	if r.Shared = common; trees.Offsets.Address == "" {
 		return r, nil
 	}
-	cfg := zkoffsets.DefaultConfig()
-	cfg.Address, cfg.Group, cfg.Security = trees.Offsets.Address, f.Group(), trees.Offsets.Security
-	cfg.SessionTimeout = max(f.Coordination.SessionTimeout.Duration(), minStoreSession)
-	if r.Store, err = zkoffsets.Open(ctx, cfg, log.Named("offsets")); err != nil {
+	if r.Store, err = openOffsets(ctx, f, trees, f.Group(), log); err != nil {
 		return nil, config.PrefixEach(err, "offsets.") // the coordinator and the member have not connected yet
 	}
 	return r, nil
+}
+
+func openOffsets(ctx context.Context, f *config.File, trees config.ZooKeeperTrees, group string, log hclog.Logger) (*zkoffsets.Store, error) {
+	cfg := zkoffsets.DefaultConfig()
+	cfg.Address, cfg.Group, cfg.Security = trees.Offsets.Address, group, trees.Offsets.Security
+	cfg.SessionTimeout = max(f.Coordination.SessionTimeout.Duration(), minStoreSession)
+	return zkoffsets.Open(ctx, cfg, log.Named("offsets"))
 }
 
 // Run warns about znodes of the route that have an open ACL. It returns at the latest when ctx ends.

@@ -10,10 +10,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 )
 
-// Names for the stored route record: its znode, and its map field for coordination.Route.Topics.
+// Names for the stored route record: its znode, and its field for coordination.Route.Group.
 const (
-	routeNode   = "route"
-	fieldTopics = "topics"
+	routeNode  = "route"
+	fieldGroup = "offsets_group"
 )
 
 // UpdateRoute implements coordination.RouteStore.
@@ -21,20 +21,30 @@ func (h *Coordinator) UpdateRoute(ctx context.Context, change func(*coordination
 	if err := h.awaitSetUp(ctx); err != nil {
 		return err
 	}
-	s, err := h.auxSession(ctx)
-	if err == nil {
-		err = updateRoute(ctx, s, h.cfg.Config, change)
-	}
+	err := h.withSession(ctx, func(s *helix.Session) error { return updateRoute(ctx, s, h.cfg.Config, change) })
 	h.setConnErr(err)
 	return err
+}
+
+func (h *Coordinator) withSession(ctx context.Context, do func(*helix.Session) error) error {
+	s, err := h.auxSession(ctx)
+	if err != nil {
+		return err
+	}
+	return do(s)
 }
 
 // RouteLocation implements coordination.RouteStore.
 func (h *Coordinator) RouteLocation() string { return routeLocation(h.cfg.Config) }
 
-// UpdateRoute implements coordination.RouteStore. It waits until a controller has created the cluster: a worker with a
-// mistyped cluster name must not create znodes.
-func (m *Member) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) (err error) {
+// UpdateRoute implements coordination.RouteStore.
+func (m *Member) UpdateRoute(ctx context.Context, change func(*coordination.Route) error) error {
+	return m.withSession(ctx, func(s *helix.Session) error { return updateRoute(ctx, s, m.cfg.Config, change) })
+}
+
+// withSession waits until a controller has created the cluster: a worker with a mistyped cluster name must not create
+// znodes.
+func (m *Member) withSession(ctx context.Context, do func(*helix.Session) error) (err error) {
 	s := m.participant.Session()
 	if s == nil {
 		if s, err = helix.Open(ctx, m.cfg.Config, m.log); err == nil {
@@ -43,7 +53,7 @@ func (m *Member) UpdateRoute(ctx context.Context, change func(*coordination.Rout
 		}
 	}
 	if err == nil {
-		err = updateRoute(ctx, s, m.cfg.Config, change)
+		err = do(s)
 	}
 	if err != nil {
 		m.setReason(err.Error())
@@ -74,10 +84,10 @@ func routeLocation(cfg helix.Config) string {
 
 func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change func(*coordination.Route) error) error {
 	return s.Update(ctx, cfg.Cluster.Property(propertyNode, routeNode), routeNode, func(record *helix.Record) error {
-		r := coordination.Route{Topics: record.Map[fieldTopics]}
+		var r coordination.Route
 		fields := map[string]*string{
-			"source_cluster_id": &r.SourceID, "target_cluster_id": &r.TargetID, "offsets_group": &r.Group, "rename": &r.Rename,
-			"source_bootstrap": &r.SourceBootstrap, "target_bootstrap": &r.TargetBootstrap,
+			"source_cluster_id": &r.SourceID, "target_cluster_id": &r.TargetID, fieldGroup: &r.Group, "rename": &r.Rename,
+			"source_bootstrap": &r.SourceBootstrap, "target_bootstrap": &r.TargetBootstrap, "token": &r.Token,
 		}
 		for name, value := range fields {
 			*value = record.Simple[name]
@@ -85,9 +95,6 @@ func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change
 		err := change(&r)
 		for name, value := range fields {
 			record.Simple[name] = *value
-		}
-		if len(r.Topics) > 0 {
-			record.Map[fieldTopics] = r.Topics
 		}
 		return err
 	})

@@ -69,17 +69,8 @@ func (c *cluster) update(ctx context.Context, change func(*helix.Record) error, 
 	return c.term.Admin().UpdateProperty(ctx, change, at...)
 }
 
-// forget removes the pending commands and the pins of dropped topics, and their entries in the route record.
+// forget removes the pending commands and the pins of dropped topics.
 func (c *cluster) forget(ctx context.Context, topics []string) error {
-	err := c.update(ctx, func(r *helix.Record) error {
-		for _, topic := range topics {
-			delete(r.Map[fieldTopics], topic)
-		}
-		return nil
-	}, propertyNode, routeNode)
-	if err != nil {
-		return translate(err)
-	}
 	for _, node := range []string{commandsNode, rejectionsNode, pinsNode} {
 		remove := func(topic string) error { return c.term.Admin().RemoveProperty(ctx, propertyNode, node, topic) }
 		if err := eachTopic(topics, remove); err != nil {

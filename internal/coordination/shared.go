@@ -1,0 +1,54 @@
+package coordination
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/offsets/kvstore"
+)
+
+// shared implements ownership.Store.
+type shared struct {
+	kv.Store
+
+	node *Node
+}
+
+// Shared returns the state that the route shares with the other routes of its store.
+func (r *RouteClient) Shared() ownership.Store { return shared{r.node.state, r.node} }
+
+// Inspect implements ownership.Store.
+func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, error) {
+	a := ownership.Activity{Assigned: map[string]bool{}, Running: map[string]bool{}}
+	entries, err := s.Get(ctx, keyCatalog)
+	if err != nil {
+		return a, err
+	}
+	catalog, err := decodeRoutes(entries[keyCatalog].Value)
+	if err != nil {
+		return a, err
+	}
+	other := s.node.Route(name)
+	defer other.Close()
+	now, err := other.sync(ctx)
+	if err != nil {
+		return a, err
+	}
+	a.Stored = catalog.Has(name)
+	for topic := range now.Topics {
+		a.Assigned[topic] = true
+	}
+	for topic, views := range now.views { // State.Views omits a worker that has left the route and is still draining
+		for _, view := range views {
+			a.Running[topic] = a.Running[topic] || now.roster.has(view.Session)
+		}
+	}
+	return a, nil
+}
+
+// Checkpoints implements ownership.Store.
+func (s shared) Checkpoints(_ context.Context, name string) (offsets.Store, error) {
+	return kvstore.New(s.Store, name), nil
+}

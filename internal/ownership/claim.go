@@ -1,0 +1,313 @@
+package ownership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// handoverWait is how long a route waits for the workers of a removed route before the wait counts as a conflict. It
+// covers a drain, and a reload that reaches the processes one after another.
+const handoverWait = time.Minute
+
+// Claim describes a source topic that a route wants to copy.
+type Claim struct {
+	Pair
+
+	Partitions int32 // of the source topic
+	failback   bool  // see ClaimReturned
+}
+
+// rival is another route that owns a claimed topic.
+type rival struct {
+	owner
+
+	moved bool // the route copies the source topic to another target topic now
+}
+
+// rivals holds the contested source topics, by the name of their owner.
+type rivals map[string]map[string]rival
+
+func (all rivals) add(topic string, r record, o owner) {
+	if all[o.Route] == nil {
+		all[o.Route] = map[string]rival{}
+	}
+	all[o.Route][topic] = rival{owner: o, moved: cmp.Or(r.current(o.Route).Target, o.Target) != o.Target}
+}
+
+// Claim makes this route the owner of source topics, and returns the topics that must not start. A *status.HaltError
+// needs an operator. The other errors of topics, and an error of the whole call, are retriable.
+func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]error, error) {
+	contested := rivals{}
+	rejected, err := t.update(ctx, slices.Collect(maps.Keys(claims)), func(s Scope, topic string, r *record) error {
+		c := claims[topic]
+		for _, topics := range contested { // the result of an attempt that lost the compare-and-set
+			delete(topics, topic)
+		}
+		if c.failback && !s.Confirmed {
+			return errors.New("route " + t.Route + " has not read the IDs of its clusters yet")
+		}
+		if err := t.checkTarget(s, topic, *r, c.Target); err != nil {
+			return err
+		}
+		if i := slices.Index(*r, r.rivalOf(t.Route, c.Pair)); i >= 0 {
+			o := &(*r)[i]
+			o.Wanted = cmp.Or(o.Wanted, time.Now().UTC().Truncate(time.Second))
+			contested.add(topic, *r, *o)
+		} else {
+			t.own(s, r, c)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for name, topics := range contested {
+		h := handover{Table: t, from: name, topics: topics, claims: claims, rejected: rejected}
+		if err := h.run(ctx); err != nil { // the topics that this route owns still start
+			for topic := range topics {
+				rejected[topic] = fmt.Errorf("take over topic %s from route %s: %w", topic, name, err)
+			}
+		}
+	}
+	return rejected, nil
+}
+
+// own records this route as the owner. It changes nothing if the route is the owner and no other route is waiting.
+func (t *Table) own(s Scope, r *record, c Claim) {
+	rival := r.rivalOf(t.Route, c.Pair)
+	own := r.find(func(o owner) bool { return o.Route == t.Route && o.Target == c.Target })
+	// A partition may still be starting when its topic is promoted, so the owner's own claim keeps the promotion.
+	next := owner{Pair: c.Pair, Route: t.Route, Record: s.Record, Version: max(own.Version, rival.Version), Promoted: own.Promoted && !c.failback}
+	if !cmp.Or(own.Wanted, rival.Wanted).IsZero() {
+		next.Version++
+	}
+	if next == own {
+		return
+	}
+	*r = slices.DeleteFunc(*r, func(o owner) bool { return o == own || o == rival })
+	if i := slices.Index(*r, r.current(t.Route)); i >= 0 {
+		(*r)[i].Record = ""
+	}
+	*r = append(*r, next)
+}
+
+// describe returns claims without partitions. It omits a topic unless the source topic and the target topic exist.
+func (t *Table) describe(ctx context.Context, targets map[string]string) (map[string]Claim, error) {
+	claims := map[string]Claim{}
+	if len(targets) == 0 {
+		return claims, nil
+	}
+	from, sourceErr := t.Source(ctx, slices.Collect(maps.Keys(targets)))
+	to, targetErr := t.Target(ctx, slices.Compact(slices.Sorted(maps.Values(targets))))
+	for topic, id := range from {
+		if targetID, exists := to[targets[topic]]; exists {
+			claims[topic] = Claim{Pair: Pair{Target: targets[topic], SourceID: id, TargetID: targetID}}
+		}
+	}
+	return claims, errors.Join(sourceErr, targetErr)
+}
+
+// ClaimReturned makes this route the owner of the topics of a failback, which ends their promotion. The route keeps the
+// checkpoints that the failback has stored. Claim would replace them with those of an earlier route in the same direction.
+func (t *Table) ClaimReturned(ctx context.Context, targets map[string]string) error {
+	claims, err := t.describe(ctx, targets)
+	if err != nil {
+		return err
+	}
+	for topic := range targets {
+		c, exists := claims[topic]
+		if !exists {
+			return fmt.Errorf("the source does not list topic %s, or the target does not list topic %s", topic, targets[topic])
+		}
+		claims[topic] = Claim{Pair: c.Pair, failback: true}
+	}
+	rejected, err := t.Claim(ctx, claims)
+	if len(rejected) > 0 {
+		return rejected[slices.Min(slices.Collect(maps.Keys(rejected)))]
+	}
+	return err
+}
+
+// holds reports whether a route still wants to copy a topic, even if none of its workers runs at the moment. A route that
+// this process does not know may be in the file of another process. Activity.Running shows that.
+func (t *Table) holds(a Activity, topic string, r rival) bool {
+	return !r.moved && a.Assigned[topic] && (a.Stored || t.InFile(r.Route))
+}
+
+func (t *Table) conflict(topic, target, owner string) error {
+	return status.RouteConflict.Haltf("route %s already copies topic %s to %s, so every record would be stored twice; run %s to hand the "+
+		"topic to route %s, or exclude it from route %[5]s", owner, topic, target, route.RemoveTopicCommand(owner, topic), t.Route)
+}
+
+// Conflict returns the reason why this route cannot own one of the topics, or "". targets maps source topics to target
+// topics. Conflict changes nothing, and it ignores routes that are only draining.
+func (t *Table) Conflict(ctx context.Context, targets map[string]string) (string, error) {
+	claims, err := t.describe(ctx, targets)
+	if err != nil {
+		return "", err
+	}
+	contested, err := t.rivals(ctx, claims)
+	for _, name := range slices.Sorted(maps.Keys(contested)) {
+		a, err := t.Store.Inspect(ctx, name)
+		if err != nil {
+			return "", fmt.Errorf("read the state of route %s: %w", name, err)
+		}
+		for _, topic := range slices.Sorted(maps.Keys(contested[name])) {
+			if t.holds(a, topic, contested[name][topic]) {
+				return t.conflict(topic, targets[topic], name).Error(), nil
+			}
+		}
+	}
+	return "", err
+}
+
+// Lost returns those of the topics that another route owns.
+func (t *Table) Lost(ctx context.Context, claims map[string]Claim) (map[string]bool, error) {
+	contested, err := t.rivals(ctx, claims)
+	lost := map[string]bool{}
+	for _, topics := range contested {
+		for topic := range topics {
+			lost[topic] = true
+		}
+	}
+	return lost, err
+}
+
+func (t *Table) rivals(ctx context.Context, claims map[string]Claim) (rivals, error) {
+	contested := rivals{}
+	_, err := t.update(ctx, slices.Collect(maps.Keys(claims)), func(_ Scope, topic string, r *record) error {
+		if o := r.rivalOf(t.Route, claims[topic].Pair); o.Route != "" {
+			contested.add(topic, *r, o)
+		}
+		return nil
+	})
+	return contested, err
+}
+
+// handover is one attempt to take topics over from one route.
+type handover struct {
+	*Table
+
+	from     string
+	topics   map[string]rival // a topic that cannot be taken over is moved to rejected
+	claims   map[string]Claim
+	rejected map[string]error
+}
+
+func (h *handover) reject(topic string, reason error) {
+	h.rejected[topic] = reason
+	delete(h.topics, topic)
+}
+
+// run copies the checkpoints first and changes the owner afterwards. After a crash between the two steps, the previous
+// owner is still the owner, and its checkpoints are unchanged.
+func (h *handover) run(ctx context.Context) error {
+	if len(h.topics) == 0 {
+		return nil
+	}
+	a, err := h.Store.Inspect(ctx, h.from)
+	if err != nil {
+		return err
+	}
+	for topic, r := range h.topics {
+		switch running := a.Running[topic] && !r.moved; {
+		case h.holds(a, topic, r), running && time.Since(r.Wanted) > handoverWait:
+			h.reject(topic, h.conflict(topic, h.claims[topic].Target, h.from))
+		case r.Promoted && !h.claims[topic].failback:
+			h.reject(topic, status.RouteConflict.Haltf("route %s has promoted topic %s, so applications write to target topic %s; run %s, "+
+				"or delete the target topic to copy it again", h.from, topic, r.Target, route.RemoveTopicCommand(h.Route, topic)))
+		case running:
+			h.reject(topic, fmt.Errorf("waiting for the workers of route %s to stop topic %s", h.from, topic))
+		}
+	}
+	if len(h.topics) == 0 {
+		return nil
+	}
+	previous, err := h.Store.Checkpoints(ctx, h.from)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = previous.Close() }() // every write has returned its own error
+	copies, err := h.plan(ctx, previous)
+	if err != nil {
+		return err
+	}
+	// Another worker of this route may have finished the handover before plan read this route's checkpoints. Those
+	// checkpoints would then be newer than the copies.
+	if err = h.whileUnchanged(ctx, func(Scope, *record, Claim) {}); err != nil {
+		return err
+	}
+	copies = slices.DeleteFunc(copies, func(c offsets.BeginRequest) bool { return h.rejected[c.Next.Partition.Topic] != nil })
+	if err = h.Checkpoints.BeginAll(ctx, copies); err != nil {
+		return err
+	}
+	if err = h.whileUnchanged(ctx, h.own); err != nil {
+		return err
+	}
+	h.fence(ctx, previous, copies)
+	return nil
+}
+
+// whileUnchanged calls change for each topic whose owner is unchanged since the handover began, and rejects the others.
+func (h *handover) whileUnchanged(ctx context.Context, change func(Scope, *record, Claim)) error {
+	failed, err := h.update(ctx, slices.Collect(maps.Keys(h.topics)), func(s Scope, topic string, r *record) error {
+		if !slices.Contains(*r, h.topics[topic].owner) {
+			return fmt.Errorf("the owner of topic %s changed while it was being taken over from route %s", topic, h.from)
+		}
+		change(s, r, h.claims[topic])
+		return nil
+	})
+	for topic, reason := range failed {
+		h.reject(topic, reason)
+	}
+	return err
+}
+
+// plan returns the writes that replace this route's checkpoints with those of the previous owner.
+func (h *handover) plan(ctx context.Context, previous offsets.Store) (copies []offsets.BeginRequest, _ error) {
+	var parts []route.Partition
+	for topic := range h.topics {
+		for n := range h.claims[topic].Partitions {
+			parts = append(parts, route.Partition{Topic: topic, Partition: n})
+		}
+	}
+	own, ownErr := h.Checkpoints.Load(ctx, parts)
+	theirs, theirErr := previous.Load(ctx, parts)
+	for _, err := range []error{ownErr, theirErr} {
+		if err != nil && !errors.Is(err, offsets.ErrCorrupt) { // a partition without a checkpoint searches its target
+			return nil, err
+		}
+	}
+	for p, next := range theirs {
+		switch old, exists := own[p]; {
+		case next.Foreign:
+		case exists:
+			copies = append(copies, offsets.BeginRequest{Old: &old, Next: next})
+		default:
+			copies = append(copies, offsets.BeginRequest{Next: next, ReplacesMissing: true})
+		}
+	}
+	return copies, nil
+}
+
+// fence stops a worker of the previous owner that is only paused, and that has no sequence numbers to protect the target.
+// A new epoch makes the store reject that worker's next commit. If the write fails, Lost stops the worker later.
+func (h *handover) fence(ctx context.Context, previous offsets.Store, copies []offsets.BeginRequest) {
+	var fences []offsets.BeginRequest
+	for i := range copies {
+		if at := copies[i].Next; !at.Idempotent() && !at.Clean && h.rejected[at.Partition.Topic] == nil {
+			at.ProducerEpoch = offsets.NextEpochWithoutID(at.ProducerEpoch)
+			fences = append(fences, offsets.BeginRequest{Old: &copies[i].Next, Next: at})
+		}
+	}
+	_ = previous.BeginAll(ctx, fences)
+}

@@ -1,0 +1,225 @@
+package ownership
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// KeyPrefix starts the key of every owner record.
+const KeyPrefix = "owners/"
+
+// Store is the state that all routes into one cluster share. Each coordination backend implements it.
+type Store interface {
+	// Keys is like kv.Store.Keys. The prefix ends in a slash.
+	Keys(ctx context.Context, prefix string) ([]string, error)
+	// Update is like kv.Store.Update, but may call change concurrently.
+	Update(ctx context.Context, keys []string, change kv.Change) error
+	// Inspect returns what another route is doing. The result includes every write that completed before the call.
+	Inspect(ctx context.Context, route string) (Activity, error)
+	// Checkpoints opens the checkpoints of another route, which may have been removed. The caller must close them.
+	Checkpoints(ctx context.Context, route string) (offsets.Store, error)
+}
+
+// Cluster returns the IDs of topics. A topic that does not exist is omitted.
+type Cluster func(ctx context.Context, topics []string) (map[string]route.TopicID, error)
+
+// Activity describes a route by its source topics.
+type Activity struct {
+	Stored   bool            // the route is in the list of the routes that were added at run time
+	Assigned map[string]bool // a removed route keeps its assignment
+	Running  map[string]bool // a live worker has a partition of the topic, and may still be draining it
+}
+
+// Pair identifies the two topics of an owner record. Cluster IDs are not enough, because clusters that were set up from
+// the same image can have the same ID. Brokers before Kafka 2.8 have no topic IDs.
+type Pair struct {
+	Target   string        `json:"target"`
+	SourceID route.TopicID `json:"source_topic_id"`
+	TargetID route.TopicID `json:"target_topic_id"`
+}
+
+// Scope selects the owner records of a route.
+type Scope struct {
+	Source, Target string // the cluster IDs
+	Record         string // identifies the route record; see owner.Record
+	Confirmed      bool   // false while Source or Target is a placeholder for an ID that has not been read yet
+}
+
+// Table is one route's access to the owner records. It is safe for concurrent use.
+type Table struct {
+	Route       string
+	Store       Store
+	Checkpoints offsets.Store // the checkpoints of this route; only a worker needs them
+	Scope       func(context.Context) (Scope, error)
+	// Source and Target look up topic IDs. Only Conflict and ClaimReturned need them.
+	Source, Target Cluster
+	// InFile reports whether the configuration file of this process has a route.
+	InFile func(route string) bool
+}
+
+// record holds the owners of one source topic: at most one for each route and target topic. It is stored under the source
+// topic, so that it does not grow when many topics are merged into one target topic.
+type record []owner
+
+type owner struct {
+	Pair
+
+	Route string `json:"route"`
+	// Record is Scope.Record while the topic is part of the route. During that time, the route must not change the name
+	// of the target topic. An operator can end that for all topics by deleting the route record.
+	Record   string `json:"route_record,omitempty"`
+	Promoted bool   `json:"promoted,omitempty"`
+	// Wanted is when another route began to wait for the topic. The owner clears it whenever it starts a partition, and
+	// then increases Version. That cancels a handover that began while the owner looked stopped.
+	Wanted  time.Time `json:"wanted,omitzero"`
+	Version int       `json:"version,omitempty"`
+}
+
+// current returns the entry of the target topic to which a route copies the source topic now, or the zero value.
+func (r record) current(name string) owner {
+	return r.find(func(o owner) bool { return o.Route == name && o.Record != "" })
+}
+
+// rivalOf returns the entry of another route that owns a pair of topics, or the zero value.
+func (r record) rivalOf(name string, p Pair) owner {
+	return r.find(func(o owner) bool {
+		return o.Route != name && o.Target == p.Target && !o.SourceID.Differs(p.SourceID) && !o.TargetID.Differs(p.TargetID)
+	})
+}
+
+func (r record) find(match func(owner) bool) owner {
+	if i := slices.IndexFunc(r, match); i >= 0 {
+		return r[i]
+	}
+	return owner{}
+}
+
+func (s Scope) prefix() string {
+	return KeyPrefix + url.PathEscape(s.Target) + "/" + url.PathEscape(s.Source) + "/"
+}
+
+// update changes the records of source topics with compare-and-set, and returns the errors of change by topic. An
+// unreadable record is an error of its topic only. The calls of change do not overlap.
+func (t *Table) update(ctx context.Context, topics []string, change func(s Scope, topic string, r *record) error) (map[string]error, error) {
+	failed := map[string]error{}
+	if len(topics) == 0 {
+		return failed, nil
+	}
+	scope, err := t.Scope(ctx)
+	if err != nil {
+		return nil, err
+	}
+	prefix, keys := scope.prefix(), make([]string, len(topics))
+	for i, topic := range topics {
+		keys[i] = prefix + topic
+	}
+	var mu sync.Mutex
+	err = t.Store.Update(ctx, keys, func(key string, old []byte) ([]byte, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		topic, r := strings.TrimPrefix(key, prefix), record{}
+		if delete(failed, topic); old != nil && json.Unmarshal(old, &r) != nil {
+			failed[topic] = offsets.WrapError("read the owner record "+key, offsets.ErrCorrupt)
+			return old, nil
+		}
+		if err := change(scope, topic, &r); err != nil {
+			failed[topic] = err
+		}
+		if len(r) == 0 {
+			return nil, nil
+		}
+		return json.Marshal(r)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("update the owner records: %w", err)
+	}
+	return failed, nil
+}
+
+// topics lists the source topics that have a record and that match.
+func (t *Table) topics(ctx context.Context, match func(topic string) bool) ([]string, error) {
+	scope, err := t.Scope(ctx)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := t.Store.Keys(ctx, scope.prefix())
+	if err != nil {
+		return nil, fmt.Errorf("list the owner records: %w", err)
+	}
+	return slices.DeleteFunc(topics, func(topic string) bool { return !match(topic) }), nil
+}
+
+// checkTarget returns an error if this route copies a topic to another target topic, and must not change that.
+func (t *Table) checkTarget(s Scope, topic string, r record, target string) error {
+	if was := r.current(t.Route); was.Route != "" && was.Target != target && was.Record == s.Record {
+		return status.RouteConflict.Halt(&RemappedError{Route: t.Route, Topic: topic, Recorded: was.Target, Own: target})
+	}
+	return nil
+}
+
+// RemappedError means that the configuration has another target topic for a topic that the route is mirroring.
+type RemappedError struct{ Route, Topic, Recorded, Own string }
+
+// Error names both target topics and what to do.
+func (e *RemappedError) Error() string {
+	return fmt.Sprintf("route.topics.mapping.%s is %q in this process, but route %s copies the topic to %q; correct the configuration, "+
+		"or run %s and add the topic again", e.Topic, e.Own, e.Route, e.Recorded, route.RemoveTopicCommand(e.Route, e.Topic))
+}
+
+// CheckTargets returns the topics that Claim would reject with a *RemappedError, or because their record is unreadable.
+// targets maps source topics to target topics.
+func (t *Table) CheckTargets(ctx context.Context, targets map[string]string) (map[string]error, error) {
+	return t.update(ctx, slices.Collect(maps.Keys(targets)), func(s Scope, topic string, r *record) error {
+		return t.checkTarget(s, topic, *r, targets[topic])
+	})
+}
+
+// Targets calls targetOf for each source topic that has a record, and returns the results that are not empty.
+func (t *Table) Targets(ctx context.Context, targetOf func(topic string) string) (map[string]string, error) {
+	topics, err := t.topics(ctx, func(topic string) bool { return targetOf(topic) != "" })
+	targets := make(map[string]string, len(topics))
+	for _, topic := range topics {
+		targets[topic] = targetOf(topic)
+	}
+	return targets, err
+}
+
+// Release records that topics are leaving this route. The route stays their owner until another route claims them. A
+// promoted topic passes to another route only in a failback.
+func (t *Table) Release(ctx context.Context, topics []string, promoted bool) error {
+	_, err := t.update(ctx, topics, func(_ Scope, _ string, r *record) error {
+		for i := range *r {
+			if o := &(*r)[i]; o.Route == t.Route {
+				o.Record, o.Promoted = "", o.Promoted || promoted
+			}
+		}
+		return nil
+	})
+	return err
+}
+
+// Forget deletes this route's entries for the source topics that were deleted, unless a topic is still part of the route
+// or is promoted. It keeps the entries of other routes, whose principals may see topics that this route does not see.
+func (t *Table) Forget(ctx context.Context, deleted func(topic string) bool) error {
+	topics, err := t.topics(ctx, deleted)
+	if err != nil {
+		return err
+	}
+	_, err = t.update(ctx, topics, func(_ Scope, _ string, r *record) error {
+		*r = slices.DeleteFunc(*r, func(o owner) bool { return o.Route == t.Route && o.Record == "" && !o.Promoted })
+		return nil
+	})
+	return err
+}
