@@ -24,7 +24,19 @@ func (a *startAttempt) claimTopics(ctx context.Context) error {
 		pair := ownership.Pair{Target: t.Mapping.Target, SourceID: t.Source.ID, TargetID: t.Target.ID}
 		claims[name] = ownership.Claim{Pair: pair, Partitions: int32(len(t.Source.Partitions))}
 	}
-	return a.askOwners(ctx, func(ctx context.Context) (map[string]error, error) { return a.c.deps.Owners.Claim(ctx, claims) })
+	err := a.askOwners(ctx, func(ctx context.Context) (map[string]error, error) { return a.c.deps.Owners.Claim(ctx, claims) })
+	for name, t := range a.topics {
+		t.claim = claims[name]
+	}
+	return err
+}
+
+// confirmOwner returns an error if another route has owned a topic since claimTopics.
+func (c *Connector) confirmOwner(ctx context.Context, t *topicStart) error {
+	if c.deps.Owners == nil || len(t.parts) == 0 {
+		return nil
+	}
+	return c.deps.Owners.Confirm(ctx, t.Mapping.Source, t.claim)
 }
 
 // askOwners excludes the topics that a call of Deps.Owners rejects.

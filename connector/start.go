@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -72,6 +73,7 @@ type topicStart struct {
 
 	parts      []*partition // the partitions that have not failed in this attempt
 	loopExempt bool         // parts was reduced to the partitions that need not wait for the loop check
+	claim      ownership.Claim
 }
 
 func (c *Connector) newStartAttempt() *startAttempt {
@@ -342,6 +344,9 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	// Clear the Clean flag only after Resolve. Resolve reads the flag to find out whether the previous owner stopped
 	// cleanly, and emits events accordingly.
 	if err := c.claims.markInUse(ctx, result.Checkpoints); err != nil {
+		return err
+	}
+	if err := c.confirmOwner(ctx, t); err != nil {
 		return err
 	}
 	for _, at := range result.Checkpoints {

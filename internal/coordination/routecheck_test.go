@@ -172,6 +172,7 @@ func TestTargetTopicMayChangeAfterTheTopicOrTheRouteRecordWasRemoved(t *testing.
 		c := recorded(t)
 		c.TargetTopic = mapping("orders", "x")
 		require.NoError(t, remove(&c))
+		c.Owners = &ownership.Table{Route: "r", Store: c.Owners.Store, Scope: c.Scope} // the process has restarted
 		require.NoError(t, c.Verify(t.Context()))
 		rejected, err := c.Owners.Claim(t.Context(), map[string]ownership.Claim{"orders": {Pair: ownership.Pair{Target: "x"}}})
 		require.NoError(t, err)

@@ -24,6 +24,7 @@ type Claim struct {
 
 	Partitions int32 // of the source topic
 	failback   bool  // see ClaimReturned
+	handovers  int   // owner.Handovers when the claim succeeded
 }
 
 // rival is another route that owns a claimed topic.
@@ -44,7 +45,8 @@ func (all rivals) add(topic string, r record, o owner) {
 }
 
 // Claim makes this route the owner of source topics, and returns the topics that must not start. A *status.HaltError
-// needs an operator. The other errors of topics, and an error of the whole call, are retriable.
+// needs an operator. The other errors of topics, and an error of the whole call, are retriable. Claim updates the
+// values of claims, which Confirm needs.
 func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]error, error) {
 	contested := rivals{}
 	rejected, err := t.update(ctx, slices.Collect(maps.Keys(claims)), func(s Scope, topic string, r *record) error {
@@ -63,7 +65,7 @@ func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]
 			o.Wanted = cmp.Or(o.Wanted, time.Now().UTC().Truncate(time.Second))
 			contested.add(topic, *r, *o)
 		} else {
-			t.own(s, r, c)
+			claims[topic] = t.own(s, r, c)
 		}
 		return nil
 	})
@@ -82,7 +84,7 @@ func (t *Table) Claim(ctx context.Context, claims map[string]Claim) (map[string]
 }
 
 // own records this route as the owner. It changes nothing if the route is the owner and no other route is waiting.
-func (t *Table) own(s Scope, r *record, c Claim) {
+func (t *Table) own(s Scope, r *record, c Claim) Claim {
 	rival := r.rivalOf(t.Route, c.Pair)
 	own := r.find(func(o owner) bool { return o.Route == t.Route && o.Target == c.Target })
 	// A partition may still be starting when its topic is promoted, so the owner's own claim keeps the promotion.
@@ -90,14 +92,37 @@ func (t *Table) own(s Scope, r *record, c Claim) {
 	if !cmp.Or(own.Wanted, rival.Wanted).IsZero() {
 		next.Version++
 	}
-	if next == own {
-		return
+	if c.handovers = own.Handovers; rival.Route != "" {
+		c.handovers = rival.Handovers + 1
+	}
+	if next.Handovers = c.handovers; next == own {
+		return c
 	}
 	*r = slices.DeleteFunc(*r, func(o owner) bool { return o == own || o == rival })
 	if i := slices.Index(*r, r.current(t.Route)); i >= 0 {
 		(*r)[i].Record = ""
 	}
 	*r = append(*r, next)
+	return c
+}
+
+// Confirm returns a retriable error if a topic has had another owner since Claim. A worker calls it after it has stored
+// the checkpoints from which it starts, and before it sends a record.
+//
+// The worker may have been paused after Claim. Another route would then have taken the topic over without these
+// checkpoints, and the two routes would copy the same records with different producer IDs.
+func (t *Table) Confirm(ctx context.Context, topic string, c Claim) error {
+	failed, err := t.update(ctx, []string{topic}, func(s Scope, _ string, r *record) error {
+		own := r.find(func(o owner) bool { return o.Route == t.Route && o.Pair == c.Pair })
+		if own.Route == "" || own.Handovers != c.handovers {
+			return fmt.Errorf("the owner of topic %s changed while its partitions were starting", topic)
+		}
+		if !own.Wanted.IsZero() {
+			t.own(s, r, c)
+		}
+		return nil
+	})
+	return cmp.Or(err, failed[topic])
 }
 
 // describe returns claims without partitions. It omits a topic unless the source topic and the target topic exist.
@@ -243,7 +268,7 @@ func (h *handover) run(ctx context.Context) error {
 	}
 	// Another worker of this route may have finished the handover before plan read this route's checkpoints. Those
 	// checkpoints would then be newer than the copies.
-	if err = h.whileUnchanged(ctx, func(Scope, *record, Claim) {}); err != nil {
+	if err = h.whileUnchanged(ctx, func(_ Scope, _ *record, c Claim) Claim { return c }); err != nil {
 		return err
 	}
 	copies = slices.DeleteFunc(copies, func(c offsets.BeginRequest) bool { return h.rejected[c.Next.Partition.Topic] != nil })
@@ -258,12 +283,12 @@ func (h *handover) run(ctx context.Context) error {
 }
 
 // whileUnchanged calls change for each topic whose owner is unchanged since the handover began, and rejects the others.
-func (h *handover) whileUnchanged(ctx context.Context, change func(Scope, *record, Claim)) error {
+func (h *handover) whileUnchanged(ctx context.Context, change func(Scope, *record, Claim) Claim) error {
 	failed, err := h.update(ctx, slices.Collect(maps.Keys(h.topics)), func(s Scope, topic string, r *record) error {
 		if !slices.Contains(*r, h.topics[topic].owner) {
 			return fmt.Errorf("the owner of topic %s changed while it was being taken over from route %s", topic, h.from)
 		}
-		change(s, r, h.claims[topic])
+		h.claims[topic] = change(s, r, h.claims[topic])
 		return nil
 	})
 	for topic, reason := range failed {

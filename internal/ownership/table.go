@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -67,6 +68,8 @@ type Table struct {
 	Source, Target Cluster
 	// InFile reports whether the configuration file of this process has a route.
 	InFile func(route string) bool
+
+	scope atomic.Pointer[Scope] // set once it is complete
 }
 
 // record holds the owners of one source topic: at most one for each route and target topic. It is stored under the source
@@ -83,8 +86,9 @@ type owner struct {
 	Promoted bool   `json:"promoted,omitempty"`
 	// Wanted is when another route began to wait for the topic. The owner clears it whenever it starts a partition, and
 	// then increases Version. That cancels a handover that began while the owner looked stopped.
-	Wanted  time.Time `json:"wanted,omitzero"`
-	Version int       `json:"version,omitempty"`
+	Wanted    time.Time `json:"wanted,omitzero"`
+	Version   int       `json:"version,omitempty"`
+	Handovers int       `json:"handovers,omitempty"` // see Table.Confirm
 }
 
 // current returns the entry of the target topic to which a route copies the source topic now, or the zero value.
@@ -110,6 +114,17 @@ func (s Scope) prefix() string {
 	return KeyPrefix + url.PathEscape(s.Target) + "/" + url.PathEscape(s.Source) + "/"
 }
 
+func (t *Table) readScope(ctx context.Context) (Scope, error) {
+	if known := t.scope.Load(); known != nil {
+		return *known, nil
+	}
+	s, err := t.Scope(ctx)
+	if err == nil && s.Confirmed && s.Record != "" {
+		t.scope.Store(&s)
+	}
+	return s, err
+}
+
 // update changes the records of source topics with compare-and-set, and returns the errors of change by topic. An
 // unreadable record is an error of its topic only. The calls of change do not overlap.
 func (t *Table) update(ctx context.Context, topics []string, change func(s Scope, topic string, r *record) error) (map[string]error, error) {
@@ -117,7 +132,7 @@ func (t *Table) update(ctx context.Context, topics []string, change func(s Scope
 	if len(topics) == 0 {
 		return failed, nil
 	}
-	scope, err := t.Scope(ctx)
+	scope, err := t.readScope(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +165,7 @@ func (t *Table) update(ctx context.Context, topics []string, change func(s Scope
 
 // topics lists the source topics that have a record and that match.
 func (t *Table) topics(ctx context.Context, match func(topic string) bool) ([]string, error) {
-	scope, err := t.Scope(ctx)
+	scope, err := t.readScope(ctx)
 	if err != nil {
 		return nil, err
 	}
