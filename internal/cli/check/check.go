@@ -61,7 +61,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	p.checkExperimental()
 	switch {
 	case p.file.OnKafka():
-		p.checkStateTopic(ctx, source, target)
+		if err = p.checkState(ctx, source, target); err != nil {
+			return nil, err
+		}
 	case p.file.OnZooKeeper():
 		p.checkZooKeeperTrees(ctx)
 	default:

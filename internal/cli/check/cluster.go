@@ -55,7 +55,15 @@ func newClusterInfo(role string, cfg cluster.Config) (*clusterInfo, error) {
 	return &clusterInfo{Set: set, role: role, versions: map[kmsg.Key]int16{}, operations: wire.UnknownOperations}, err
 }
 
-func (s *clusterInfo) key(name string) string { return "route." + s.role + "." + name }
+// roleState is the role of a third cluster that holds the state.
+const roleState = "state"
+
+func (s *clusterInfo) key(name string) string {
+	if s.role == roleState {
+		return "clusters." + s.Config.Name + "." + name
+	}
+	return "route." + s.role + "." + name
+}
 
 // connect connects to each bootstrap address, and then to the advertised address of each broker.
 func (s *clusterInfo) connect(ctx context.Context, r *Report) {

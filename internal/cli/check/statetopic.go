@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 )
@@ -15,23 +17,70 @@ import (
 // stateTopicKey is the key of the findings about the state topic and the group of the Kafka backend.
 const stateTopicKey = "state topic"
 
-// checkStateTopic checks that the Kafka backend can use its topic and its group.
-func (p *checker) checkStateTopic(ctx context.Context, source, target *clusterInfo) {
-	c, name := target, p.file.StateName()
-	if p.file.StateOnSource() {
+// failbackKey is the key of the finding about the state topic and the group on the source.
+const failbackKey = "state topic for a failback"
+
+// checkState checks the cluster that will hold the state of the route. That may be a third cluster.
+func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) error {
+	cfg, c := p.file.StateCluster(), target
+	switch {
+	case p.file.StateOnSource():
 		c = source
+		p.add(result{
+			Warning, "coordination.kafka.cluster", p.file.Coordination.Kafka.Cluster,
+			"keeps the state of the route on its source, so a failover is impossible after the loss of the source",
+			"remove the key to keep the state on the target, or name a third cluster; `causeway state migrate` moves existing state",
+		})
+	case !config.SameCluster(cfg.Bootstrap, target.Config.Bootstrap):
+		var err error
+		if c, err = newClusterInfo(roleState, cfg); err != nil {
+			return err
+		}
+		defer c.Close()
+		c.connect(ctx, &p.Report)
 	}
+	if p.checkStateTopic(ctx, c); c.reachable { // not for a failback, because FindCoordinator can create __consumer_offsets
+		p.checkGroupCoordinator(ctx, c, p.file.StateName())
+	}
+	if p.file.Coordination.Kafka.Cluster == "" && source.reachable {
+		p.checkFailbackState(ctx, source)
+	}
+	return nil
+}
+
+// checkFailbackState reports whether a failback could keep its state on the source. The result is never a problem of the
+// route, because a source may be read-only on purpose.
+func (p *checker) checkFailbackState(ctx context.Context, source *clusterInfo) {
+	trial := &checker{file: p.file}
+	trial.checkStateTopic(ctx, source)
+	var obstacles []string
+	for _, f := range trial.Findings {
+		if f.Severity != OK {
+			obstacles = append(obstacles, strings.TrimSuffix(f.Reason, nothingMirrored))
+		}
+	}
+	at := result{OK, failbackKey, p.file.StateName(), "a failback can create or use the topic and the group on the source", ""}
+	if len(obstacles) > 0 {
+		at.Reason = "not needed until `causeway failback`, which would fail now: " + strings.Join(obstacles, "; ")
+	}
+	p.add(at)
+}
+
+const nothingMirrored = ": nothing can be mirrored"
+
+// checkStateTopic checks that the Kafka backend can use its topic and its group on a cluster.
+func (p *checker) checkStateTopic(ctx context.Context, c *clusterInfo) {
 	if !c.reachable {
 		return
 	}
+	name := p.file.StateName()
 	denied := func(acl cluster.ACL) {
-		p.add(result{Error, stateTopicKey, name, p.denial(c.role, acl) + ": nothing can be mirrored", "grant " + acl.String()})
+		p.add(result{Error, stateTopicKey, name, c.Config.WithRole(c.role).Identity().Denial(acl) + nothingMirrored, "grant " + acl.String()})
 	}
 	if len(c.unreadableGroups(ctx, []string{name})) > 0 {
 		denied(cluster.GroupACL("Read", name))
 	}
-	p.checkGroupCoordinator(ctx, c, name)
-	at := result{OK, stateTopicKey, name, "exists on the " + c.role + "; the mirror will resume from the checkpoints in it", ""}
+	at := result{OK, stateTopicKey, name, "exists on the " + c.role + " cluster; the mirror will resume from the checkpoints in it", ""}
 	found, err := c.describeTopics(ctx, []string{name})
 	topic := found[name]
 	switch {
@@ -62,7 +111,7 @@ func (p *checker) checkStateTopic(ctx context.Context, source, target *clusterIn
 // checkNewStateTopic asks the brokers whether they would create the state topic.
 func (p *checker) checkNewStateTopic(ctx context.Context, c *clusterInfo, at result) {
 	cfg := statelog.Config{Topic: at.Value, ReplicationFactor: p.file.Coordination.Kafka.ReplicationFactor}
-	at.Reason = fmt.Sprintf("does not exist yet; the mirror will create it on the %s, and then needs Read, Write and DescribeConfigs on it", c.role)
+	at.Reason = fmt.Sprintf("does not exist yet; the mirror will create it on the %s cluster, and then needs Read, Write and DescribeConfigs on it", c.role)
 	if err := c.Admin.TryTopics(ctx, cfg.Spec(c.brokers))[at.Value]; err != nil {
 		at.Severity, at.Reason = Error, "does not exist and cannot be created: "+err.Error()
 		at.Fix = "correct that, or create the topic with one partition and cleanup.policy=compact"

@@ -1,11 +1,14 @@
 package check
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/control"
 )
 
 func TestCheckReportsAnUnusableStateTopic(t *testing.T) {
@@ -42,4 +45,39 @@ func TestCheckReportsAnUnusableStateTopic(t *testing.T) {
 			require.Contains(t, requireFinding(t, r, row.severity, stateTopicKey, name).Reason, want)
 		})
 	}
+}
+
+func TestCheckExaminesTheClusterThatHoldsTheStateOfEachRoute(t *testing.T) {
+	t.Parallel()
+	const name = "__causeway-state-causeway"
+	l := newFixture(t, nil, nil)
+	l.reads = []string{"FindCoordinator", "Heartbeat"}
+	third, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(third.Close)
+	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+	require.NoError(t, l.target.CreateTopic("orders", 1, nil))
+	for _, c := range []*kfake.Cluster{l.source, third} {
+		require.NoError(t, c.CreateTopic(name, 1, map[string]string{"cleanup.policy": "delete"}))
+	}
+	check := func(route, stateCluster string) *Report {
+		f := parse(t, fmt.Sprintf(`
+clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%q]}, c: {bootstrap: [%q]}}
+routes: [{name: ab, source: a, target: b, topics: {include: [orders]}}, {name: ba, source: b, target: a, topics: {include: [orders]}}]
+coordination: {backend: kafka, kafka: {cluster: %q}}`, l.source.ListenAddrs()[0], l.target.ListenAddrs()[0], third.ListenAddrs()[0], stateCluster))
+		one, err := f.ForRoute(&control.RouteSpec{Name: route})
+		require.NoError(t, err)
+		return l.check(t, one)
+	}
+
+	r := check("ab", "")
+	requireFinding(t, r, OK, stateTopicKey, name)
+	require.Contains(t, requireFinding(t, r, OK, failbackKey, name).Reason, "cleanup.policy")
+	require.Zero(t, r.Count(Error), "the source is no obstacle until a failback")
+	r = check("ba", "")
+	requireFinding(t, r, Error, stateTopicKey, name)
+	require.NotContains(t, requireFinding(t, r, OK, failbackKey, name).Reason, "would fail")
+	requireFinding(t, check("ab", "c"), Error, stateTopicKey, name)
+	requireFinding(t, check("ba", "b"), Warning, "coordination.kafka.cluster", "b")
+	require.Nil(t, l.target.TopicInfo(name))
 }
