@@ -223,6 +223,17 @@ func (l *location) Read(ctx context.Context) ([]byte, error) {
 	return l.routes.Read(ctx)
 }
 
+// RouteLister is implemented by the catalogs of OpenState.
+type RouteLister interface {
+	// RoutesWithCheckpoints lists the routes that have checkpoints in the catalog's store. Call it after a successful Read.
+	RoutesWithCheckpoints(ctx context.Context) ([]string, error)
+}
+
+// RoutesWithCheckpoints implements RouteLister.
+func (l *location) RoutesWithCheckpoints(ctx context.Context) ([]string, error) {
+	return kvstore.Routes(ctx, l.store)
+}
+
 // findTopic returns nil if the state topic exists. A missing ACL counts as a missing topic, because it is normal on a
 // source, and because a process that cannot read the state cannot run its routes either.
 func (l *location) findTopic(ctx context.Context) error {

@@ -44,6 +44,9 @@ func newStateMigrate(stdout, stderr io.Writer) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, warning := range result.Warnings {
+				fmt.Fprintln(stderr, "warning:", warning)
+			}
 			return out.print(stdout, result, func(*table) {
 				fmt.Fprintf(stdout, "copied %s, the settings of %s and %s from %s to %s\n", human.Plural(result.Checkpoints, "checkpoint"),
 					human.Plural(result.Settings, "topic"), human.Plural(result.Commands, "pending command"), result.From, result.To)

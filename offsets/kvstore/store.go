@@ -32,6 +32,17 @@ func New(state kv.Store, routeName string) *Store {
 	return &Store{state: state, name: routeName, prefix: "offsets/" + routeName + "/"}
 }
 
+// Routes lists the routes that have checkpoints in state, sorted.
+func Routes(ctx context.Context, state kv.Store) (names []string, err error) {
+	keys, err := state.Keys(ctx, "offsets/")
+	for _, key := range keys {
+		if name, rest, _ := strings.Cut(key, "/"); strings.HasPrefix(rest, "checkpoints/") {
+			names = append(names, name)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names))), err
+}
+
 // Close does nothing, because the kv.Store is shared.
 func (*Store) Close() error { return nil }
 

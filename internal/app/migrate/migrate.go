@@ -31,51 +31,113 @@ type Result struct {
 	Checkpoints int    `json:"checkpoints"`
 	Settings    int    `json:"topic_settings"`
 	Commands    int    `json:"pending_commands"`
+	// Warnings describe the state that was not copied, or may not have been.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Run copies the state of all routes between the backends of two validated configurations. Its errors include ErrRunning, ErrNoState,
 // ErrSpilled, ErrDifferentState and *coordination.RouteMismatchError.
-func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (result Result, err error) {
-	result = Result{From: location(from), To: location(to)}
-	if result.From == result.To {
-		return result, errors.New("--from and --to both store their checkpoints in " + result.From)
+func Run(ctx context.Context, from, to *config.File, log hclog.Logger) (Result, error) {
+	m := &migration{from: from, to: to, log: log, open: map[string]*deployment{}}
+	m.result.From, m.result.To = locations(from), locations(to)
+	if m.result.From == m.result.To {
+		return m.result, errors.New("--from and --to both store their checkpoints in " + m.result.From)
 	}
-	if err = requireStore(ctx, from, log); err != nil {
-		return result, fmt.Errorf("%s: %w", result.From, err)
+	err := m.run(ctx)
+	for _, d := range m.open {
+		err = errors.Join(err, d.close())
 	}
-	old, err := connect(ctx, from, log)
-	if err != nil {
-		return result, err
-	}
-	defer func() { err = errors.Join(err, old.close()) }()
-	pairs, err := old.pairRoutes(ctx, to)
-	if err != nil {
-		return result, err
-	}
-	m := &migration{old: old, to: to, result: &result}
-	defer func() { err = errors.Join(err, m.close()) }()
-	err = m.run(ctx, pairs)
-	return result, err
+	return m.result, err
 }
+
+// migration copies each route from the store that holds it to the store that will hold it. With the state on the targets,
+// a side has several stores. A store can be on both sides, for example when coordination.kafka.cluster is removed.
+type migration struct {
+	from, to *config.File
+	log      hclog.Logger
+	// open has one connection for each location. A second member of the same group would count as a running mirror.
+	open   map[string]*deployment
+	stored coordination.StoredRoutes // the run-time routes of all old stores
+	result Result
+}
+
+func (m *migration) warn(format string, args ...any) {
+	m.result.Warnings = append(m.result.Warnings, fmt.Sprintf(format, args...))
+}
+
+// connect returns the store of the routes into a target. That creates a missing state topic or state file.
+func (m *migration) connect(ctx context.Context, f *config.File, target string) (*deployment, error) {
+	at := location(f, target)
+	if m.open[at] == nil {
+		d, err := connect(ctx, f, target, m.log)
+		if err != nil {
+			return nil, err
+		}
+		m.open[at] = d
+	}
+	return m.open[at], nil
+}
+
+// readOld connects to the old stores that exist, and reads their run-time routes.
+func (m *migration) readOld(ctx context.Context) error {
+	var withState []string
+	for _, target := range slices.Concat(fileTargets(m.from), m.from.RuntimeTargets()) {
+		at := location(m.from, target)
+		if m.open[at] != nil {
+			continue
+		}
+		switch err := requireStore(ctx, m.from, target, m.log); {
+		case errors.Is(err, ErrNoState):
+			continue
+		case err != nil && !slices.Contains(fileTargets(m.from), target): // for example, a source that is lost
+			m.warn("the run-time routes into %s, if there are any, were not copied: %v", target, err)
+			continue
+		case err != nil:
+			return fmt.Errorf("%s: %w", at, err)
+		}
+		d, err := m.connect(ctx, m.from, target)
+		if err != nil {
+			return err
+		}
+		stored, err := coordination.ReadRoutes(ctx, d.catalog)
+		if err != nil {
+			return fmt.Errorf("%s: %w", at, err)
+		}
+		own := routesIn(stored, m.from, at) // a route that is stored on another cluster than its target never runs
+		m.stored.Routes, m.stored.Removed = append(m.stored.Routes, own.Routes...), append(m.stored.Removed, own.Removed...)
+		names, err := d.storedRoutes(ctx)
+		if err != nil {
+			return fmt.Errorf("%s: %w", at, err)
+		}
+		withState = append(withState, names...)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(withState))) {
+		named := func(spec control.RouteSpec) bool { return spec.Name == name }
+		if !m.from.HasRoute(name) && !slices.ContainsFunc(slices.Concat(m.stored.Routes, m.stored.Removed), named) {
+			m.warn("the checkpoints and promotions of route %s were not copied, because --from does not have that route; %s", name, addRouteHint)
+		}
+	}
+	if m.from.OnZooKeeper() && len(m.from.Clusters) > 0 {
+		m.warn("ZooKeeper does not list the routes that were removed from the file, so their checkpoints were not copied; %s", addRouteHint)
+	}
+	return nil
+}
+
+const addRouteHint = "to keep them, add the route to both files, and repeat the command before you start the mirror"
 
 // pair holds the configuration of one route on both backends.
 type pair struct{ from, to *config.File }
 
 // pairRoutes checks every route before anything is written. It includes the removed routes, which continue from their
 // checkpoints if they are added again.
-func (d *deployment) pairRoutes(ctx context.Context, to *config.File) ([]pair, error) {
-	from := d.file
-	stored, err := coordination.ReadRoutes(ctx, d.catalog)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", location(from), err)
-	}
-	inFile := func(r control.RouteSpec) bool { return from.HasRoute(r.Name) }
-	active := append(from.RouteSpecs(), slices.DeleteFunc(stored.Routes, inFile)...)
+func (m *migration) pairRoutes() ([]pair, error) {
+	inFile := func(r control.RouteSpec) bool { return m.from.HasRoute(r.Name) }
+	active := append(m.from.RouteSpecs(), slices.DeleteFunc(slices.Clone(m.stored.Routes), inFile)...)
 	var pairs []pair
-	for i, spec := range slices.Concat(active, slices.DeleteFunc(stored.Removed, inFile)) {
-		p, err := pairRoute(from, to, spec)
+	for i, spec := range slices.Concat(active, slices.DeleteFunc(slices.Clone(m.stored.Removed), inFile)) {
+		p, err := pairRoute(m.from, m.to, spec)
 		if err != nil && i >= len(active) { // for example, its cluster is no longer in the files
-			d.log.Warn("the checkpoints of a removed route are not copied", "route", spec.Name, "error", err)
+			m.warn("the checkpoints of the removed route %s were not copied: %v", spec.Name, err)
 			continue
 		}
 		if err == nil {
@@ -83,6 +145,10 @@ func (d *deployment) pairRoutes(ctx context.Context, to *config.File) ([]pair, e
 		}
 		if err != nil {
 			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
+		}
+		if at := location(m.from, spec.Target); m.open[at] == nil {
+			m.warn("route %s was not copied, because there is no %s", spec.Name, at)
+			continue
 		}
 		pairs = append(pairs, p)
 	}
@@ -101,25 +167,16 @@ func pairRoute(from, to *config.File, spec control.RouteSpec) (pair, error) {
 	return pair{old, next}, errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "))
 }
 
-// migration copies routes. It connects to the new backend only when there is state to copy, because that creates the
-// state topic.
-type migration struct {
-	old    *deployment
-	next   *deployment // nil until the first route has state to copy
-	to     *config.File
-	result *Result
-}
-
-func (m *migration) close() error {
-	if m.next == nil {
-		return nil
-	}
-	return m.next.close()
-}
-
 // run copies every route, and then the list of the routes that were added at run time. A route that has mirrored nothing
 // yet may still have a pause or topics. It is copied only after another route has shown that --from is correct.
-func (m *migration) run(ctx context.Context, pairs []pair) error {
+func (m *migration) run(ctx context.Context) error {
+	if err := m.readOld(ctx); err != nil {
+		return err
+	}
+	pairs, err := m.pairRoutes()
+	if err != nil {
+		return err
+	}
 	unused, err := m.copyRoutes(ctx, pairs)
 	if err != nil {
 		return err
@@ -130,7 +187,7 @@ func (m *migration) run(ctx context.Context, pairs []pair) error {
 	if _, err = m.copyRoutes(ctx, unused); err != nil {
 		return err
 	}
-	return copyCatalog(ctx, m.old.catalog, m.next.catalog, m.to)
+	return m.copyCatalogs(ctx)
 }
 
 // copyRoutes returns the routes that it has skipped because of ErrNoState.
@@ -148,23 +205,24 @@ func (m *migration) copyRoutes(ctx context.Context, pairs []pair) (skipped []pai
 	return skipped, nil
 }
 
+// copyRoute connects to the new store only when there is state to copy, because that creates the state topic.
 func (m *migration) copyRoute(ctx context.Context, p pair) error {
-	return m.old.asLeader(ctx, p.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
+	from := m.open[location(m.from, p.from.Route.Target.Name)]
+	return from.asLeader(ctx, p.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
 		all, err := old.export(ctx, oldCluster, m.result.Routes > 0)
 		if err != nil {
-			return fmt.Errorf("%s: %w", m.result.From, err)
+			return fmt.Errorf("%s: %w", from.location, err)
 		}
 		m.result.Checkpoints += len(all.checkpoints)
 		m.result.Settings += len(all.settings)
 		m.result.Commands += len(all.commands)
-		if m.next == nil {
-			if m.next, err = connect(ctx, m.to, m.old.log); err != nil {
-				return err
-			}
+		to, err := m.connect(ctx, m.to, p.to.Route.Target.Name)
+		if err != nil || to == from {
+			return err
 		}
-		return m.next.asLeader(ctx, p.to, func(ctx context.Context, next *side, c coordination.Cluster) error {
+		return to.asLeader(ctx, p.to, func(ctx context.Context, next *side, c coordination.Cluster) error {
 			if err := next.add(ctx, c, all); err != nil {
-				return fmt.Errorf("%s: %w", m.result.To, err)
+				return fmt.Errorf("%s: %w", to.location, err)
 			}
 			return errors.Join(old.requireNoWorkers(oldCluster), next.requireNoWorkers(c)) // a worker may have started meanwhile
 		})
@@ -253,22 +311,47 @@ func forBackend(spec control.RouteSpec, f *config.File) control.RouteSpec {
 	return spec
 }
 
-// copyCatalog copies the run-time routes to the backend of f. It fails if that backend already has other routes.
-func copyCatalog(ctx context.Context, from, to coordination.Catalog, f *config.File) error {
-	stored, err := coordination.ReadRoutes(ctx, from)
-	if err != nil || len(stored.Routes)+len(stored.Removed) == 0 {
-		return err
+// routesIn returns the routes whose state is at a location, according to f.
+func routesIn(all coordination.StoredRoutes, f *config.File, at string) coordination.StoredRoutes {
+	elsewhere := func(spec control.RouteSpec) bool { return location(f, spec.Target) != at }
+	all.Routes, all.Removed = slices.DeleteFunc(slices.Clone(all.Routes), elsewhere), slices.DeleteFunc(slices.Clone(all.Removed), elsewhere)
+	return all
+}
+
+// copyCatalogs gives each new store its run-time routes. A store that is also an old store comes last, because it loses
+// the routes that have moved, and a repeated command would no longer find them.
+func (m *migration) copyCatalogs(ctx context.Context) error {
+	for _, alsoOld := range []bool{false, true} {
+		for at, d := range m.open {
+			if !holdsState(m.to, at) || holdsState(m.from, at) != alsoOld {
+				continue
+			}
+			if err := copyCatalog(ctx, m.stored, d.catalog, m.to, at); err != nil {
+				return fmt.Errorf("%s: %w", at, err)
+			}
+		}
 	}
-	for _, specs := range [][]control.RouteSpec{stored.Routes, stored.Removed} {
+	return nil
+}
+
+// copyCatalog stores those of all routes whose state is at a location. It fails if the catalog has routes that all lacks.
+func copyCatalog(ctx context.Context, all coordination.StoredRoutes, to coordination.Catalog, f *config.File, at string) error {
+	if len(all.Routes)+len(all.Removed) == 0 {
+		return nil
+	}
+	known, own := slices.Concat(all.Routes, all.Removed), routesIn(all, f, at)
+	for _, specs := range [][]control.RouteSpec{known, own.Routes, own.Removed} {
 		for i := range specs {
 			specs[i] = forBackend(specs[i], f)
 		}
 	}
-	return coordination.UpdateRoutes(ctx, to, func(old *coordination.StoredRoutes) error {
-		if len(old.Routes)+len(old.Removed) > 0 && !reflect.DeepEqual(*old, stored) {
-			return fmt.Errorf("the new backend already stores other routes: %w", control.ErrConflict)
+	return coordination.UpdateRoutes(ctx, to, func(stored *coordination.StoredRoutes) error {
+		for _, spec := range slices.Concat(stored.Routes, stored.Removed) {
+			if !slices.ContainsFunc(known, func(other control.RouteSpec) bool { return reflect.DeepEqual(spec, other) }) {
+				return fmt.Errorf("it already stores another route called %s: %w", spec.Name, control.ErrConflict)
+			}
 		}
-		*old = stored
+		stored.Routes, stored.Removed = own.Routes, own.Removed
 		return nil
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -50,7 +52,7 @@ func example(t *testing.T) *state {
 }
 
 func asLeader(ctx context.Context, f *config.File, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {
-	d, err := connect(ctx, f, log)
+	d, err := connect(ctx, f, f.Route.Target.Name, log)
 	if err != nil {
 		return err
 	}
@@ -223,13 +225,9 @@ func TestRouteWithAnOffsetsGroupCanLeaveZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, spec.OffsetsGroup, p.from.Group())
 
-	old := coordination.NewCatalog(coordinationtest.OpenStore(t, t.TempDir()))
 	next := coordination.NewCatalog(coordinationtest.OpenStore(t, to.Offsets.Dir))
-	require.NoError(t, old.Update(t.Context(), func([]byte) ([]byte, error) {
-		return json.Marshal(map[string]any{"v": 1, "routes": []any{spec}})
-	}))
 	for range 2 { // an interrupted migration is repeated
-		require.NoError(t, copyCatalog(t.Context(), old, next, to))
+		require.NoError(t, copyCatalog(t.Context(), coordination.StoredRoutes{Routes: []control.RouteSpec{spec}}, next, to, location(to, "")))
 	}
 	stored, err := coordination.ReadRoutes(t.Context(), next)
 	require.NoError(t, err)
@@ -251,4 +249,81 @@ func TestMissingStateTopicIsNotCreated(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoState)
 	require.Nil(t, c.TopicInfo(from.StateName()))
 	require.ErrorContains(t, err, "offsets.dir")
+}
+
+func TestRouteThatWasRemovedFromTheFileIsReported(t *testing.T) {
+	t.Parallel()
+	from := directory(t)
+	gone, err := from.ForRoute(&control.RouteSpec{Name: "gone", Source: "source", Target: "target"})
+	require.NoError(t, err)
+	fill(t, from, example(t))
+	fill(t, gone, example(t))
+	result, err := Run(t.Context(), from, directory(t), hclog.NewNullLogger())
+	require.NoError(t, err)
+	require.Len(t, result.Warnings, 1)
+	require.Contains(t, result.Warnings[0], "gone")
+}
+
+// The state goes from a directory to one cluster, to the targets, to another cluster that is also a target, and back.
+func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
+	t.Parallel()
+	clusters := map[string]*kfake.Cluster{}
+	for _, name := range []string{"a", "b", "c", "d"} {
+		c, err := kfake.NewCluster(kfake.NumBrokers(1))
+		require.NoError(t, err)
+		t.Cleanup(c.Close)
+		clusters[name] = c
+	}
+	file := func(coordinationKeys string) *config.File {
+		text := "routes: [{name: ab, source: a, target: b}, {name: ba, source: b, target: a}]\n" + coordinationKeys + "\nclusters:\n"
+		for name, c := range clusters {
+			text += fmt.Sprintf("  %s: {bootstrap: [%q]}\n", name, c.ListenAddrs()[0])
+		}
+		f := config.DefaultForRun()
+		require.NoError(t, conf.Decode([]byte(text), &f, nil))
+		f.SelectBackend()
+		return &f
+	}
+	onDisk := func() *config.File { return file("offsets: {dir: " + t.TempDir() + "}") }
+	first, last, onTargets := onDisk(), onDisk(), file("")
+	added, states := control.RouteSpec{Name: "ac", Source: "a", Target: "c"}, map[string]*state{}
+	specs := append(first.RouteSpecs(), added)
+	for _, spec := range specs {
+		states[spec.Name] = example(t)
+		states[spec.Name].excluded[spec.Name] = true
+		one, err := first.ForRoute(&spec)
+		require.NoError(t, err)
+		all := example(t) // fill consumes the state
+		all.excluded[spec.Name] = true
+		fill(t, one, all)
+	}
+	writeCatalog(t, first, map[string]any{"v": 1, "routes": []any{added}})
+	migrate := func(from, to *config.File) {
+		result, err := Run(t.Context(), from, to, hclog.NewNullLogger())
+		require.NoError(t, err)
+		require.Empty(t, result.Warnings)
+		require.Equal(t, 3, result.Checkpoints)
+	}
+	catalog := func(f *config.File, target string) []control.RouteSpec {
+		d, err := connect(t.Context(), f, target, hclog.NewNullLogger())
+		require.NoError(t, err)
+		stored, err := coordination.ReadRoutes(t.Context(), d.catalog)
+		require.NoError(t, errors.Join(err, d.close()))
+		return stored.Routes
+	}
+
+	onB := file("coordination: {kafka: {cluster: b}}")
+	migrate(first, onB)
+	require.Nil(t, clusters["a"].TopicInfo(onB.StateName()))
+	migrate(onB, onTargets)
+	require.Equal(t, []control.RouteSpec{added}, catalog(onTargets, "c"))
+	require.Empty(t, catalog(onTargets, "b"))
+	require.Nil(t, clusters["d"].TopicInfo(onB.StateName()), "no route writes to this cluster")
+	onA := file("coordination: {kafka: {cluster: a}}")
+	migrate(onTargets, onA)
+	migrate(onA, last)
+	require.Equal(t, []control.RouteSpec{added}, catalog(last, "c"))
+	for _, spec := range specs {
+		require.Equal(t, states[spec.Name], stateOf(t, last, &spec))
+	}
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
@@ -25,6 +28,9 @@ import (
 
 // leaderPollInterval is how often a side is checked for another leader.
 const leaderPollInterval = 50 * time.Millisecond
+
+// searchTimeout limits the search for the state topic on one cluster.
+const searchTimeout = 20 * time.Second
 
 // ErrRunning means that a process of the mirror is still running.
 var ErrRunning = errors.New("the mirror is running; stop all of its processes, and wait for the session timeout of any that were killed")
@@ -45,11 +51,11 @@ type side struct {
 	close       func() error
 }
 
-// location describes where a configuration stores its checkpoints.
-func location(f *config.File) string {
+// location identifies the store that holds the checkpoints of the routes into a target, and describes it.
+func location(f *config.File, target string) string {
 	switch {
 	case f.OnKafka():
-		return fmt.Sprintf("topic %s on %s", f.StateName(), f.StateCluster().Bootstrap)
+		return fmt.Sprintf("topic %s on %s", f.StateName(), slices.Sorted(slices.Values(f.StateClusterOf(target).Bootstrap)))
 	case f.OnDisk():
 		dir, _ := filepath.Abs(f.Offsets.Dir) // empty after an error
 		return "directory " + cmp.Or(dir, f.Offsets.Dir)
@@ -57,40 +63,78 @@ func location(f *config.File) string {
 	return fmt.Sprintf("group %s in ZooKeeper %s", f.Group(), f.OffsetsZooKeeper())
 }
 
-// deployment is the backend of one configuration file.
+func fileTargets(f *config.File) (names []string) {
+	for _, spec := range f.RouteSpecs() {
+		names = append(names, spec.Target)
+	}
+	return names
+}
+
+// locations describes the stores of the routes of a file.
+func locations(f *config.File) string {
+	targets, all := fileTargets(f), []string{}
+	if len(targets) == 0 {
+		targets = f.RuntimeTargets()
+	}
+	for _, target := range targets {
+		all = append(all, location(f, target))
+	}
+	if f.OnKafka() && f.Coordination.Kafka.Cluster == "" && len(f.Clusters) > 0 {
+		all = append(all, "the targets of run-time routes")
+	}
+	return human.And(slices.Compact(slices.Sorted(slices.Values(all))))
+}
+
+// holdsState reports whether a configuration may have state at a location.
+func holdsState(f *config.File, at string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(f.NamedClusters())), func(target string) bool { return location(f, target) == at })
+}
+
+// deployment is the connection to one store.
 type deployment struct {
-	id      string // of this process
-	log     hclog.Logger
-	file    *config.File
-	state   app.Backend           // nil on ZooKeeper
-	zk      *zookeeper.Deployment // nil on the other backends
-	catalog coordination.Catalog
-	close   func() error
+	id       string // of this process
+	location string
+	target   string // selects the store in state
+	log      hclog.Logger
+	state    app.Backend           // nil on ZooKeeper
+	zk       *zookeeper.Deployment // nil on the other backends
+	catalog  coordination.Catalog
+	close    func() error
 }
 
 // requireStore returns ErrNoState if the state file or the state topic is missing, because connect would create it.
-func requireStore(ctx context.Context, f *config.File, log hclog.Logger) error {
+func requireStore(ctx context.Context, f *config.File, target string, log hclog.Logger) error {
 	if f.OnDisk() && !bolt.Exists(f.Offsets.Dir) {
 		return ErrNoState
 	}
 	if !f.OnKafka() {
 		return nil
 	}
-	client, err := wire.NewClient(f.StateCluster(), log)
+	client, err := wire.NewClient(f.StateClusterOf(target), log)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
 	metadata, err := client.Metadata(ctx, f.StateName())
-	if err == nil && errors.Is(metadata.Topics[f.StateName()].Err, kerr.UnknownTopicOrPartition) {
-		return ErrNoState
+	if err != nil {
+		return err
 	}
-	return err
+	switch err = metadata.Topics[f.StateName()].Err; {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return ErrNoState
+	case errors.Is(err, kerr.TopicAuthorizationFailed) && f.StateLocation(target) == target && !slices.Contains(fileTargets(f), target):
+		return ErrNoState // a source normally denies it, and the mirror then has no state there
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return err
+	}
+	return nil
 }
 
-// connect connects to a backend. The caller must close the result.
-func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment, error) {
-	d := &deployment{id: "state-migrate-" + time.Now().Format("150405.000000"), log: log, file: f}
+// connect connects to the store of the routes into a target. The caller must close the result.
+func connect(ctx context.Context, f *config.File, target string, log hclog.Logger) (*deployment, error) {
+	d := &deployment{id: "state-migrate-" + time.Now().Format("150405.000000"), location: location(f, target), target: target, log: log}
 	if f.OnZooKeeper() {
 		zk, err := zookeeper.NewDeployment(f, zookeeper.Process{ID: d.id, Controller: true}, log)
 		if err != nil {
@@ -106,15 +150,25 @@ func connect(ctx context.Context, f *config.File, log hclog.Logger) (*deployment
 	if err != nil {
 		return nil, err
 	}
-	d.state, d.catalog, d.close = state, state.Catalogs()[f.StateLocation(f.Route.Target.Name)], state.Close
+	d.state, d.catalog, d.close = state, state.Catalogs()[f.StateLocation(target)], state.Close
 	return d, nil
+}
+
+// storedRoutes lists the routes that have checkpoints. It returns nothing on ZooKeeper.
+func (d *deployment) storedRoutes(ctx context.Context) ([]string, error) {
+	if lister, ok := d.catalog.(app.RouteLister); ok {
+		return lister.RoutesWithCheckpoints(ctx)
+	}
+	return nil, nil
 }
 
 // open connects to the side of the route that f describes. The caller must close the result.
 func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
-	s := &side{id: d.id, file: f, location: location(d.file)}
+	s := &side{id: d.id, file: f, location: d.location}
 	if d.state != nil {
-		stored, err := d.state.OpenRoute(ctx, f, prometheus.NewRegistry(), d.log)
+		here := *f // on the other side, this store may hold the routes into other targets too
+		here.Route.Target.Name = d.target
+		stored, err := d.state.OpenRoute(ctx, &here, prometheus.NewRegistry(), d.log)
 		if err != nil {
 			return nil, err
 		}

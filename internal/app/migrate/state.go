@@ -75,21 +75,15 @@ func (s *state) readCluster(ctx context.Context, c coordination.Cluster) error {
 }
 
 func (s *state) readStore(ctx context.Context, from store) error {
-	contents, err := from.Inventory(ctx)
+	contents, err := offsets.ReadContents(ctx, from)
 	if err != nil {
 		return err
 	}
-	if s.route, err = from.Route(ctx); err != nil {
-		return err
+	s.route, s.documents, s.checkpoints = contents.Route, contents.Documents, map[route.Partition]offsets.Checkpoint{}
+	for _, c := range contents.Checkpoints {
+		s.checkpoints[c.Partition] = c
 	}
-	s.documents = map[string][]byte{}
-	for _, name := range contents.Documents {
-		if s.documents[name], err = from.Document(ctx, name); err != nil {
-			return err
-		}
-	}
-	s.checkpoints, err = from.Load(ctx, contents.Partitions)
-	return err
+	return nil
 }
 
 // dropForeign handles the offsets that another program has stored in ZooKeeper, which are not complete checkpoints.

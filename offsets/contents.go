@@ -1,0 +1,62 @@
+package offsets
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Contents is everything in a store except its events. A backup and a migration copy it, so they include every Table
+// without knowing its name.
+type Contents struct {
+	Route       Route        `json:"route"`
+	Documents   Documents    `json:"documents"`
+	Checkpoints []Checkpoint `json:"checkpoints"` // sorted by partition
+}
+
+// Documents holds documents by name. It is a DocumentStore in memory, so that a Table can read and change a copy. It is
+// not safe for concurrent changes.
+type Documents map[string][]byte
+
+// Document implements DocumentStore.
+func (d Documents) Document(_ context.Context, name string) ([]byte, error) { return d[name], nil }
+
+// SwapDocument implements DocumentStore. There is no other writer, so it does not compare the old content.
+func (d Documents) SwapDocument(_ context.Context, name string, _, next []byte) error {
+	d[name] = next
+	return nil
+}
+
+// Listable is a store whose contents can be listed. The stores of all backends implement it.
+type Listable interface {
+	DocumentStore
+	RouteStore
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]Checkpoint, error)
+	Inventory(ctx context.Context) (Inventory, error)
+}
+
+// ReadContents reads a whole store. It reads the checkpoints last, so they are not older than a cutover that the
+// documents describe.
+func ReadContents(ctx context.Context, s Listable) (*Contents, error) {
+	listed, err := s.Inventory(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := &Contents{Documents: Documents{}}
+	if all.Route, err = s.Route(ctx); err != nil {
+		return nil, err
+	}
+	for _, name := range listed.Documents {
+		if all.Documents[name], err = s.Document(ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	checkpoints, err := s.Load(ctx, listed.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	all.Checkpoints = slices.SortedFunc(maps.Values(checkpoints), func(a, b Checkpoint) int { return a.Partition.Compare(b.Partition) })
+	return all, nil
+}
