@@ -14,14 +14,20 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// Saved is a backup of the assignment and the settings. Save creates it and Restore applies it.
+// Saved is the backup of one route. Backup creates it and Restore applies it. It omits the pending commands, because an
+// offset reset must not be repeated, and the records that the processes write again when they start.
 type Saved struct {
 	Version  int          `json:"v"`
 	Route    string       `json:"route"`
@@ -31,6 +37,21 @@ type Saved struct {
 	Draining []string     `json:"draining"`
 	// BalancingOff is true if an operator has disabled partition moves.
 	BalancingOff bool `json:"balancing_off,omitempty"`
+
+	// Name is the name of the route in commands.
+	Name string `json:"name,omitempty"`
+	// Definition is set if the route was added at run time. Restore ignores it, because the client adds the route first.
+	Definition *control.RouteSpec `json:"definition,omitempty"`
+	// Settings holds the settings that are not in Topics: the pause of the route, and those of topics that are not mirrored.
+	Settings map[string]control.Topic `json:"settings,omitempty"`
+	// Store holds the checkpoints and all tables, including the promotions. It is nil on ZooKeeper.
+	Store *offsets.Contents `json:"store,omitempty"`
+}
+
+// Restored is the result of Restore.
+type Restored struct {
+	// Warnings describe the parts of the backup that were not restored.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // SavedTopic is one topic of a backup.
@@ -49,10 +70,27 @@ type SavedTopic struct {
 // SavedVersion is the version of Saved that this code writes and reads.
 const SavedVersion = 1
 
-// Save returns a backup of the current state. It does no I/O.
-func (t *Term) Save() Saved {
+// Backup returns a backup of the current state.
+func (t *Term) Backup(ctx context.Context) (saved Saved, err error) {
+	if saved = t.save(); t.deps.Contents != nil {
+		if saved.Store, err = t.deps.Contents(ctx); err != nil {
+			return saved, fmt.Errorf("read the checkpoint store: %w", err)
+		}
+	}
+	return saved, nil
+}
+
+// save returns a backup without the checkpoint store. It does no I/O.
+func (t *Term) save() Saved {
 	s := t.cluster.State()
 	out := Saved{Version: SavedVersion, Route: t.deps.Route.String(), Time: time.Now().UTC(), Topics: []SavedTopic{}, Excluded: []string{}, Draining: []string{}, BalancingOff: !s.Balancing}
+	if out.Name, out.Settings = t.deps.Route.Key(), maps.Clone(s.Settings); t.deps.Definition != nil {
+		out.Definition = t.deps.Definition()
+	}
+	maps.DeleteFunc(out.Settings, func(name string, set control.Topic) bool {
+		_, mirrored := s.Topics[name]
+		return mirrored || set.IsZero() || name != control.AllTopics && checkTopic(name, 0) != nil
+	})
 	for _, name := range s.TopicNames() {
 		topic := s.Topics[name]
 		saved := SavedTopic{Topic: name, Partitions: topic.Partitions, Origin: topic.Origin, Owners: map[int32]string{}}
@@ -84,28 +122,79 @@ func (t *Term) Save() Saved {
 	return out
 }
 
-// Restore adds the items of a backup that are missing from the cluster: topics, partitions, settings, exclusions,
-// blacklisted partitions, drained workers, pins and disabled balancing. It never deletes anything. An unassigned
-// partition goes to the worker that the backup names, if that worker is usable. Restore returns *control.InvalidError
-// if the backup is invalid.
-func (t *Term) Restore(ctx context.Context, saved Saved) error {
-	if saved.Version != SavedVersion {
-		return &control.InvalidError{Key: "v", Value: saved.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}
+// errAwaitRestore is the result of a topic discovery with Config.AwaitRestore.
+var errAwaitRestore = errors.New("the route has no stored state and waits for `causeway restore FILE`; " +
+	"to start it without a backup, restart the processes without --await-restore (controller.await_restore)")
+
+// Restore adds the items of a backup that the route lacks. It replaces no stored value, and never mirrors a promoted topic.
+// An unassigned partition goes to the worker that the backup names, if that worker is usable. Restore can be repeated
+// after an error. It returns *control.InvalidError if the backup is invalid.
+//
+// The order of the steps keeps a partition from running before its pause, its exclusion or its promotion is stored.
+func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err error) {
+	if err = saved.check(); err != nil {
+		return result, err
 	}
+	if err = t.checkMarkers(ctx); err != nil && saved.Store != nil {
+		return result, err
+	}
+	if err = t.restoreSettings(ctx, &saved); err != nil {
+		return result, err
+	}
+	outdated, err := t.restoreStore(ctx, &saved)
+	if errors.Is(err, control.ErrUnsupported) { // the topics of a backup may still be useful for another route
+		result.Warnings = append(result.Warnings, "the checkpoints and the promotions were not restored: "+err.Error())
+	} else if err != nil {
+		return result, err
+	}
+	if err = t.restoreTopics(ctx, saved.Topics, &result); err != nil {
+		return result, err
+	}
+	t.discovery.restored.Store(true)
+	if t.discovery.config.Load().First == 0 { // uReplicator's options can delay the first discovery
+		backoff.Wake(t.discovery.wake)
+	}
+	return result, t.resumeAfterTarget(ctx, outdated, &result)
+}
+
+// check returns *control.InvalidError if the backup is invalid.
+func (s *Saved) check() error {
+	if s.Version != SavedVersion {
+		return &control.InvalidError{Key: "v", Value: s.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}
+	}
+	var errs []error
+	for _, topic := range s.Topics {
+		errs = append(errs, topic.check())
+	}
+	for _, name := range s.Excluded {
+		errs = append(errs, checkTopic(name, 0))
+	}
+	for name, settings := range s.Settings {
+		if errs = append(errs, settings.Validate()); name != control.AllTopics {
+			errs = append(errs, checkTopic(name, 0))
+		}
+	}
+	return cmp.Or(errs...)
+}
+
+// restoreSettings restores the pauses, the rate limits, the exclusions and the state of the workers.
+func (t *Term) restoreSettings(ctx context.Context, saved *Saved) error {
+	settings := map[string]control.Topic{}
+	maps.Copy(settings, saved.Settings)
 	for _, topic := range saved.Topics {
-		if err := topic.check(); err != nil {
-			return err
+		if topic.Settings != nil {
+			settings[topic.Topic] = *topic.Settings
 		}
 	}
-	for _, name := range saved.Excluded {
-		if err := checkTopic(name, 0); err != nil {
-			return err
+	for name, set := range settings {
+		if t.cluster.State().Settings[name].IsZero() {
+			if err := t.cluster.Configure(ctx, name, func(now *control.Topic) { *now = set.Clone() }); err != nil {
+				return fmt.Errorf("restore the settings of topic %s: %w", name, err)
+			}
 		}
 	}
-	for _, name := range saved.Excluded {
-		if err := t.cluster.Exclude(ctx, true, name); err != nil {
-			return fmt.Errorf("restore the exclusion of topic %s: %w", name, err)
-		}
+	if err := t.restoreExclusions(ctx, saved.Excluded); err != nil {
+		return fmt.Errorf("restore the exclusions: %w", err)
 	}
 	if saved.BalancingOff && t.cluster.State().Balancing {
 		if err := t.cluster.SetBalancing(ctx, false); err != nil {
@@ -117,11 +206,46 @@ func (t *Term) Restore(ctx context.Context, saved Saved) error {
 			return fmt.Errorf("restore the draining state of worker %s: %w", id, err)
 		}
 	}
-	return t.restoreTopics(ctx, saved.Topics)
+	return nil
+}
+
+// restoreExclusions stops and excludes topics, except those that an operator or a failback has added since the backup.
+// Discovery adds a topic whose exclusion was lost, so other discovered topics are stopped.
+func (t *Term) restoreExclusions(ctx context.Context, names []string) (err error) {
+	var failedBack []string
+	if t.deps.FailedBack != nil && len(names) > 0 {
+		if failedBack, err = t.deps.FailedBack(ctx); err != nil {
+			return err
+		}
+	}
+	topics := t.cluster.State().Topics
+	return t.StopTopics(ctx, slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		topic, mirrored := topics[name]
+		return mirrored && (topic.Origin != coordination.OriginDiscovered || slices.Contains(failedBack, name))
+	}))
+}
+
+// restoreStore restores the checkpoint store, and stops the running topics that it shows to be promoted. The error wraps
+// control.ErrUnsupported if the store of the backup does not fit this route.
+func (t *Term) restoreStore(ctx context.Context, saved *Saved) (outdated []route.Partition, err error) {
+	if saved.Store == nil {
+		return nil, nil
+	}
+	if t.deps.RestoreContents == nil || saved.Name != t.deps.Route.Key() {
+		return nil, fmt.Errorf("%w: they belong to route %s with its state in Kafka or in a directory", control.ErrUnsupported, saved.Name)
+	}
+	if outdated, err = t.deps.RestoreContents(ctx, saved.Store); err != nil {
+		return nil, err
+	}
+	promoted, err := t.promoted(ctx, t.Topics())
+	if err != nil {
+		return nil, err
+	}
+	return outdated, errors.Join(t.StopTopics(ctx, slices.Collect(maps.Keys(promoted))), t.checkMarkers(ctx))
 }
 
 // restoreTopics restores the topics that are neither deselected nor promoted.
-func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic) error {
+func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic, result *Restored) error {
 	names := make([]string, len(topics))
 	for i := range topics {
 		names[i] = topics[i].Topic
@@ -134,18 +258,48 @@ func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic) error {
 		reason := t.discovery.config.Load().stopReason(topic.Topic, topic.Origin)
 		if promoted[topic.Topic] {
 			reason = ReasonPromoted
+		} else if t.markers.onlyMarked(topic.Topic) {
+			reason = reasonMarked
 		}
-		if reason != "" {
-			t.deps.Events.Emit(events.Event{
-				Type: events.TopicDeselected, Severity: events.Warning, Topic: topic.Topic, Reason: reason,
-				Message: "topic " + topic.Topic + " of the backup was not restored",
-			})
+		if message := "topic " + topic.Topic + " of the backup was not restored"; reason != "" {
+			result.Warnings = append(result.Warnings, message+": "+reason)
+			t.deps.Events.Emit(events.Event{Type: events.TopicDeselected, Severity: events.Warning, Topic: topic.Topic, Reason: reason, Message: message})
 		} else if err := t.restoreTopic(ctx, topic); err != nil {
 			return fmt.Errorf("restore topic %s: %w", topic.Topic, err)
 		}
 	}
 	t.wake()
 	return nil
+}
+
+// concurrentResets limits the reset commands that a restore stores at the same time.
+const concurrentResets = 64
+
+// resumeAfterTarget resets the partitions that have no usable checkpoint to the last record of the target. A partition
+// stays halted if that record has no unique match in the source. A pending command of an operator is kept.
+func (t *Term) resumeAfterTarget(ctx context.Context, parts []route.Partition, result *Restored) error {
+	if len(parts) == 0 {
+		return nil
+	}
+	pending, err := t.cluster.Pending(ctx)
+	if err != nil {
+		return err
+	}
+	parts = slices.DeleteFunc(parts, func(p route.Partition) bool {
+		return t.cluster.State().CheckPartition(p) != nil || slices.ContainsFunc(pending, func(c coordination.Command) bool { return c.Partition == p })
+	})
+	if len(parts) == 0 {
+		return nil
+	}
+	result.Warnings = append(result.Warnings, fmt.Sprintf("the checkpoints of %s, such as %s, are too old; they resume after the last "+
+		"record of the target, or stay halted if the source has no unique match for it", human.Plural(len(parts), "partition"), parts[0]))
+	to, _ := control.ParseOffsetSpec("target") // a constant
+	var resets errgroup.Group
+	resets.SetLimit(concurrentResets)
+	for _, p := range parts {
+		resets.Go(func() error { return t.cluster.Command(ctx, p, control.Command{To: &to}) })
+	}
+	return resets.Wait()
 }
 
 // check returns *control.InvalidError if the topic is invalid.
@@ -171,17 +325,12 @@ func (s SavedTopic) check() error {
 	return nil
 }
 
-// restoreTopic restores one topic. It writes the settings and pins first, and creates the topic with its partitions
+// restoreTopic restores one topic. It writes the pins first, and creates the topic with its partitions
 // already blacklisted, so that a paused partition never runs, even briefly.
 func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if s.Unreadable[saved.Topic] {
 			return s.CheckTopic(saved.Topic)
-		}
-		if saved.Settings != nil && s.Settings[saved.Topic].IsZero() {
-			if err := t.cluster.Configure(ctx, saved.Topic, func(now *control.Topic) { *now = saved.Settings.Clone() }); err != nil {
-				return err
-			}
 		}
 		for n, worker := range saved.Pins {
 			if p := (route.Partition{Topic: saved.Topic, Partition: n}); s.Pins[p] == "" {
@@ -227,7 +376,7 @@ func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved S
 	return topic, nil
 }
 
-// backups writes the assignment to a directory whenever it has changed.
+// backups writes a backup to a directory whenever the state has changed.
 type backups struct {
 	term *Term
 	last []byte
@@ -235,15 +384,15 @@ type backups struct {
 
 func newBackups(t *Term) *backups { return &backups{term: t} }
 
-// run writes a backup if the state has changed since the last run. It skips a cluster without topics, so that an
-// emptied cluster does not overwrite a good backup.
-func (b *backups) run(context.Context) error {
+// run writes a backup if the state has changed since the last run. It skips a route without topics and checkpoints, so
+// that an emptied cluster does not overwrite a good backup.
+func (b *backups) run(ctx context.Context) error {
 	if unreadable := b.term.State().Unreadable; len(unreadable) > 0 {
 		return fmt.Errorf("backup skipped and previous backup kept: cannot read the ideal states of %s", strings.Join(slices.Sorted(maps.Keys(unreadable)), ", "))
 	}
-	saved := b.term.Save()
-	if len(saved.Topics) == 0 {
-		return nil
+	saved, err := b.term.Backup(ctx)
+	if err != nil || len(saved.Topics) == 0 && (saved.Store == nil || len(saved.Store.Checkpoints) == 0) {
+		return err
 	}
 	at := saved.Time
 	saved.Time = time.Time{} // a different timestamp does not count as a change
@@ -256,6 +405,11 @@ func (b *backups) run(context.Context) error {
 	if err = os.MkdirAll(dir, 0o750); err != nil {
 		return fmt.Errorf("create the backup directory: %w", err)
 	}
+	if b.last == nil {
+		if err = keepIfLost(filepath.Join(dir, b.term.backupName("causeway-backup")+".json"), saved.Store); err != nil {
+			return fmt.Errorf("keep the backup from before the loss of the state: %w", err)
+		}
+	}
 	for name, body := range b.term.backupFiles(saved) {
 		if err = writeJSON(filepath.Join(dir, name), body); err != nil {
 			return fmt.Errorf("write a backup: %w", err)
@@ -263,6 +417,30 @@ func (b *backups) run(context.Context) error {
 	}
 	b.last = content
 	return nil
+}
+
+// keepIfLost renames the backup at path if it is from a state that has been lost, because the operator still needs it.
+// A store never loses a checkpoint or a document otherwise, and a route keeps its producer ID.
+func keepIfLost(path string, now *offsets.Contents) error {
+	var old Saved
+	text, err := os.ReadFile(path)
+	if err != nil || json.Unmarshal(text, &old) != nil || old.Store == nil || now == nil {
+		return nil //nolint:nilerr // there is no usable backup to keep
+	}
+	was := old.Store
+	if len(was.Checkpoints) <= len(now.Checkpoints) && len(was.Documents) <= len(now.Documents) &&
+		(was.Route.ProducerID < 0 || was.Route.ProducerID == now.Route.ProducerID) {
+		return nil
+	}
+	return os.Rename(path, path+"."+old.Time.Format("20060102T150405Z"))
+}
+
+// backupName returns the name of a backup file, without an extension.
+func (t *Term) backupName(kind string) string {
+	if t.cfg.Backup.Name == "" {
+		return kind
+	}
+	return kind + "-" + t.cfg.Backup.Name
 }
 
 // backupFiles returns the contents of a backup by file name: Causeway's own file, and the two files that uReplicator's
@@ -283,12 +461,8 @@ func (t *Term) backupFiles(saved Saved) map[string]any {
 		ideals = append(ideals, ideal{Topic: name, Meta: s.Topics[name].Assigned})
 		views = append(views, view{Topic: name, Ideal: s.Topics[name].Assigned, External: s.Views[name]})
 	}
-	suffix := ""
-	if name := t.cfg.Backup.Name; name != "" {
-		suffix = "-" + name
-	}
 	return map[string]any{
-		"causeway-backup" + suffix + ".json": saved, "idealState-backup" + suffix: ideals, "partitionAssgn-backup" + suffix: views,
+		t.backupName("causeway-backup") + ".json": saved, t.backupName("idealState-backup"): ideals, t.backupName("partitionAssgn-backup"): views,
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // termWithTopic returns the leader's Term for a cluster that mirrors one topic. The periodic jobs do not run.
@@ -24,6 +25,11 @@ func termWithTopic(t *testing.T, backup Backup) *Term {
 	term := newTerm(r.Controller, r.cluster)
 	require.NoError(t, term.Add(t.Context(), "orders", 2))
 	return term
+}
+
+func restore(ctx context.Context, term *Term, saved Saved) error {
+	_, err := term.Restore(ctx, saved)
+	return err
 }
 
 func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
@@ -68,13 +74,13 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 	saved := Saved{Version: SavedVersion, Topics: []SavedTopic{
 		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &control.Topic{Settings: control.Settings{Paused: true}}},
 	}}
-	require.NoError(t, term.Restore(t.Context(), saved))
-	require.NoError(t, term.Restore(t.Context(), saved), "again")
+	require.NoError(t, restore(t.Context(), term, saved))
+	require.NoError(t, restore(t.Context(), term, saved), "again")
 	require.Equal(t, []string{"pause orders", "create orders: map[0:map[w1:ONLINE] 1:map[w1:OFFLINE]]"}, w.did)
 
 	r.cluster.live("w1", false)
 	saved.Topics[0].Topic = "payments"
-	require.NoError(t, term.Restore(t.Context(), saved), "a restore also works without workers")
+	require.NoError(t, restore(t.Context(), term, saved), "a restore also works without workers")
 	require.Equal(t, coordination.Assignment{1: {"w1": coordination.Offline}}, term.State().Topics["payments"].Assigned)
 }
 
@@ -82,23 +88,23 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 func TestRestoreKeepsBalancingOff(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1").Controller, newFakeCluster(t, "w1"))
 	require.NoError(t, old.SetBalancing(t.Context(), false))
-	off := old.Save()
+	off := old.save()
 	require.NoError(t, old.SetBalancing(t.Context(), true))
-	on := old.Save()
+	on := old.save()
 	on.Time = off.Time
 	require.NotEqual(t, on, off, "disabling balancing must count as a change")
 
 	r := newRig(t, DefaultConfig(), "w1")
 	term := newTerm(r.Controller, r.cluster)
-	require.NoError(t, term.Restore(t.Context(), on))
+	require.NoError(t, restore(t.Context(), term, on))
 	require.True(t, term.Balancing())
-	require.NoError(t, term.Restore(t.Context(), off))
+	require.NoError(t, restore(t.Context(), term, off))
 	require.False(t, term.Balancing())
-	require.NoError(t, term.Restore(t.Context(), on))
+	require.NoError(t, restore(t.Context(), term, on))
 	require.False(t, term.Balancing(), "a restore must not enable balancing that was disabled after the backup")
 	r.cluster.edit(func(s *coordination.State) { s.Balancing, s.Maintenance = true, true })
 	require.False(t, term.Balancing())
-	require.False(t, term.Save().BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
+	require.False(t, term.save().BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
 }
 
 // Regression test: a restore must keep partitions pinned to their workers. Otherwise balancing would move partitions
@@ -108,7 +114,7 @@ func TestRestoreKeepsPins(t *testing.T) {
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
 	require.NoError(t, old.Move(t.Context(), part("orders", 0), "w2"))
 	require.NoError(t, old.Move(t.Context(), part("orders", 1), "w2"))
-	text, err := json.Marshal(old.Save())
+	text, err := json.Marshal(old.save())
 	require.NoError(t, err)
 	var saved Saved
 	require.NoError(t, json.Unmarshal(text, &saved))
@@ -117,14 +123,14 @@ func TestRestoreKeepsPins(t *testing.T) {
 	term := newTerm(r.Controller, r.cluster)
 	require.NoError(t, term.Add(t.Context(), "orders", 3))
 	require.NoError(t, term.Move(t.Context(), part("orders", 1), "w1"))
-	require.NoError(t, term.Restore(t.Context(), saved))
+	require.NoError(t, restore(t.Context(), term, saved))
 	require.Equal(t, map[route.Partition]string{part("orders", 0): "w2", part("orders", 1): "w1"}, term.State().Pins, "a restore must not remove pins")
 
 	var invalid *control.InvalidError
 	saved.Topics[0].Pins = map[int32]string{3: "w1"}
-	require.ErrorAs(t, term.Restore(t.Context(), saved), &invalid)
+	require.ErrorAs(t, restore(t.Context(), term, saved), &invalid)
 	saved.Topics[0].Pins = map[int32]string{0: ""}
-	require.ErrorAs(t, term.Restore(t.Context(), saved), &invalid)
+	require.ErrorAs(t, restore(t.Context(), term, saved), &invalid)
 }
 
 // watched is a Cluster that records each write of a topic's assignment.
@@ -155,8 +161,30 @@ func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 		"owner":     {Version: SavedVersion, Topics: []SavedTopic{{Topic: "t", Partitions: 1, Owners: map[int32]string{-1: "w1"}}}},
 	} {
 		var invalid *control.InvalidError
-		require.ErrorAs(t, term.Restore(t.Context(), saved), &invalid, name)
+		require.ErrorAs(t, restore(t.Context(), term, saved), &invalid, name)
 	}
 	require.Empty(t, term.State().Topics)
 	require.Empty(t, term.State().Excluded)
+}
+
+// After the state was lost, the first periodic backup would replace the only file that can restore it.
+func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
+	dir := t.TempDir()
+	files := func(producerID int64, checkpoints int) []string {
+		term := termWithTopic(t, Backup{Dir: dir})
+		term.deps.Contents = func(context.Context) (*offsets.Contents, error) {
+			all := &offsets.Contents{Route: offsets.Route{ProducerID: producerID}}
+			for n := range checkpoints {
+				all.Checkpoints = append(all.Checkpoints, offsets.Checkpoint{Partition: part("orders", int32(n))})
+			}
+			return all, nil
+		}
+		require.NoError(t, newBackups(term).run(t.Context()))
+		names, err := filepath.Glob(filepath.Join(dir, "causeway-backup.json*"))
+		require.NoError(t, err)
+		return names
+	}
+	require.Len(t, files(7, 1), 1)
+	require.Len(t, files(7, 2), 1, "a new leader has the same state")
+	require.Len(t, files(-1, 0), 2)
 }

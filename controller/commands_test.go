@@ -60,18 +60,18 @@ func TestLimitsAreSetAndRemoved(t *testing.T) {
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
 		// Restoring a backup sets the topic's rate limits only if the topic currently has no limits.
-		saved := term.Save()
+		saved := term.save()
 		require.NoError(t, term.LimitTopic(ctx, "orders", control.Limits{}))
 		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{}))
 		require.True(t, r.cluster.State().Settings["orders"].IsZero())
-		require.Nil(t, term.Save().Topics[0].Settings)
-		require.NoError(t, term.Restore(ctx, saved))
+		require.Nil(t, term.save().Topics[0].Settings)
+		require.NoError(t, restore(ctx, term, saved))
 		require.Equal(t, slow, r.cluster.State().Settings["orders"].Limits)
 		require.NoError(t, term.LimitTopic(ctx, "orders", slower))
-		require.NoError(t, term.Restore(ctx, saved))
+		require.NoError(t, restore(ctx, term, saved))
 		require.Equal(t, slower, r.cluster.State().Settings["orders"].Limits, "a restore must not replace existing limits")
 		saved.Topics[0].Settings.Limits.BytesPerSecond = -1
-		require.ErrorAs(t, term.Restore(ctx, saved), &invalid)
+		require.ErrorAs(t, restore(ctx, term, saved), &invalid)
 	})
 }
 

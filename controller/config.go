@@ -24,6 +24,11 @@ type Config struct {
 	// partition, so resets, monitoring and offset translation still work. It must be false on ZooKeeper, because
 	// uReplicator's workers and tools read the pause from the assignment.
 	PauseAsSetting bool
+	// StartAtTarget is true if partitions without a checkpoint resume by themselves. Discovery then adds no topic before
+	// it knows the promotions in the loop markers. Otherwise such partitions halt.
+	StartAtTarget bool
+	// AwaitRestore keeps discovery from adding topics to a route that has no state, until a backup has been restored.
+	AwaitRestore bool
 	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
 	// WeighInterval is how often loads are measured.

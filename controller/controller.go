@@ -43,6 +43,16 @@ type Deps struct {
 	Owners *ownership.Table
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
+	// MarkedPromoted returns the topics that the route's loop markers on the target list as promoted. It may be nil.
+	MarkedPromoted func(ctx context.Context) ([]string, error)
+	// FailedBack returns the topics that a failback has added to the route. It may be nil.
+	FailedBack func(ctx context.Context) ([]string, error)
+	// Contents reads the checkpoint store for a backup. RestoreContents adds what the store lacks, and returns the
+	// partitions whose checkpoints are too old for that. Both are nil if backups do not include the store.
+	Contents        func(ctx context.Context) (*offsets.Contents, error)
+	RestoreContents func(ctx context.Context, saved *offsets.Contents) (outdated []route.Partition, err error)
+	// Definition returns the definition of the route if it was added at run time, or else nil. It may be nil.
+	Definition func() *control.RouteSpec
 	// Retired reports whether all topics of the route are retired. Discovery then adds no topic. It may be nil.
 	Retired func(ctx context.Context) bool
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
@@ -143,6 +153,9 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 	if d := c.discovery.Load(); c.deps.Source != nil && d.Interval > 0 {
 		_ = t.stopDeselected(ctx, d) // the first discovery repeats the call, and reports the error
 	}
+	if len(t.Topics()) > 0 { // the same applies to a promotion that an outdated state lacks
+		_ = t.checkMarkers(ctx)
+	}
 	c.deps.Pool.enter(t)
 	defer c.deps.Pool.leave(t)
 	c.term.Store(t)
@@ -172,6 +185,7 @@ type Term struct {
 
 	schedule  *schedule
 	discovery discoveryState
+	markers   markerState
 }
 
 func newTerm(c *Controller, cluster coordination.Cluster) *Term {

@@ -755,21 +755,21 @@ func TestABackupRestoresTheAssignmentInAnEmptyCluster(t *testing.T) {
 		require.NoError(t, term.Drain(ctx, "w3", true))
 		require.True(t, isNotFound(term.Delete(ctx, "unwanted")))
 		pass(time.Second)
-		saved := term.Save()
+		saved := term.save()
 
 		other := newRig(t, discovering("orders"), "w1", "w2", "w3")
 		restored := other.lead(t)
 		require.NoError(t, restored.Add(ctx, "payments", 1)) // the cluster already has a topic
-		require.NoError(t, restored.Restore(ctx, saved))
+		require.NoError(t, restore(ctx, restored, saved))
 		pass(time.Second)
-		again := restored.Save()
+		again := restored.save()
 		require.Equal(t, saved.Topics[0], again.Topics[0])
 		require.Len(t, again.Topics, 2)
 		require.EqualValues(t, 2, again.Topics[1].Partitions)
 		require.Equal(t, saved.Draining, again.Draining)
 		require.Equal(t, saved.Excluded, again.Excluded)
 		saved.Version = 9
-		require.Error(t, restored.Restore(ctx, saved))
+		require.Error(t, restore(ctx, restored, saved))
 	})
 }
 

@@ -40,6 +40,7 @@ type discoveryState struct {
 	failure    atomic.Pointer[string]    // the error of the last discovery; nil if it succeeded
 	validUntil atomic.Pointer[time.Time] // when the last result expires; nil until a discovery has succeeded
 	firstSaved atomic.Bool               // the result of the route's first discovery is already in the offset store
+	restored   atomic.Bool               // a backup has been restored during this term
 }
 
 // discoveryReport is the result of the last discovery that could list the topics of the source cluster.
@@ -147,6 +148,9 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 		return nil
 	}
 	stopErr := t.stopDeselected(ctx, d)
+	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
+		return errors.Join(stopErr, err)
+	}
 	source, err := listTopics(ctx, t.deps.Source)
 	var target map[string]int32
 	if err == nil && d.NeedTarget && d.SkipReason != nil {
@@ -389,6 +393,9 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 	r, err := t.deps.Checkpoints.Route(ctx)
 	if err != nil {
 		return fmt.Errorf("read the result of the first topic discovery from the offset store: %w", err)
+	}
+	if !r.Discovered && t.cfg.AwaitRestore && !t.discovery.restored.Load() {
+		return errAwaitRestore
 	}
 	if !r.Discovered {
 		// Only a new route waits for its target cluster, so that a wrong address is noticed before anything is stored.

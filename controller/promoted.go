@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
 )
 
 // A promoted topic is removed from the assignment and excluded from discovery, like a topic that an operator has
@@ -16,6 +20,63 @@ import (
 
 // ReasonPromoted is the reason why a promoted topic is not mirrored.
 const ReasonPromoted = "it was promoted, so applications now write to the target; `causeway failback` mirrors it in the opposite direction"
+
+// reasonMarked is the reason why a topic is not mirrored whose promotion only the loop markers show.
+const reasonMarked = "the route's loop marker on the target shows that it was promoted, but the state lacks that promotion; " +
+	"restore a later backup with `causeway restore`, or add the topic to route.topics.exclude"
+
+// markerTimeout limits how long an unavailable group coordinator delays a term or a discovery.
+const markerTimeout = 2 * time.Second
+
+// markerState is the result of checkMarkers.
+type markerState struct {
+	// mu keeps checkMarkers from acting on a marker that a failback has removed in the meantime.
+	mu sync.Mutex
+	// unrecorded holds the promoted topics that the store lacks. It is nil until the markers have been read.
+	unrecorded atomic.Pointer[map[string]bool]
+}
+
+func (m *markerState) onlyMarked(topic string) bool {
+	unrecorded := m.unrecorded.Load()
+	return unrecorded != nil && (*unrecorded)[topic]
+}
+
+// checkMarkers stops and excludes the topics that are promoted according to the loop markers, but not according to the
+// store. The state was then lost, truncated or restored from an older backup. The state cannot go back during a term, so
+// the markers are not read again after they have matched the store.
+func (t *Term) checkMarkers(ctx context.Context) error {
+	t.markers.mu.Lock()
+	defer t.markers.mu.Unlock()
+	if known := t.markers.unrecorded.Load(); t.deps.MarkedPromoted == nil || known != nil && len(*known) == 0 {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, markerTimeout)
+	defer cancel()
+	marked, err := t.deps.MarkedPromoted(limited)
+	if err != nil {
+		return fmt.Errorf("read the promoted topics from the loop markers on the target: %w", err)
+	}
+	recorded, err := t.promoted(ctx, marked)
+	if err != nil {
+		return err
+	}
+	marked = slices.DeleteFunc(marked, func(name string) bool { return recorded[name] })
+	if len(marked) > 0 {
+		if err = t.StopTopics(ctx, marked); err != nil {
+			return err
+		}
+	}
+	unrecorded := map[string]bool{}
+	for _, name := range marked {
+		if unrecorded[name] = true; !t.markers.onlyMarked(name) {
+			t.deps.Events.Emit(events.Event{
+				Type: events.TopicDeselected, Severity: events.Warning, Topic: name, Reason: reasonMarked, Message: "topic " + name + " is not mirrored",
+			})
+		}
+	}
+	t.markers.unrecorded.Store(&unrecorded)
+	return nil
+}
 
 // promoted returns those of the topics that are promoted.
 func (t *Term) promoted(ctx context.Context, topics []string) (map[string]bool, error) {
@@ -38,6 +99,8 @@ func (t *Term) rejectPromoted(ctx context.Context, topic string) error {
 	switch {
 	case promoted[topic]:
 		return &control.InvalidError{Key: "topic", Value: topic, Reason: ReasonPromoted}
+	case t.markers.onlyMarked(topic):
+		return &control.InvalidError{Key: "topic", Value: topic, Reason: reasonMarked}
 	case t.cluster.State().Excluded[topic]:
 		return err
 	}
@@ -59,6 +122,11 @@ func (t *Term) withoutPromoted(ctx context.Context, found []coordination.Topic, 
 		return nil, err
 	}
 	report.promoted = promoted
+	for _, name := range names {
+		if report.excluded[name] != "" && t.markers.onlyMarked(name) {
+			report.excluded[name] = reasonMarked
+		}
+	}
 	for name := range promoted {
 		delete(report.excluded, name)
 	}
@@ -88,6 +156,8 @@ func resumeAll(settings *control.Topic) {
 
 // ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. It is idempotent.
 func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error {
+	t.markers.mu.Lock()
+	defer t.markers.mu.Unlock()
 	if err := t.claimReturned(ctx, counts); err != nil {
 		return err
 	}

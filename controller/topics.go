@@ -64,6 +64,9 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 		}
 	}
+	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
+		return err
+	}
 	if err := t.rejectPromoted(ctx, name); err != nil {
 		return err
 	}

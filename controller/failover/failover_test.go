@@ -100,6 +100,7 @@ func (*fakeRoute) Permit(string, string) error                              { re
 func (*fakeRoute) Discover(context.Context)                                 {}
 func (*fakeRoute) CommitCheckpoints(context.Context)                        {}
 func (*fakeRoute) Stopped(context.Context, []string) error                  { return nil }
+func (*fakeRoute) MarkPromoted(context.Context) error                       { return nil }
 func (*fakeRoute) DeleteLoopMarkers(context.Context, []string) error        { return nil }
 func (*fakeRoute) Prepare(context.Context, string, map[string]string) error { return nil }
 func (r *fakeRoute) Manager(string) *Manager                                { return r.manager }

@@ -71,6 +71,8 @@ type Mirror interface {
 	Stopped(ctx context.Context, topics []string) error
 	// Resume undoes Stop. The argument holds the partition counts. It is idempotent.
 	Resume(ctx context.Context, topics map[string]int32) error
+	// MarkPromoted lists all promoted topics in the route's loop markers on the target, which outlast the state.
+	MarkPromoted(ctx context.Context) error
 	// DeleteLoopMarkers deletes the route's loop markers of the given target topics.
 	DeleteLoopMarkers(ctx context.Context, targets []string) error
 }
@@ -78,7 +80,7 @@ type Mirror interface {
 // Store is the route's checkpoint store. offsets.Store implements it and documents the methods.
 type Store interface {
 	offsets.DocumentStore
-	Route(ctx context.Context) (offsets.Route, error)
+	offsets.RouteStore
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 	BeginAll(ctx context.Context, all []offsets.BeginRequest) error
 }
@@ -126,6 +128,10 @@ type Deps struct {
 	Configs        ConfigSyncer
 	Inventory      Inventory
 	Routes         Routes
+	// TargetName returns the name of a source topic on the target.
+	TargetName func(topic string) string
+	// Uncompacted returns those of the source topics that are known not to be compacted.
+	Uncompacted func(ctx context.Context, topics []string) map[string]bool
 }
 
 // Manager runs the cutovers of one route. It is safe for concurrent use. Its methods fail with control.ErrNotLeader

@@ -246,6 +246,11 @@ func (r *run) record(ctx context.Context, p *storedPlan) (*findings, error) {
 	}
 	parts, f := partitionsOf(promoted), &findings{}
 	f.checkEarlyWrites(o)
+	limited, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	if markErr := r.deps.Mirror.MarkPromoted(limited); markErr != nil { // a failover must not wait for a group coordinator
+		f.add(rule{code: status.PromotionNotMarked, effect: warns}, markErr.Error())
+	}
 	for i := range parts {
 		if one := &parts[i]; one.SourceEnd > one.SourceOffset {
 			f.addPartition(rule{

@@ -97,7 +97,8 @@ type Controller struct {
 	configs   *metasync.Syncer  // nil with config.Compat.ClustersOnly
 	inventory *inventory.Job    // nil if cutovers is nil
 
-	stateOnSource bool // see config.File.StateOnSource
+	stateOnSource bool       // see config.File.StateOnSource
+	marking       sync.Mutex // serializes the changes of the loop markers
 	created       time.Time
 	recovery      lag.Monitor
 	since         status.Tracker
@@ -124,7 +125,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
 		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,
 		Source: controller.NewKafka(deps.Source, c.readCommitted()), Target: controller.NewKafka(deps.Target, c.readCommitted()),
-		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool, Owners: deps.Owners,
+		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool, Owners: deps.Owners, Definition: c.definition,
 	}
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)
@@ -135,6 +136,11 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	if deps.Store != nil && deps.Source != nil && deps.Target != nil {
 		c.buildFeatures()
 		inputs.StartJobs, inputs.Retired = c.startFeatures, c.cutovers.Retired
+		inputs.MarkedPromoted, inputs.FailedBack = c.markedPromoted, c.failedBack
+		if !f.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
+			inputs.Contents = func(ctx context.Context) (*offsets.Contents, error) { return offsets.ReadContents(ctx, deps.Store) }
+			inputs.RestoreContents = c.cutovers.Restore
+		}
 	}
 	var err error
 	if c.Controller, err = controller.New(cfg, inputs); err != nil {
@@ -162,6 +168,8 @@ func (c *Controller) startFeatures(ctx context.Context, t *controller.Term, jobs
 	runCutovers := c.cutovers.Lead(ctx)      // first, because the other jobs need its term
 	jobs.Go(func() { _ = runCutovers(ctx) }) // it returns only the error of ctx
 	jobs.Go(func() { c.inventory.Run(ctx) })
+	mark := func(ctx context.Context) error { return ignoreDenial((&cutoverMirror{c}).MarkPromoted(ctx)) }
+	jobs.Go(func() { t.Every(ctx, "markers", pollInterval, markInterval, mark) })
 	if c.groups != nil {
 		jobs.Go(func() { c.groups.Run(ctx) })
 	}

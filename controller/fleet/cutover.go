@@ -12,8 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -29,7 +27,7 @@ func (c *Controller) newCutovers() *failover.Manager {
 		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: c.file.RouteName(), Store: c.deps.Store,
 		Source:    &failover.Cluster{Client: c.deps.Source.Control, ReadCommitted: c.readCommitted(), Records: records},
 		Target:    &failover.Cluster{Client: c.deps.Target.Control},
-		Inventory: c.inventory, Mirror: &cutoverMirror{c},
+		Inventory: c.inventory, Mirror: &cutoverMirror{c}, TargetName: c.targetName, Uncompacted: c.uncompacted,
 		Routes: reverseRoutes{routes: c.deps.Routes, forward: c, own: c.file.RouteName(), clustersOnly: c.file.Compat.ClustersOnly},
 	}
 	if c.groups != nil {
@@ -39,6 +37,22 @@ func (c *Controller) newCutovers() *failover.Manager {
 		deps.Configs = c.configs
 	}
 	return failover.New(cfg, deps)
+}
+
+// failedBack implements controller.Deps.FailedBack.
+func (c *Controller) failedBack(ctx context.Context) ([]string, error) {
+	rules, err := c.cutovers.GroupRules(ctx)
+	return slices.Collect(maps.Keys(rules.FailedBack)), err
+}
+
+// uncompacted implements failover.Deps.Uncompacted.
+func (c *Controller) uncompacted(ctx context.Context, topics []string) map[string]bool {
+	configs, _ := c.deps.Source.Admin.DescribeTopicConfigs(ctx, []string{"cleanup.policy"}, topics...) // a topic with an error is omitted
+	found := map[string]bool{}
+	for name, values := range configs {
+		found[name] = values["cleanup.policy"] == "delete"
+	}
+	return found
 }
 
 // cutoverMirror implements failover.Mirror.
@@ -153,22 +167,8 @@ func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) err
 	if err != nil {
 		return err
 	}
+	if err = m.controller.unmarkPromoted(ctx, topics); err != nil {
+		return fmt.Errorf("remove the promotions from the route's loop markers on the target: %w", err)
+	}
 	return term.ResumeTopics(ctx, topics)
-}
-
-// DeleteLoopMarkers implements failover.Mirror. A principal that may not read the markers has not written any.
-func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string) error {
-	target, group := m.controller.deps.Target.Groups, loops.Group(m.controller.file.RouteName().String())
-	markers, err := target.GroupMetadata(ctx, group)
-	maps.DeleteFunc(markers, func(topic, text string) bool { return text == "" || !slices.Contains(targets, topic) })
-	for topic := range markers {
-		markers[topic] = ""
-	}
-	if err == nil && len(markers) > 0 {
-		err = target.SaveGroupMetadata(ctx, group, markers)
-	}
-	if err != nil && cluster.Classify(err) != cluster.Authorization {
-		return fmt.Errorf("delete the route's loop markers on the target: %w", err)
-	}
-	return nil
 }

@@ -26,6 +26,17 @@ type Routes interface {
 	Controller(name string) (*Controller, bool)
 }
 
+// definition implements controller.Deps.Definition.
+func (c *Controller) definition() *control.RouteSpec {
+	if c.deps.Routes == nil {
+		return nil
+	}
+	if e, _ := (reverseRoutes{routes: c.deps.Routes}).entry(c.file.RouteName().Key()); e.Origin == control.OriginAPI {
+		return &e.RouteSpec
+	}
+	return nil
+}
+
 // reverseRoutes implements failover.Routes.
 type reverseRoutes struct {
 	routes       Routes

@@ -42,8 +42,8 @@ type Admin interface {
 	Move(ctx context.Context, p route.Partition, worker string) error
 	Rebalance(ctx context.Context) (moved int, err error)
 
-	Save() controller.Saved
-	Restore(ctx context.Context, saved controller.Saved) error
+	Backup(ctx context.Context) (controller.Saved, error)
+	Restore(ctx context.Context, saved controller.Saved) (controller.Restored, error)
 }
 
 // Leadership determines whether a controller serves a request itself or forwards it to the leader.
@@ -171,7 +171,7 @@ func (s *Server) adminRoutes(all endpoints) {
 		"GET /api/v1/promotions":                  s.cutover(s.listPromotions),
 		"POST " + promoted + "/stranded":          s.cutover(s.strandedRecords),
 		"GET /api/v1/backup":                      backup,
-		"POST /api/v1/restore":                    command(restore),
+		"POST /api/v1/restore":                    restore,
 	} {
 		limit := int64(maxBodyBytes)
 		if pattern == "POST /api/v1/restore" {
@@ -347,22 +347,27 @@ func movePartition(r *http.Request, admin Admin, p route.Partition) error {
 	return admin.Move(r.Context(), p, *body.Worker)
 }
 
-func backup(w http.ResponseWriter, _ *http.Request, admin Admin) {
-	respond(w, http.StatusOK, admin.Save())
+func backup(w http.ResponseWriter, r *http.Request, admin Admin) {
+	saved, err := admin.Backup(r.Context())
+	writeResult(w, http.StatusOK, saved, err)
 }
 
-func restore(r *http.Request, admin Admin) error {
+func restore(w http.ResponseWriter, r *http.Request, admin Admin) {
 	var body json.RawMessage
-	if err := decode(r, &body); err != nil {
-		return err
-	}
 	var saved controller.Saved
-	// Use json.Unmarshal, which accepts unknown fields, because a backup from a newer release may have additional
-	// fields.
-	if err := json.Unmarshal(body, &saved); err != nil {
-		return fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err)
+	var result controller.Restored
+	err := decode(r, &body)
+	if err == nil {
+		// Use json.Unmarshal, which accepts unknown fields, because a backup from a newer release may have additional
+		// fields.
+		if err = json.Unmarshal(body, &saved); err != nil {
+			err = fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err)
+		}
 	}
-	return admin.Restore(r.Context(), saved)
+	if err == nil {
+		result, err = admin.Restore(r.Context(), saved)
+	}
+	writeResult(w, http.StatusAccepted, result, err)
 }
 
 func pauseTopic(on bool) func(*http.Request, Admin) error {

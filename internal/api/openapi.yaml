@@ -913,7 +913,7 @@ paths:
   /api/v1/backup:
     get:
       operationId: getBackup
-      summary: Export the partition assignment and its settings.
+      summary: Export the topics, settings, checkpoints and promotions of a route.
       tags: [read]
       x-roles: [controller]
       responses:
@@ -922,13 +922,15 @@ paths:
   /api/v1/restore:
     post:
       operationId: restoreBackup
-      summary: Restore missing topics and assignments from a backup. Nothing is deleted.
+      summary: Restore the topics, settings, checkpoints and promotions that the route lacks. Nothing is replaced.
       tags: [write]
       x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Backup'}}}}
       responses:
-        '202': {description: The backup was restored.}
+        '202':
+          description: The backup was restored, except for the parts that the warnings describe.
+          content: {application/json: {schema: {type: object, properties: {warnings: {type: array, items: {type: string}}}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}

@@ -78,13 +78,18 @@ func (f fakeAdmin) Add(context.Context, string, int32) error { return f.err }
 func (f fakeAdmin) AddFromSource(context.Context, string) (int32, error) {
 	return 3, f.err
 }
-func (f fakeAdmin) InSource(context.Context, string) (int32, error)                  { return 100, f.err }
-func (f fakeAdmin) Expand(context.Context, string, int32) error                      { return f.err }
-func (f fakeAdmin) Delete(context.Context, string) error                             { return f.err }
-func (f fakeAdmin) Drain(context.Context, string, bool) error                        { return f.err }
-func (f fakeAdmin) Move(context.Context, route.Partition, string) error              { return f.err }
-func (fakeAdmin) Save() controller.Saved                                             { return controller.Saved{Version: 1} }
-func (f fakeAdmin) Restore(context.Context, controller.Saved) error                  { return f.err }
+func (f fakeAdmin) InSource(context.Context, string) (int32, error)     { return 100, f.err }
+func (f fakeAdmin) Expand(context.Context, string, int32) error         { return f.err }
+func (f fakeAdmin) Delete(context.Context, string) error                { return f.err }
+func (f fakeAdmin) Drain(context.Context, string, bool) error           { return f.err }
+func (f fakeAdmin) Move(context.Context, route.Partition, string) error { return f.err }
+func (fakeAdmin) Backup(context.Context) (controller.Saved, error) {
+	return controller.Saved{Version: 1}, nil
+}
+
+func (f fakeAdmin) Restore(context.Context, controller.Saved) (controller.Restored, error) {
+	return controller.Restored{}, f.err
+}
 func (f fakeAdmin) Reset(context.Context, route.Partition, control.OffsetSpec) error { return f.err }
 func (f fakeAdmin) Retry(context.Context, route.Partition) error                     { return f.err }
 func (f fakeAdmin) LimitTopic(context.Context, string, control.Limits) error         { return f.err }

@@ -1,72 +1,181 @@
 package cli
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
 )
 
-// backupView holds the fields of a backup that the CLI needs for its summary. The controller defines the full format.
-type backupView struct {
-	Topics []struct {
+// A backup file holds one JSON object for each route: the response of GET /api/v1/backup. A file of
+// controller.backup.dir is therefore a backup too, and so is a concatenation of such files.
+
+// routeBackup is one object of a backup file, with the fields that the CLI needs. The controller defines the full format.
+type routeBackup struct {
+	Name       string             `json:"name,omitempty"`
+	Definition *control.RouteSpec `json:"definition,omitempty"`
+	Topics     []struct {
 		Partitions int64 `json:"partitions"`
-	} `json:"topics"`
+	} `json:"topics,omitempty"`
+	// Incomplete is set in the last object of a backup that lacks routes. That object has no other field.
+	Incomplete string `json:"incomplete,omitempty"`
+
+	text json.RawMessage
+}
+
+// parseBackup splits a backup file into its objects.
+func parseBackup(text []byte) (all []routeBackup, err error) {
+	for objects := json.NewDecoder(bytes.NewReader(text)); ; {
+		var one routeBackup
+		if err = objects.Decode(&one.text); errors.Is(err, io.EOF) && len(all) > 0 {
+			return all, nil
+		}
+		if err = cmp.Or(err, json.Unmarshal(one.text, &one)); err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+	}
 }
 
 // summarizeBackup returns the number of topics and partitions in a backup, as text.
-func summarizeBackup(backup []byte) (string, error) {
-	var view backupView
-	if err := json.Unmarshal(backup, &view); err != nil {
-		return "", err
+func summarizeBackup(all []routeBackup) string {
+	topics, partitions := 0, int64(0)
+	for _, one := range all {
+		topics += len(one.Topics)
+		for _, topic := range one.Topics {
+			partitions += topic.Partitions
+		}
 	}
-	partitions := int64(0)
-	for _, topic := range view.Topics {
-		partitions += topic.Partitions
+	summary := human.Plural(topics, "topic") + " with " + human.Plural(partitions, "partition")
+	if len(all) > 1 {
+		summary += " of " + human.Plural(len(all), "route")
 	}
-	return human.Plural(len(view.Topics), "topic") + " with " + human.Plural(partitions, "partition"), nil
+	return summary
 }
 
 func newBackup(stdout io.Writer) *cobra.Command {
 	var file outputFile
-	return mutation{
-		use: "backup", short: "Save the mirrored topics, their worker assignments and their settings", flags: file.flag,
+	return coversAllRoutes(mutation{
+		use: "backup", short: "Save the routes with their topics, settings, checkpoints and promotions", flags: file.flag,
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
-			var backup json.RawMessage
-			if err := c.Get(ctx, "/api/v1/backup", nil, &backup); err != nil {
-				return "", c.ExplainRole(ctx, err)
+			list, err := selectedRoutes(ctx, c)
+			if err != nil {
+				return "", err
 			}
-			summary, err := summarizeBackup(backup)
+			found, err := readEach(c, &list, func(c *client.Client) ([]string, error) {
+				var text json.RawMessage
+				err := c.ExplainRole(ctx, c.Get(ctx, "/api/v1/backup", nil, &text))
+				if client.IsNotFound(err) { // readEach would omit the route without an error
+					err = errors.New(err.Error())
+				}
+				return []string{string(text)}, err
+			})
+			if err != nil {
+				return "", err
+			}
+			var objects []string
+			for _, one := range found.items {
+				objects = append(objects, one.item)
+			}
+			text := []byte(strings.Join(objects, "\n"))
+			if err = errors.Join(found.err, incomplete(&list)); err != nil {
+				return "", writeIncomplete(stdout, file, text, err)
+			}
+			all, err := parseBackup(text)
 			if err != nil {
 				return "", fmt.Errorf("failed to parse the backup: %w", err)
 			}
-			return file.write(backup, summary+" written")
+			return file.write(text, summarizeBackup(all)+" written")
 		},
-	}.command(stdout)
+	}.command(stdout))
 }
 
-func newRestore(stdout io.Writer) *cobra.Command {
-	return mutation{
-		use: "restore FILE", short: "Restore topics and assignments from a backup (never deletes)",
+// writeIncomplete writes a backup that lacks routes, and returns the error of the command. It does not replace the file
+// of --output, which may have the last backup of the missing routes.
+func writeIncomplete(stdout io.Writer, file outputFile, text []byte, cause error) error {
+	if file != "" {
+		file += ".partial"
+	}
+	last, _ := json.Marshal(routeBackup{Incomplete: cause.Error()}) // a string can always be encoded
+	done, err := file.write(fmt.Appendf(text, "\n%s", last), "the other routes were written")
+	if err == nil {
+		_, err = fmt.Fprintln(stdout, done)
+	}
+	return errors.Join(fmt.Errorf("the backup is incomplete: %w", cause), err)
+}
+
+func newRestore(stdout io.Writer) (cmd *cobra.Command) {
+	cmd = mutation{
+		use: "restore FILE", short: "Restore what the routes lack from a backup (never replaces or deletes)",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			backup, err := os.ReadFile(args[0])
+			text, err := os.ReadFile(args[0])
 			if err != nil {
 				return "", config.Unreadable("FILE", args[0], err)
 			}
-			summary, err := summarizeBackup(backup)
+			all, err := parseBackup(text)
 			if err != nil {
 				return "", config.InvalidValue("FILE", args[0], "is not a valid backup: "+err.Error())
 			}
-			err = c.Send(ctx, http.MethodPost, "/api/v1/restore", json.RawMessage(backup), nil)
-			return fmt.Sprintf("%s: restored %s", args[0], summary), err
+			if c.Route != "" && len(all) > 1 { // the backup of a single route may be restored to a route with another name
+				if all = slices.DeleteFunc(all, func(one routeBackup) bool { return one.Name != c.Route }); len(all) == 0 {
+					return "", config.InvalidValue("--route", c.Route, "is not in the backup")
+				}
+			}
+			var errs []error
+			for i := range all { // a route whose cluster is down does not keep the others from being restored
+				errs = append(errs, restoreRoute(ctx, c.ForRoute(cmp.Or(c.Route, all[i].Name)), &all[i], cmd.ErrOrStderr()))
+			}
+			return fmt.Sprintf("%s: restored %s", args[0], summarizeBackup(all)), errors.Join(errs...)
 		},
 	}.command(stdout)
+	return coversAllRoutes(cmd)
+}
+
+// leaderWait is how long a restore waits for the leader of a route that has just started.
+const leaderWait = 20 * time.Second
+
+// restoreRoute restores one route. It first adds a missing run-time route, with the checks of `causeway routes add`.
+func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, stderr io.Writer) (err error) {
+	if backup.Incomplete != "" {
+		return errors.New("the backup lacks routes; restore them from another file with --route: " + backup.Incomplete)
+	}
+	if spec := backup.Definition; spec != nil && spec.Name == c.Route {
+		if err = c.ForRoute("").Get(ctx, routePath(spec.Name), nil, &api.RouteInfo{}); client.IsNotFound(err) {
+			err = c.ForRoute("").Send(ctx, http.MethodPost, routesPath, spec, nil)
+		}
+	}
+	var result controller.Restored
+	for deadline := time.Now().Add(leaderWait); err == nil; {
+		err = c.Send(ctx, http.MethodPost, "/api/v1/restore", backup.text, &result)
+		failed, responded := errors.AsType[*client.Error](err)
+		if !responded || failed.Status != http.StatusServiceUnavailable || time.Now().After(deadline) || !backoff.Sleep(ctx, time.Second) {
+			break
+		}
+		err = nil
+	}
+	for _, warning := range result.Warnings {
+		fmt.Fprintf(stderr, "warning: route %s: %s\n", backup.Name, warning)
+	}
+	if err != nil && backup.Name != "" {
+		return fmt.Errorf("route %s: %w", backup.Name, err)
+	}
+	return err
 }

@@ -251,24 +251,24 @@ func (f *fakeCluster) Move(_ context.Context, p route.Partition, worker string) 
 	return nil
 }
 
-func (f *fakeCluster) Save() controller.Saved {
+func (f *fakeCluster) Backup(context.Context) (controller.Saved, error) {
 	saved := controller.Saved{Version: 1}
 	for _, name := range f.Topics() {
 		saved.Topics = append(saved.Topics, controller.SavedTopic{Topic: name, Partitions: f.topics[name]})
 	}
-	return saved
+	return saved, nil
 }
 
-func (f *fakeCluster) Restore(_ context.Context, saved controller.Saved) error {
+func (f *fakeCluster) Restore(_ context.Context, saved controller.Saved) (result controller.Restored, _ error) {
 	if saved.Version != 1 {
-		return fmt.Errorf("%w: v: %d: must be 1", control.ErrInvalid, saved.Version)
+		return result, fmt.Errorf("%w: v: %d: must be 1", control.ErrInvalid, saved.Version)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, topic := range saved.Topics {
 		f.topics[topic.Topic] = topic.Partitions
 	}
-	return nil
+	return result, nil
 }
 
 // operatorOnly is a leader that supports only the commands of a fakeOperator.

@@ -3,6 +3,7 @@ package config
 import (
 	"time"
 
+	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/handler"
@@ -18,6 +19,7 @@ func (f *File) ControllerConfig(h *handler.Handler) controller.Config {
 	c.Rebalance.Threshold, c.Rebalance.Spares = r.Threshold, f.Controller.StandbyWorkers
 	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
 	c.Stuck = lag.StuckConfig{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
+	c.StartAtTarget, c.AwaitRestore = f.Route.Start == connector.StartTarget, f.Controller.AwaitRestore
 	c.Backup.Dir, c.Backup.Name = f.Controller.Backup.Dir, f.ClusterName()
 	if t := f.Compat.Tuning; t != nil {
 		c.Discovery, c.WeighInterval, c.Backup.Name = t.Discovery, t.WeighInterval, t.BackupName

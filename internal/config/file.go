@@ -278,6 +278,8 @@ type Controller struct {
 	StandbyWorkers int    `yaml:"standby_workers" min:"0"`
 	Stuck          Stuck  `yaml:"stuck"`
 	Backup         Backup `yaml:"backup"`
+	// Whether a route that has no stored state mirrors nothing until `causeway restore` has run.
+	AwaitRestore bool `yaml:"await_restore" flag:"await-restore" help:"after the state was lost: a route without state mirrors nothing until \"causeway restore\" has run"`
 }
 
 // Rebalance defines when partitions move between workers.
@@ -300,9 +302,9 @@ type Stuck struct {
 	MaxMoves int `yaml:"max_moves" default:"3" min:"0"`
 }
 
-// Backup defines where the controller saves copies of the assignments.
+// Backup defines where the controller saves the backups that `causeway restore` reads.
 type Backup struct {
-	Dir string `yaml:"dir"` // the directory that receives a backup after each change; empty disables backups
+	Dir string `yaml:"dir"` // the directory that receives a backup every minute, if anything has changed; empty disables backups
 }
 
 // Log sets the log level and format.

@@ -101,6 +101,8 @@ type Marker struct {
 	Version   int   `json:"v"`
 	Hops      []Hop `json:"hops"`          // one for each source topic; the order has no meaning
 	Truncated bool  `json:"cut,omitempty"` // upstream routes were omitted to fit the size limit
+	// Promoted lists the source topics that the route has promoted. Only the leader changes it; workers keep it.
+	Promoted []string `json:"promoted,omitempty"`
 }
 
 // ErrMarker means that a text is not a loop marker, or has an unsupported version.
@@ -156,6 +158,27 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 		}
 	}
 	return "", true
+}
+
+// Promoted returns Marker.Promoted of a loop marker. The result is empty if the text is not a loop marker.
+func Promoted(text string) []string {
+	m, _ := Parse(text)
+	return m.Promoted
+}
+
+// WithPromoted returns a loop marker whose field Promoted is replaced. The text of the marker may be empty.
+func WithPromoted(text string, topics []string) string {
+	m, _ := Parse(text) // an invalid loop marker is replaced
+	m.Version, m.Promoted = version, slices.Compact(slices.Sorted(slices.Values(topics)))
+	if len(m.Hops)+len(m.Promoted) == 0 {
+		return ""
+	}
+	if excess := len(encode(m)) - MaxBytes; excess > 0 {
+		shorter, _ := Format(m.Hops, len(encode(Marker{Version: version, Hops: m.Hops}))-excess-len(`,"cut":true`))
+		short, _ := Parse(shorter)
+		m.Hops, m.Truncated = short.Hops, m.Truncated || short.Truncated
+	}
+	return encode(m)
 }
 
 func encode(m Marker) string {

@@ -473,6 +473,9 @@ func (w *Watch) marker(target string, hops []Hop) string {
 		w.log.Warn("loop marker truncated; loops through many clusters may not be detected", "topic", target)
 	}
 	w.truncated[target] = truncated
+	if promoted := w.stored[target].Promoted; len(promoted) > 0 {
+		return WithPromoted(text, promoted)
+	}
 	return text
 }
 

@@ -918,6 +918,11 @@
   summary: consumer group sync is off, so no group gets offsets on the target
   remedy: >-
     Set `route.sync.groups.include` (`--groups`).
+- code: promotion_not_marked
+  severity: warning
+  summary: only the mirror's state records this promotion, so the topics could be mirrored again if that state is lost
+  remedy: >-
+    Run `causeway backup` now. If the message names an ACL, grant it. The leader retries every ten minutes.
 - code: target_written_before_cutover
   severity: warning
   summary: the target has records of other producers or duplicates before the cutover

@@ -55,6 +55,7 @@ const (
 	GroupActive        Code = "group_active_on_source"
 	GroupSyncOff       Code = "group_sync_off"
 	TargetWritten      Code = "target_written_before_cutover"
+	PromotionNotMarked Code = "promotion_not_marked"
 	RecordsMissing     Code = "records_missing"
 )
 

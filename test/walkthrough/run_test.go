@@ -53,6 +53,7 @@ func TestRunGuide(t *testing.T) {
 	await("/api/v1/status", http.StatusOK, `"workers":2`)
 	await("/api/v1/wait?timeout=5s", http.StatusOK, "")
 	s.do(t, verify)
+	s.do(t, s.tagged(t, "backup", 1)[0])
 
 	target.DeleteTopic(t, "__causeway-state-"+name)
 	const hint = "(--start) set to target"
@@ -70,6 +71,15 @@ func TestRunGuide(t *testing.T) {
 	require.EqualValues(t, 100, records(t, target, topic))
 
 	recovered := launch("recovered", s.tagged(t, "recover", 1)[0][0])
+	await("/api/v1/wait?timeout=5s", http.StatusOK, "")
+	s.do(t, verify)
+	require.NoError(t, recovered.Stop())
+
+	// The backup is now older than the producer epoch of the partitions.
+	target.DeleteTopic(t, "__causeway-state-"+name)
+	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 200, Records: 100})
+	recovered = launch("restored", s.tagged(t, "await", 1)[0][0])
+	s.do(t, s.tagged(t, "restore", 1)[0])
 	await("/api/v1/wait?timeout=5s", http.StatusOK, "")
 	s.do(t, verify)
 	d := kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), topic, topic)

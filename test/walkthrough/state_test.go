@@ -80,7 +80,7 @@ func TestMigrateState(t *testing.T) {
 	require.NoError(t, mirror.Stop())
 	requireRefusal("different state")
 
-	// Back up the state topic and restore it, as docs/operations.md describes. The rest of the test needs the checkpoints.
+	// Move the state to a directory, and back to a new state topic. The rest of the test needs the checkpoints.
 	backup := strings.ReplaceAll(s.files["kafka.yaml"], "backend: kafka", "backend: local") + "   offsets: {dir: backup}\n" // indented as in the document
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "backup.yaml"), []byte(s.localize(backup)), 0o600))
 	s.runToCompletion(t, command{words: []string{"causeway", "state", "migrate", "--from", "kafka.yaml", "--to", "backup.yaml"}})

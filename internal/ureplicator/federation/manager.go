@@ -203,7 +203,10 @@ func (m *Manager) importTopics(ctx context.Context) error {
 	pending, err := m.pending(ctx)
 	for p, topics := range pending {
 		saved := controller.Saved{Version: controller.SavedVersion, Topics: slices.Collect(maps.Values(topics))}
-		failure := m.change(ctx, p, func(term *controller.Term) error { return term.Restore(ctx, saved) })
+		failure := m.change(ctx, p, func(term *controller.Term) error {
+			_, err := term.Restore(ctx, saved) // an event reports each topic that is skipped
+			return err
+		})
 		if failure == nil {
 			failure = m.markImported(ctx, p, pending)
 		}

@@ -396,7 +396,8 @@ func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
 		all.Topics = append(all.Topics, controller.SavedTopic{Topic: "topic-" + partitionName(int32(i)), Partitions: partitions})
 	}
 	began := time.Now()
-	require.NoError(t, term.Restore(t.Context(), all))
+	_, restoreErr := term.Restore(t.Context(), all)
+	require.NoError(t, restoreErr)
 	placed := time.Since(began)
 	require.Eventually(t, func() bool { return term.Validate().Online == topics*int(partitions) }, bound, 20*time.Millisecond)
 	t.Logf("%d topics: placed in %s, online in %s", topics, placed, time.Since(began))
