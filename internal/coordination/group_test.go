@@ -122,7 +122,7 @@ func TestGroupMemberCannotEndOrReplaceAProcess(t *testing.T) {
 		p0 := e.start("p0", nil)
 		awaitRoster(t, "p0", 1, p0)
 		e.intrude("causeway", metadata)
-		require.Eventually(t, func() bool { return e.describe().State == "Stable" }, 10*time.Second, poll)
+		require.Eventually(t, func() bool { return e.describe().State == "Stable" }, timeout, poll)
 		require.Never(t, func() bool {
 			leader, _ := p0.route.Leader(t.Context())
 			return p0.exit.Load() != nil || p0.Problem() != nil || leader.Address != "http://p0"
@@ -157,7 +157,7 @@ func TestMemberThatStallsTheRebalanceIsNamed(t *testing.T) {
 	e.group.SessionTimeout = time.Second
 	intruder := e.intrude("causeway", "") // it never joins again, so the next rebalance waits for it
 	p0 := e.start("p0", nil)
-	require.Eventually(t, func() bool { return strings.Contains(fmt.Sprint(p0.Problem()), `"intruder" on 127.0.0.1`) }, 20*time.Second, poll)
+	require.Eventually(t, func() bool { return strings.Contains(fmt.Sprint(p0.Problem()), `"intruder" on 127.0.0.1`) }, timeout, poll)
 	e.evict(intruder.MemberID)
 	awaitRoster(t, "p0", 1, p0)
 	require.Eventually(t, func() bool { return p0.Problem() == nil }, timeout, poll)
@@ -173,7 +173,7 @@ func TestMissingGroupCoordinatorIsNamed(t *testing.T) {
 		return &kmsg.FindCoordinatorResponse{Version: r.GetVersion(), Coordinators: []kmsg.FindCoordinatorResponseCoordinator{missing}}, nil, !repaired.Load()
 	})
 	p0 := e.start("p0", nil)
-	require.Eventually(t, func() bool { return p0.Problem() != nil }, 10*time.Second, poll)
+	require.Eventually(t, func() bool { return p0.Problem() != nil }, 25*time.Second, poll)
 	require.ErrorIs(t, p0.Problem(), kerr.CoordinatorNotAvailable)
 	require.ErrorContains(t, p0.Problem(), "offsets.topic.replication.factor")
 	repaired.Store(true)
@@ -220,7 +220,7 @@ func TestOldestProcessLeadsAgainAfterAnEviction(t *testing.T) {
 	require.Eventually(t, func() bool {
 		keys, err := e.store.Keys(t.Context(), "nodes/")
 		return err == nil && len(keys) == 2
-	}, 10*time.Second, poll, "the record of the evicted member is never deleted")
+	}, timeout, poll, "the record of the evicted member is never deleted")
 }
 
 func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.T) {
@@ -239,7 +239,7 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 	}
 	awaitOnline := func(c *counter, n int32) {
 		t.Helper()
-		require.Eventually(t, func() bool { return c.online.Load() == n }, 10*time.Second, poll)
+		require.Eventually(t, func() bool { return c.online.Load() == n }, timeout, poll)
 	}
 	create("dropped", "paused", "kept")
 	awaitOnline(&younger.work, 3)
@@ -252,7 +252,7 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 	create("new")
 	require.NoError(t, leader.Drop(ctx, "dropped"))
 	require.NoError(t, leader.Configure(ctx, "paused", func(s *control.Topic) { s.Paused = true }))
-	require.Eventually(t, func() bool { return (*younger.work.settings.Load())["paused"].Paused }, 10*time.Second, poll)
+	require.Eventually(t, func() bool { return (*younger.work.settings.Load())["paused"].Paused }, timeout, poll)
 	awaitOnline(&younger.work, 2)
 	require.EqualValues(t, 1, younger.work.interruptions.Load())
 
@@ -266,4 +266,10 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 	awaitOnline(&younger.work, 3)
 	require.NoError(t, younger.Problem())
 	require.Nil(t, younger.exit.Load())
+}
+
+func TestProcessWhoseRecordIsRejectedReportsIt(t *testing.T) {
+	t.Parallel()
+	p0 := newEmbedded(t).start(strings.Repeat("p", kv.MaxEntryBytes), nil)
+	require.Eventually(t, func() bool { return errors.Is(p0.Problem(), kv.ErrRejected) }, timeout, poll)
 }

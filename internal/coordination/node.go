@@ -106,6 +106,7 @@ type status struct {
 
 	// Node.follow sets these fields.
 	recorded string  // the member ID for which the node's record is stored
+	rejected error   // why the store has rejected that record, or nil
 	roster   *roster // the latest roster; it stays valid during a rebalance or an outage
 
 	refused error // permanent: the process cannot join
@@ -188,7 +189,7 @@ func (n *Node) RoutesOfOthers() []string {
 // Problem returns the reason why the node cannot use the store or the group at the moment, or nil. It does no I/O.
 func (n *Node) Problem() error {
 	s, _ := n.snapshot()
-	return cmp.Or(s.refused, n.state.Problem(), s.foreign, s.problem, s.roster.Omitted[n.session])
+	return cmp.Or(s.refused, n.state.Problem(), s.rejected, s.foreign, s.problem, s.roster.Omitted[n.session])
 }
 
 // Conflict returns the reason why the roster omits a live process, or nil. It does no I/O.

@@ -3,6 +3,8 @@ package coordination
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"net/url"
 	"reflect"
@@ -36,7 +38,10 @@ func (n *Node) follow(ctx context.Context) {
 	defer r.watch.Close()
 	for ctx.Err() == nil {
 		s, changed := n.snapshot()
-		if err := r.reconcile(ctx, s); err != nil { // Node.Problem reports the problem of the store
+		if err := r.reconcile(ctx, s); err != nil {
+			if errors.Is(err, kv.ErrRejected) { // the store reports its other errors itself
+				n.update(func(s *status) { s.rejected = fmt.Errorf("cannot store the description of the process: %w", err) })
+			}
 			backoff.Sleep(ctx, retryDelay)
 			continue
 		}
@@ -78,7 +83,7 @@ func (r *registry) reconcile(ctx context.Context, s *status) error {
 			return err
 		}
 	}
-	r.update(func(latest *status) { latest.recorded = s.member })
+	r.update(func(latest *status) { latest.recorded, latest.rejected = s.member, nil })
 	return nil
 }
 
