@@ -22,13 +22,15 @@ type Proxy struct {
 	target string
 	addr   string
 
-	wg    sync.WaitGroup
-	mu    sync.Mutex
-	ln    net.Listener       // guarded by mu; nil while the proxy refuses connections, and after Close
-	links map[*link]struct{} // guarded by mu
-	delay time.Duration      // guarded by mu
-	open  [2]chan struct{}   // guarded by mu; one channel per direction, which is closed while traffic is allowed
-	ended bool               // guarded by mu
+	wg      sync.WaitGroup
+	mu      sync.Mutex
+	ln      net.Listener       // guarded by mu; nil while the proxy refuses connections, and after Close
+	links   map[*link]struct{} // guarded by mu
+	delay   time.Duration      // guarded by mu
+	open    [2]chan struct{}   // guarded by mu; one channel per direction, which is closed while traffic is allowed
+	maxIdle time.Duration      // guarded by mu; see DropIdle
+	dropAt  *kmsg.Key          // guarded by mu; see DropAtRequest
+	ended   bool               // guarded by mu
 
 	newest     map[int16]int16 // guarded by mu; see LimitVersions
 	observe    func(kmsg.Key)  // see CountRequests
@@ -96,6 +98,51 @@ func (p *Proxy) hold(directions ...int) {
 	}
 }
 
+// Drop makes all existing connections discard their data from now on, like a NAT gateway that has lost its table. The peers
+// get no reset, TCP keepalives are acknowledged, and new connections work. Heal does not undo it.
+func (p *Proxy) Drop() { p.drop(toServer, toClient) }
+
+// DropRequests is like Drop, but only for the data to the server.
+func (p *Proxy) DropRequests() { p.drop(toServer) }
+
+// DropResponses is like Drop, but only for the data to the client.
+func (p *Proxy) DropResponses() { p.drop(toClient) }
+
+func (p *Proxy) drop(directions ...int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.links {
+		l.drop(directions...)
+	}
+}
+
+// DropIdle is like Drop for each connection that has been idle for the given time. 0 turns that off.
+func (p *Proxy) DropIdle(after time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.maxIdle = after
+}
+
+// LongestIdle returns the longest time for which an open connection has been idle.
+func (p *Proxy) LongestIdle() (longest time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.links {
+		l.mu.Lock()
+		longest = max(longest, time.Since(l.active))
+		l.mu.Unlock()
+	}
+	return longest
+}
+
+// DropAtRequest is like Drop for one connection: the next one that sends a request with the API key. The proxy must be
+// parsing the requests, so call AdvertiseInsteadOf or CountRequests before the clients connect.
+func (p *Proxy) DropAtRequest(key kmsg.Key) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dropAt = &key
+}
+
 // Refuse resets all connections and stops listening, so clients get "connection refused".
 func (p *Proxy) Refuse() {
 	p.mu.Lock()
@@ -154,7 +201,7 @@ func (p *Proxy) serveLocked(ln net.Listener) {
 
 // connect dials the target for an accepted connection and copies data until both directions are closed.
 func (p *Proxy) connect(client net.Conn) {
-	l := &link{a: client, cut: make(chan struct{})}
+	l := &link{a: client, cut: make(chan struct{}), active: time.Now()}
 	if !p.add(l) {
 		l.reset()
 		return
@@ -168,7 +215,7 @@ func (p *Proxy) connect(client net.Conn) {
 	if !l.join(server) { // the connection was cut during the dial
 		return
 	}
-	fromClient, fromServer := p.rewriting(client, server)
+	fromClient, fromServer := p.rewriting(l, client, server)
 	var pumps sync.WaitGroup
 	pumps.Go(func() { p.pump(l, toServer, server, fromClient) })
 	pumps.Go(func() { p.pump(l, toClient, client, fromServer) })
@@ -205,7 +252,7 @@ func (p *Proxy) pump(l *link, direction int, dst, src net.Conn) {
 	defer reader.Wait()
 	reader.Go(func() {
 		defer close(queue)
-		p.read(l, src, queue)
+		p.read(l, direction, src, queue)
 	})
 	for c := range queue {
 		if !p.awaitDelivery(l, direction, c.due) {
@@ -216,20 +263,20 @@ func (p *Proxy) pump(l *link, direction int, dst, src net.Conn) {
 			return
 		}
 	}
-	if tcp, ok := dst.(*net.TCPConn); ok {
+	if tcp, ok := dst.(*net.TCPConn); ok && l.forwards(direction, 0) {
 		_ = tcp.CloseWrite() // the peer may have disconnected already
 	}
 }
 
 // read queues the data that it reads from src, until src is closed or the proxied connection is cut.
-func (p *Proxy) read(l *link, src net.Conn, queue chan<- chunk) {
+func (p *Proxy) read(l *link, direction int, src net.Conn, queue chan<- chunk) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := src.Read(buf)
-		if n > 0 {
-			p.mu.Lock()
-			due := time.Now().Add(p.delay)
-			p.mu.Unlock()
+		p.mu.Lock()
+		due, maxIdle := time.Now().Add(p.delay), p.maxIdle
+		p.mu.Unlock()
+		if n > 0 && l.forwards(direction, maxIdle) {
 			select {
 			case queue <- chunk{due, append([]byte(nil), buf[:n]...)}:
 			case <-l.cut:
@@ -274,8 +321,31 @@ func (p *Proxy) awaitDelivery(l *link, direction int, due time.Time) bool {
 type link struct {
 	cut chan struct{} // closed when the connections are reset
 
-	mu   sync.Mutex
-	a, b net.Conn // guarded by mu
+	requests, pings int // guarded by Proxy.mu; see Probes
+
+	mu      sync.Mutex
+	a, b    net.Conn  // guarded by mu
+	dropped [2]bool   // guarded by mu; by direction
+	active  time.Time // guarded by mu; when data last arrived in either direction
+}
+
+func (l *link) drop(directions ...int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, d := range directions {
+		l.dropped[d] = true
+	}
+}
+
+// forwards records that data has arrived, and reports whether it is forwarded. A maxIdle of 0 means no limit.
+func (l *link) forwards(direction int, maxIdle time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if maxIdle > 0 && time.Since(l.active) > maxIdle {
+		l.dropped = [2]bool{true, true}
+	}
+	l.active = time.Now()
+	return !l.dropped[direction]
 }
 
 // join stores the connection to the target. If the client connection has already been reset, join closes the target

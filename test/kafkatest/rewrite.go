@@ -36,6 +36,21 @@ func (p *Proxy) CountRequests(keys ...kmsg.Key) *atomic.Int64 {
 	return count
 }
 
+// Probes returns the number of working probe connections (see network.Monitor), which send nothing but ApiVersions requests.
+// The proxy must be parsing the requests; see DropAtRequest.
+func (p *Proxy) Probes() (n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.links {
+		l.mu.Lock()
+		if l.pings > 2 && l.pings == l.requests && l.dropped == [2]bool{} { // the first two are part of connecting
+			n++
+		}
+		l.mu.Unlock()
+	}
+	return n
+}
+
 // AdvertiseInsteadOf makes the proxy replace the broker's port with the proxy's port in responses. Clients then keep
 // using the proxy, although the broker does not advertise the proxy's address. This works for plaintext connections
 // only.
@@ -49,7 +64,7 @@ func (p *Proxy) AdvertiseInsteadOf(port int) {
 type rewriter func(frame []byte, version int16) []byte
 
 // rewriting wraps both ends of a connection to modify responses as configured by LimitVersions and AdvertiseInsteadOf.
-func (p *Proxy) rewriting(client, server net.Conn) (c, s net.Conn) {
+func (p *Proxy) rewriting(l *link, client, server net.Conn) (c, s net.Conn) {
 	rewriters := map[kmsg.Key]rewriter{}
 	p.mu.Lock()
 	if p.newest != nil {
@@ -59,10 +74,24 @@ func (p *Proxy) rewriting(client, server net.Conn) (c, s net.Conn) {
 		replace := replacePort(p.brokerPort, int(netip.MustParseAddrPort(p.addr).Port()))
 		rewriters[kmsg.Metadata], rewriters[kmsg.FindCoordinator], rewriters[kmsg.DescribeCluster] = replace, replace, replace
 	}
-	observe := p.observe
+	count := p.observe
 	p.mu.Unlock()
-	if len(rewriters) == 0 && observe == nil {
+	if len(rewriters) == 0 && count == nil {
 		return client, server
+	}
+	observe := func(key kmsg.Key) {
+		if count != nil {
+			count(key)
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if l.requests++; key == kmsg.ApiVersions {
+			l.pings++
+		}
+		if p.dropAt != nil && *p.dropAt == key {
+			p.dropAt = nil
+			l.drop(toServer, toClient)
+		}
 	}
 	pending := &sync.Map{} // correlation ID (uint32) to func([]byte) []byte
 	return &requestTap{Conn: client, in: bufio.NewReader(client), rewriters: rewriters, pending: pending, observe: observe},
@@ -75,7 +104,7 @@ type requestTap struct {
 
 	in        *bufio.Reader
 	rewriters map[kmsg.Key]rewriter
-	observe   func(kmsg.Key) // may be nil
+	observe   func(kmsg.Key)
 	pending   *sync.Map
 	left      int // bytes of the current frame that were not read yet
 }
@@ -88,9 +117,7 @@ func (r *requestTap) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		r.left = 4 + int(binary.BigEndian.Uint32(head))
-		if r.observe != nil {
-			r.observe(kmsg.Key(binary.BigEndian.Uint16(head[4:])))
-		}
+		r.observe(kmsg.Key(binary.BigEndian.Uint16(head[4:])))
 		if rewrite := r.rewriters[kmsg.Key(binary.BigEndian.Uint16(head[4:]))]; rewrite != nil {
 			version := int16(binary.BigEndian.Uint16(head[6:]))
 			r.pending.Store(binary.BigEndian.Uint32(head[8:]), func(frame []byte) []byte { return rewrite(frame, version) })
