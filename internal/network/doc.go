@@ -1,5 +1,6 @@
 // Package network provides admission control and framing for servers: connection quotas, limits on concurrent requests,
-// and reading length-prefixed frames from untrusted peers.
+// and reading length-prefixed frames from untrusted peers. For clients, [Monitor] detects connections that have died without
+// a reset.
 //
 // Guarantees:
 //   - The number of connections stays within the per-address quota and the total quota.
@@ -11,7 +12,8 @@
 // The package knows nothing about the protocol inside the frames. The server reports which connections are idle
 // (Listener.SetIdle) and decides what counts as a request (Pool, Window).
 //
-// Concurrency: Serve starts one goroutine per connection and waits for all of them. Nothing else starts goroutines.
+// Concurrency: Serve starts one goroutine per connection and waits for all of them. A Monitor has one goroutine per
+// address, which ends shortly after the last connection to that address is closed.
 //
 // This package must not import wire, cluster or helix.
 package network
