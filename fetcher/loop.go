@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
@@ -127,6 +129,7 @@ func (l *loop) connect(ctx context.Context) bool {
 		return false
 	}
 	l.conn = conn
+	conn.ReplaceIfSilent(func() bool { return true }) // a Fetch request is always safe to repeat
 	l.session.setVersion(conn.MaxVersion(int16(kmsg.Fetch)))
 	return true
 }
@@ -161,6 +164,9 @@ func (l *loop) handleConnError(ctx context.Context, err error) {
 		return
 	}
 	l.f.metrics.errors.WithLabelValues(linkLabel).Inc()
+	if errors.Is(err, network.ErrSilent) { // the broker is responding, so reconnect at once
+		return
+	}
 	if l.f.health.fail(l, err) {
 		l.f.deps.Log.Warn("source broker unreachable", "broker", l.pair.broker, "error", err)
 	}

@@ -3,6 +3,7 @@ package producer
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -87,12 +88,27 @@ func (l *link) run(ctx context.Context) {
 		l.setConn(conn)
 		stopAbort := context.AfterFunc(ctx, conn.Abort) // unblocks a write that the broker does not read
 		l.limit.connected(ctx, conn)
+		conn.ReplaceIfSilent(l.repeatable)
 		l.serve(ctx, conn)
 		stopAbort()
 		conn.Close() // waits until all in-flight batches have been failed
 		l.limit.disconnected(conn.Err(), l.setConn(nil))
 	}
 	l.failQueued(context.Cause(ctx))
+}
+
+// repeatable reports whether the connection may be replaced although the broker may only be slow. A batch without a producer
+// ID would be stored twice. A connection without a completed request may already be a replacement. On a slow network, a
+// long wait is normal.
+func (l *link) repeatable() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.sizes.completed == 0 || l.conn.OldestWait() < 4*l.window.median() {
+		return false
+	}
+	return !slices.ContainsFunc(l.requests, func(r *request) bool {
+		return slices.ContainsFunc(r.items, func(i item) bool { return i.batch.ProducerID() < 0 })
+	})
 }
 
 // setConn replaces the connection and returns the largest request sizes that were seen on the previous connection.
@@ -365,7 +381,7 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kms
 func (l *link) findSlow() (slots []*Slot, waited time.Duration, conn *wire.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.conn == nil || len(l.requests) == 0 {
+	if l.conn == nil || len(l.requests) == 0 || l.conn.PingOverdue() { // with an overdue ping, no partition is the cause
 		return nil, 0, nil
 	}
 	oldest := l.requests[0]
@@ -394,7 +410,7 @@ func (l *link) inFlightRequests() (n int, connected bool) {
 func (l *link) oldestWait() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.conn == nil {
+	if l.conn == nil || len(l.requests) == 0 { // the connection may have a keepalive request in flight
 		return 0
 	}
 	return l.conn.OldestWait()

@@ -105,6 +105,9 @@ func (s *Set) Close() {
 func NewFranz(cfg cluster.Config, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return cfg.Dial(ctx, address) }
 	opts := []kgo.Opt{kgo.SeedBrokers(cfg.Bootstrap...), kgo.ClientID(cluster.DefaultClientID + "-" + purpose), kgo.Dialer(dial)}
+	if cfg.Monitor != nil { // franz-go sends no keepalive requests
+		opts = append(opts, kgo.ConnIdleTimeout(cfg.Monitor.Config().MaxIdle))
+	}
 	mechanism, err := cfg.Mechanism()
 	if err != nil {
 		return nil, err

@@ -157,7 +157,7 @@ func (a *Admin) session(ctx context.Context) (s *session, fresh bool, err error)
 	a.mu.Lock()
 	s = a.current
 	a.mu.Unlock()
-	if s != nil && !s.dialer.broken() {
+	if s != nil && !s.dialer.broken() && s.dialer.idleConnectionsRespond() {
 		return s, false, nil
 	}
 	if s != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/network"
 )
 
 // sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
@@ -40,7 +42,9 @@ func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	tracked := &sessionConn{Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l}
+	tracked := &sessionConn{
+		Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l, socket: network.SocketOf(conn),
+	}
 	if err := l.logIn(l.ctx, tracked, address); err != nil {
 		_ = conn.Close()
 		return nil, err
@@ -98,7 +102,7 @@ func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string
 	return err
 }
 
-// roundTrip sends one request of the login and reads its response.
+// roundTrip sends one request of the login, or a ping, and reads its response.
 func (l *sessionDialer) roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
 	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(l.cfg.EffectiveClientID()))
 	if _, err := conn.Write(format.AppendRequest(nil, request, 0)); err != nil {
@@ -142,6 +146,7 @@ func (l *sessionDialer) broken() bool {
 type sessionConn struct {
 	net.Conn
 	dialer *sessionDialer
+	socket *network.Socket // nil without Config.Monitor
 }
 
 // Close closes the connection and stops tracking it.

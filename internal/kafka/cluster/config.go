@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/network"
 )
 
 // Config describes how to connect to one Kafka cluster. With only Bootstrap set, it describes a plaintext cluster
@@ -25,6 +27,8 @@ type Config struct {
 	SASL SASL `json:"sasl,omitzero" yaml:"sasl,omitempty"`
 	// Lookup finds the brokers if Bootstrap is empty. Only uReplicator's options set it.
 	Lookup BrokerLookup `json:"-" yaml:"-"`
+	// Monitor replaces connections that have died without a reset. If it is nil, only request timeouts detect them.
+	Monitor *network.Monitor `json:"-" yaml:"-"`
 	// Ignored is a sorted list of the keys in the Java properties file that Causeway ignores. The caller can log them.
 	Ignored []string `json:"-" yaml:"-"`
 

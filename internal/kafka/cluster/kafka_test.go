@@ -39,6 +39,12 @@ func TestRealBrokers(t *testing.T) {
 				require.NoError(t, err)
 				cfg.Bootstrap = secure.Bootstrap
 				administer(t, newAdmin(t, cfg), "made-with-"+mechanism)
+				ping, err := cfg.probe(secure.Bootstrap[0])(t.Context())
+				require.NoError(t, err)
+				for range 3 {
+					_, err = ping()
+					require.NoError(t, err)
+				}
 			}
 			for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 				_, err := newAdmin(t, Config{

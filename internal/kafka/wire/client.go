@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/network"
 )
 
 const triesPerKind = 3 // a request tries up to this many connected brokers, and up to this many unconnected brokers
@@ -115,7 +116,8 @@ func (c *Client) Dial(ctx context.Context, broker int32) (*Conn, error) {
 }
 
 // Request sends req over the client's shared connection to a broker, using the highest version that the client and the
-// broker both support. If broker is -1, Request tries several brokers in turn, so req must be safe to send twice.
+// broker both support. Unless req is a Produce request, it must be safe to send twice: Request repeats it if the
+// connection has died, and tries several brokers in turn if broker is -1.
 func (c *Client) Request(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	if broker < 0 {
 		return c.requestAny(ctx, req, func(kmsg.Response) error { return nil })
@@ -124,11 +126,21 @@ func (c *Client) Request(ctx context.Context, broker int32, req kmsg.Request) (k
 	if err != nil {
 		return nil, err
 	}
-	conn, err := c.control(ctx, b, c.cfg.DialTimeout)
-	if err != nil {
-		return nil, err
+	return repeatIfSilent(req, func() (kmsg.Response, error) {
+		conn, err := c.control(ctx, b, c.cfg.DialTimeout)
+		if err != nil {
+			return nil, err
+		}
+		return conn.Call(ctx, req)
+	})
+}
+
+// repeatIfSilent calls send a second time if its connection has died, so that the caller reports no failure of the broker.
+func repeatIfSilent(req kmsg.Request, send func() (kmsg.Response, error)) (kmsg.Response, error) {
+	if r, err := send(); !errors.Is(err, network.ErrSilent) || req.Key() == keyProduce {
+		return r, err
 	}
-	return conn.Call(ctx, req)
+	return send()
 }
 
 // find returns a broker's address. It refreshes the metadata once if the broker is unknown.
@@ -171,7 +183,7 @@ func (c *Client) requestAny(ctx context.Context, req kmsg.Request, accept func(k
 func (c *Client) tryCandidates(ctx context.Context, req kmsg.Request, accept func(kmsg.Response) error) (kmsg.Response, error) {
 	var errs []error
 	for _, b := range c.candidates() {
-		r, err := c.tryBroker(ctx, b, req)
+		r, err := repeatIfSilent(req, func() (kmsg.Response, error) { return c.tryBroker(ctx, b, req) })
 		if err == nil {
 			if err = accept(r); err == nil {
 				return r, nil

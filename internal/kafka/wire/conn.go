@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/slab"
 )
 
@@ -29,7 +30,9 @@ type Conn struct {
 	format     *kmsg.RequestFormatter
 	versions   versions
 	nc         net.Conn
-	socket     syscall.RawConn // nil for TLS
+	socket     syscall.RawConn             // nil for TLS
+	watched    *network.Socket             // nil without cluster.Config.Monitor
+	repeatable atomic.Pointer[func() bool] // see ReplaceIfSilent
 	in         *bufio.Reader
 	produceBuf []byte // reused for Produce responses; owned by the reader goroutine
 
@@ -116,7 +119,7 @@ type login struct {
 func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	clientID := client.cluster.EffectiveClientID()
 	c := &Conn{
-		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc, socket: plainSocket(nc),
+		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc, socket: plainSocket(nc), watched: network.SocketOf(nc),
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
 		in:     bufio.NewReaderSize(nc, readBufferBytes),
 		sem:    make(chan struct{}, 1),
@@ -203,6 +206,9 @@ func (c *Conn) fail(op string, err error) {
 		// Treat the connection as established. The broker's address came from a Metadata response, so the cluster has
 		// already accepted the credentials.
 		stage = cluster.StageEstablished
+	}
+	if c.watched.Silent() {
+		err = network.ErrSilent
 	}
 	err = c.client.cluster.ExplainDisconnect(stage, err)
 	c.err = &LinkError{Op: op, Cluster: c.client.cluster.Label(), Broker: c.broker, Addr: c.addr, Err: err}

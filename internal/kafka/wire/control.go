@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/network"
 )
 
 // control is the client's shared connection to one address. One caller dials at a time, and the others wait for the
@@ -67,7 +68,7 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 		return nil, ctx.Err()
 	case errors.Is(err, ErrClosed):
 		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
-	default:
+	case !errors.Is(err, network.ErrSilent):
 		ctl.last, ctl.until = err, time.Now().Add(ctl.wait.Next())
 		c.log.Debug("failed to connect to broker", "broker", b.ID, "addr", b.Addr, "error", err, "failures", ctl.wait.Failures())
 	}

@@ -30,6 +30,9 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 		err = c.verifyCluster(ctx, conn)
 	}
 	if err == nil {
+		if conn.watched != nil {
+			conn.watched.SetOwner(conn) // not earlier, because a keepalive request would break the login
+		}
 		return conn, nil
 	}
 	conn.Close()

@@ -16,7 +16,7 @@ const (
 // plainSocket returns the socket of a plain TCP connection, or nil. A TLS connection has its own buffer, so the number
 // of bytes that are missing from its socket is unknown.
 func plainSocket(nc net.Conn) syscall.RawConn {
-	tcp, ok := nc.(*net.TCPConn)
+	tcp, ok := nc.(syscall.Conn)
 	if !ok {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -128,7 +129,7 @@ func appendString(b []byte, s string, flexible bool) []byte {
 // timeout closes the socket.
 func (w *writer) flush() error {
 	defer w.reset()
-	if _, plain := w.nc.(*net.TCPConn); plain || len(w.pieces) == 1 { // plain TCP uses writev
+	if _, plain := w.nc.(syscall.Conn); plain || len(w.pieces) == 1 { // plain TCP uses writev
 		w.out = w.pieces
 		_, err := w.out.WriteTo(w.nc)
 		return err
