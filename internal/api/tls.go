@@ -1,10 +1,13 @@
 package api
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -81,9 +84,9 @@ func (c *certificate) secondsLeft() float64 { return time.Until(c.current().Leaf
 
 // Limits for connections to other processes of the cluster.
 const (
-	peerDialTimeout  = 5 * time.Second
-	peerIdleTimeout  = 90 * time.Second
-	peerMaxIdleConns = 4 // idle connections per peer
+	peerDialTimeout      = 5 * time.Second
+	peerMaxIdleConns     = 4 // idle connections per peer
+	maxPingResponseBytes = 64 << 10
 )
 
 // NewPeerTransport returns a transport for requests to the other processes of the cluster. It uses TLS for https
@@ -93,19 +96,64 @@ const (
 // A name that is not empty replaces the host of the URL when a certificate is verified. That is for processes whose
 // addresses are not known when their certificate is issued.
 func NewPeerTransport(caFile, name string) *http.Transport {
-	dialer := &net.Dialer{Timeout: peerDialTimeout}
+	monitor := network.NewMonitor(network.DefaultMonitorConfig(), hclog.NewNullLogger())
+	plain := peerDialer{monitor: monitor}
+	secure := peerDialer{monitor: monitor, tls: true, caFile: caFile, name: name}
 	return &http.Transport{
-		DialContext: dialer.DialContext,
-		DialTLSContext: func(ctx context.Context, protocol, address string) (net.Conn, error) {
-			roots, err := network.ReadCertPool(caFile)
+		DialContext: plain.dial, DialTLSContext: secure.dial,
+		MaxIdleConnsPerHost: peerMaxIdleConns, IdleConnTimeout: monitor.Config().MaxIdle,
+	}
+}
+
+// peerDialer opens connections to other processes.
+type peerDialer struct {
+	monitor      *network.Monitor // nil for a probe connection
+	tls          bool
+	caFile, name string // empty without TLS
+}
+
+func (d peerDialer) dial(ctx context.Context, protocol, address string) (net.Conn, error) {
+	roots, err := network.ReadCertPool(d.caFile)
+	if err != nil {
+		return nil, fmt.Errorf("failed to read CA certificates from %s: %w", d.caFile, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerDialTimeout)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, protocol, address)
+	if err != nil {
+		return nil, err
+	}
+	if conn = d.monitor.Watch(ctx, conn, address, d.probe(address)); !d.tls {
+		return conn, nil
+	}
+	host, _, _ := net.SplitHostPort(address) // the address is valid, because it was dialed
+	secure := tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: cmp.Or(d.name, host)})
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return secure, nil
+}
+
+// probe returns the function with which the monitor connects to a process. The ping is "OPTIONS *", which carries no token,
+// and which package net/http answers without calling the handler.
+func (d peerDialer) probe(address string) network.Connect {
+	d.monitor = nil
+	return func(ctx context.Context) (network.Ping, error) {
+		conn, err := d.dial(ctx, "tcp", address)
+		if err != nil {
+			return nil, err
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		in := bufio.NewReader(nil)
+		return func() (time.Duration, error) {
+			_, _ = fmt.Fprintf(conn, "OPTIONS * HTTP/1.1\r\nHost: %s\r\n\r\n", address) // a failure also fails the read
+			in.Reset(io.LimitReader(conn, maxPingResponseBytes))
+			response, err := http.ReadResponse(in, nil)
 			if err != nil {
-				return nil, fmt.Errorf("failed to read CA certificates from %s: %w", caFile, err)
+				return 0, err
 			}
-			ctx, cancel := context.WithTimeout(ctx, peerDialTimeout)
-			defer cancel()
-			secure := &tls.Dialer{NetDialer: dialer, Config: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, ServerName: name}}
-			return secure.DialContext(ctx, protocol, address)
-		},
-		MaxIdleConnsPerHost: peerMaxIdleConns, IdleConnTimeout: peerIdleTimeout,
+			return 0, response.Body.Close()
+		}, nil
 	}
 }

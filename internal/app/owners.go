@@ -60,9 +60,9 @@ func (p *Process) findConflict(ctx context.Context, spec *control.RouteSpec) (st
 		return "", err
 	}
 	mapping, mappingErr := f.Handler()
-	source, sourceErr := connect(cluster.RoleSource, f.Route.Source, p.log)
+	source, sourceErr := p.connect(cluster.RoleSource, f.Route.Source, p.log)
 	defer source.Close()
-	target, targetErr := connect(cluster.RoleTarget, f.Route.Target, p.log)
+	target, targetErr := p.connect(cluster.RoleTarget, f.Route.Target, p.log)
 	defer target.Close()
 	if err = errors.Join(mappingErr, sourceErr, targetErr); err != nil || source == nil || target == nil {
 		return "", err

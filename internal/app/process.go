@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/worker"
@@ -68,6 +69,7 @@ type Process struct {
 	// processes' server.max_connections_per_address, and they would reject every further connection from its host.
 	peers, workers *http.Transport
 	toWorkers      http.RoundTripper // workers, with the API token
+	monitor        *network.Monitor  // watches the Kafka connections of all routes
 	resources      *worker.Resources // the memory and spill limits of the workers
 	pool           controller.Pool   // balances all routes over the same workers
 
@@ -86,6 +88,7 @@ func newProcess(f *config.File, prog Program) *Process {
 		program: prog, initial: f, log: prog.Log, registry: prometheus.NewRegistry(), started: time.Now(), self: coordination.NewProcess(),
 		peers: api.NewPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName), resources: worker.NewResources(f),
 	}
+	p.monitor = network.NewMonitor(network.DefaultMonitorConfig(), p.log.Named("network"))
 	p.starting.Store(new("the process is starting"))
 	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	p.reloaded = newReloadedGauge(p.registry, p.label())

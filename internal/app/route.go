@@ -73,8 +73,8 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 	// What both roles use: the topic mapping, one client set for each cluster, and the route's part of the backend.
 	var handlerErr, sourceErr, targetErr, backendErr error
 	r.handler, handlerErr = p.readMapping(f)
-	r.source, sourceErr = connect(cluster.RoleSource, f.Route.Source, r.Log)
-	r.target, targetErr = connect(cluster.RoleTarget, f.Route.Target, r.Log)
+	r.source, sourceErr = p.connect(cluster.RoleSource, f.Route.Source, r.Log)
+	r.target, targetErr = p.connect(cluster.RoleTarget, f.Route.Target, r.Log)
 	r.backend, backendErr = p.backend.OpenRoute(ctx, f, r.registry, r.Log)
 	if err = errors.Join(handlerErr, sourceErr, targetErr, backendErr); err != nil {
 		return nil, err
@@ -114,10 +114,11 @@ func (p *Process) newRoute(f *config.File) *Route {
 }
 
 // connect returns the client set of a cluster, or nil if the configuration does not name the cluster.
-func connect(role string, cfg cluster.Config, log hclog.Logger) (*clients.Set, error) {
+func (p *Process) connect(role string, cfg cluster.Config, log hclog.Logger) (*clients.Set, error) {
 	if !cfg.Known() {
 		return nil, nil
 	}
+	cfg.Monitor = p.monitor
 	return clients.New(role, cfg, log)
 }
 

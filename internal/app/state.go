@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
@@ -198,7 +199,8 @@ func (l *location) openStore(ctx context.Context) (kv.Store, coordination.Group,
 	}
 	topic, group := statelog.DefaultConfig(), coordination.DefaultKafkaGroup()
 	topic.Cluster, topic.Topic, topic.ReplicationFactor = l.cluster, f.StateName(), f.Coordination.Kafka.ReplicationFactor
-	group.Cluster, group.Name, group.SessionTimeout = l.cluster, f.StateName(), f.Coordination.SessionTimeout.Duration()
+	topic.Cluster.Monitor = network.NewMonitor(network.DefaultMonitorConfig(), l.log)
+	group.Cluster, group.Name, group.SessionTimeout = topic.Cluster, f.StateName(), f.Coordination.SessionTimeout.Duration()
 	topic.Timeout = max(group.SessionTimeout, minStateTimeout)
 	store, err := statelog.Open(ctx, topic, l.log)
 	return store, group, err
