@@ -3,9 +3,10 @@ package metasync
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/stretchr/testify/require"
 )
 
 func TestReleaseGrantsTheWithheldACLsEvenWithoutTheSource(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // forgery is a mirror of the topic orders. The test writes to its state topic, as any client of the target could.
@@ -104,7 +106,7 @@ func TestForgedRoutesDoNotRun(t *testing.T) {
 
 			d.start("runtime_routes: {allow: []}\n" + strings.TrimPrefix(file, "server: {read_only: true}"))
 			d.awaitCondition("out", "route_not_allowed")
-			require.True(t, eventually(func() bool { code, _ := get(t, d.process.api(t)+"/startupz"); return code == 200 }, deploymentTimeout))
+			require.True(t, eventually(func() bool { code, _ := get(t, d.process.api(t)+"/startupz"); return code == http.StatusOK }, deploymentTimeout))
 			exits(t, exitOK, "routes remove out", d.at)
 			exits(t, exitOK, "routes remove in", d.at)
 			exits(t, exitOK, "wait --timeout 2m", d.at)
@@ -186,6 +188,27 @@ func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestForgedFailoverCreatesNoACLForAnotherTopic(t *testing.T) {
+	t.Parallel()
+	d := newForgery(t, "")
+	const acl = `2 false "evil" "User:eve" "*" 3 false`
+	d.put(fmt.Sprintf("offsets/default/documents/withheld-acls-%02d", crc32.ChecksumIEEE([]byte("evil"))%32), fmt.Sprintf(`{"v":1,"rows":{"evil":[%q]}}`, acl))
+	d.putCutovers("route: {sync: {acls: {enabled: true}}}", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running",
+		"topics":["orders"],"mapping":{"orders":{"target":"evil","partitions":2}},"steps":[{},{},{},{},{"state":"running"}]}}`})
+	awaitOutput(t, `"done"`, "cutovers", "describe", "x", "-o", "json", d.at)
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(d.target.ListenAddrs()...))
+	require.NoError(t, err)
+	defer client.Close()
+	request := kmsg.NewPtrDescribeACLsRequest()
+	request.ResourceType, request.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeAny
+	request.Operation, request.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	response, err := request.RequestWith(t.Context(), client)
+	require.NoError(t, err)
+	require.Zero(t, response.ErrorCode)
+	require.Empty(t, response.Resources)
 }
 
 func TestMalformedPlanDoesNotEndTheProcess(t *testing.T) {

@@ -66,8 +66,10 @@ func (f *File) grants() (all []grant) {
 	for i := range routes {
 		r := &routes[i]
 		all = append(all, grant{AllowedRoute: AllowedRoute{Source: r.Source, Target: r.Target}}, grant{
-			AllowedRoute: AllowedRoute{r.Target, r.Source, r.Topics.Include, r.Topics.Exclude, r.Sync.ACLs.Enabled},
-			forward:      r.Name, groups: r.Sync.Groups,
+			AllowedRoute: AllowedRoute{
+				Source: r.Target, Target: r.Source, Topics: r.Topics.Include, Exclude: r.Topics.Exclude, SyncACLs: r.Sync.ACLs.Enabled,
+			},
+			forward: r.Name, groups: r.Sync.Groups,
 			names: handler.Config{Rename: r.Topics.Rename, Mapping: r.Topics.Mapping, MappingFile: r.Topics.MappingFile},
 		})
 	}
