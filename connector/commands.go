@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -106,6 +107,27 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 	for number, s := range t.Partitions {
 		c.mirror.SetPartitionLimits(route.Partition{Topic: topic, Partition: number}, mirror.Limits(s.Limits))
 	}
+}
+
+// SetAgreement sets the check that compares a topic's settings with those of the leader, and returns the config keys
+// that differ. The partitions of such a topic stop at once, and wait until a later check passes. It does not block.
+func (c *Connector) SetAgreement(ctx context.Context, disagreement func(handler.Topic) []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.disagreement = disagreement
+	for _, p := range c.parts {
+		if p.state == running && len(disagreement(p.mapping)) > 0 {
+			c.drainLocked(ctx, p)
+		}
+	}
+	c.requestStart()
+}
+
+func (c *Connector) mismatchLocked(t handler.Topic) []string {
+	if c.disagreement == nil {
+		return nil
+	}
+	return c.disagreement(t)
 }
 
 // Reconfigure applies a reloaded configuration. It updates the topic selection, which is used for loop detection and

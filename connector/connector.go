@@ -88,6 +88,8 @@ type Connector struct {
 	parts     map[route.Partition]*partition
 	suspended bool
 	settings  map[string]control.Topic // pauses and rate limits that operators have set, by topic
+	// disagreement returns the config keys that keep this worker from copying a topic. It is nil until SetAgreement is called.
+	disagreement func(handler.Topic) []string
 
 	limiting         sync.Mutex // makes limitTopic atomic; taken before mu
 	configuredLimits []string   // the topics that had limits in the Handler at the last Reconfigure

@@ -56,7 +56,8 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	}
 	lane := c.mirror.Add(plan, at, mirror.Wakers{Source: wake, Sink: slot.Wake})
 	c.mu.Lock()
-	if c.parts[p.source] != p { // Offline removed the partition while it was being started
+	// While the partition was being started, Offline may have removed it, or SetAgreement may have been called.
+	if c.parts[p.source] != p || len(c.mismatchLocked(pair.Mapping)) > 0 {
 		c.mu.Unlock()
 		slot.Detach()
 		c.mirror.Close(lane)
@@ -65,6 +66,7 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 		return
 	}
 	recovered := p.haltReported
+	p.mapping = pair.Mapping
 	p.state, p.lane, p.slot, p.planned, p.resume.Restart = running, lane, slot, target, mirror.EpochBump{}
 	if c.suspended {
 		lane.Suspend()

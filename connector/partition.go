@@ -6,6 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -52,6 +53,7 @@ type partition struct {
 	resume       recovery.Partition
 	since        time.Time // when the partition began waiting to start
 	reason       string    // why the partition has not started
+	mismatch     []string  // the config keys that kept the latest attempt from starting the partition
 	haltReported bool      // a halt event was emitted, so a recovery event must follow
 	missingSince time.Time // when the source first reported the topic as unknown; zero if the topic exists
 	// halt is the condition of the latest halt, or nil. It outlasts attempts that end with a retriable error, because such
@@ -61,6 +63,7 @@ type partition struct {
 	// The components that move the partition's records. If the target is unreachable, spill and identity can be set
 	// before lane.
 	lane     *mirror.Lane
+	mapping  handler.Topic   // the mapping, filter and transform of the lane
 	planned  topics.Snapshot // the target topic's metadata and configs when the lane was created
 	slot     *producer.Slot
 	spill    *spill.Partition     // between the fetcher and the lane; nil if spill is off

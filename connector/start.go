@@ -79,8 +79,19 @@ type topicStart struct {
 func (c *Connector) newStartAttempt() *startAttempt {
 	a := &startAttempt{c: c, topics: map[string]*topicStart{}}
 	c.mu.Lock()
+	mismatches := map[string][]string{}
 	for _, p := range c.parts {
-		if p.lane == nil {
+		if p.lane != nil {
+			continue
+		}
+		topic := p.source.Topic
+		if _, checked := mismatches[topic]; !checked {
+			mapping, _ := c.deps.Handler.Topic(topic) // mapTopics reports the error
+			mapping.Source = topic
+			mismatches[topic] = c.mismatchLocked(mapping)
+		}
+		// The check precedes all other steps, so that no target topic or first checkpoint is created with other settings.
+		if p.mismatch = mismatches[topic]; len(p.mismatch) == 0 {
 			a.parts = append(a.parts, p)
 		}
 	}

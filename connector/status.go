@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -78,6 +79,9 @@ func (c *Connector) statusLocked(p *partition) (s status.Partition) {
 		s = status.UnknownPartition(p.source)
 		s.TargetTopic, s.TargetPartition, s.SourceTopicID, s.LastError = p.target.Topic, p.target.Partition, p.sourceID, p.reason
 		switch {
+		case len(p.mismatch) > 0:
+			s.LastError = ""
+			s.Add(status.FingerprintMismatch, "process "+c.deps.Worker+" has another value of "+strings.Join(p.mismatch, ", "))
 		case p.state == stopped:
 			s.LastError = ""
 			s.Add(status.SourceTopicDeleted, p.reason)

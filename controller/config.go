@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/assign"
 	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -62,6 +63,12 @@ type Discovery struct {
 	NeedTarget bool
 	// Expand mirrors the partitions that are added to a source topic.
 	Expand bool
+	// Fingerprints describes the configuration of this process. It is nil if only the workers know how topics are copied.
+	Fingerprints control.Fingerprints
+	// Decisive lists the config keys that decide which topics and records are copied, and how.
+	Decisive []string
+
+	loaded time.Time // when the controller received this configuration
 }
 
 // Rebalance configures when partitions move.

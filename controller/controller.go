@@ -37,8 +37,9 @@ type Deps struct {
 	// StartJobs starts the leader's jobs that other packages implement. It is called at the start of each term, with a
 	// context that ends with the term, and must not block. The term waits for jobs at its end. It may be nil.
 	StartJobs func(ctx context.Context, t *Term, jobs *sync.WaitGroup)
-	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
-	IgnoredPatterns func() []string
+	// Differences returns the config keys whose values differ from those of this process, by the ID of each other live
+	// process. It does no I/O, and may be nil.
+	Differences func() map[string][]string
 	// Owners may be nil if no other route can write to the target.
 	Owners *ownership.Table
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
@@ -114,6 +115,9 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 	if deps.Pool == nil {
 		deps.Pool = &Pool{}
 	}
+	if deps.Differences == nil {
+		deps.Differences = func() map[string][]string { return nil }
+	}
 	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.Key()), elected: make(chan struct{})}
 	c.SetDiscovery(cfg.Discovery)
 	return c, nil
@@ -148,6 +152,8 @@ func (c *Controller) Leader(ctx context.Context) (coordination.Leader, error) {
 // lead does the leader's work, from the election until ctx ends.
 func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) error {
 	t := newTerm(c, cluster)
+	t.reportChange(c.discovery.Load())
+	_ = t.publish(ctx) // each discovery repeats the call and reports the error, and no topic is added before it succeeds
 	// The stored assignment may list topics that the configuration no longer selects. They are removed before the term
 	// assigns partitions and before Elected is closed, because a worker would copy their records in the meantime.
 	if d := c.discovery.Load(); c.deps.Source != nil && d.Interval > 0 {

@@ -55,6 +55,7 @@ type discoveryReport struct {
 // SetDiscovery replaces the topic selection and starts a topic discovery. d.Interval and d.First must keep their
 // previous values.
 func (c *Controller) SetDiscovery(d Discovery) {
+	d.loaded = time.Now()
 	c.discovery.Store(&d)
 	if t := c.term.Load(); t != nil {
 		backoff.Wake(t.discovery.wake)
@@ -85,7 +86,7 @@ func (t *Term) Discovered() bool {
 
 // TopicsObservation returns the result of the latest discovery. Call it before State. It does no I/O.
 func (t *Term) TopicsObservation(now time.Time) status.Observation {
-	o := status.Observation{Conditions: t.discovery.problems.Conditions()}
+	o := status.Observation{Conditions: append(t.discovery.problems.Conditions(), t.agreementConditions()...)}
 	if failure := t.discovery.failure.Load(); failure != nil {
 		o.Conditions = append(o.Conditions, status.DiscoveryFailed.OfRoute(*failure))
 	}
@@ -147,7 +148,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	if t.retired(ctx) {
 		return nil
 	}
-	stopErr := t.stopDeselected(ctx, d)
+	stopErr := errors.Join(t.publish(ctx), t.stopDeselected(ctx, d))
 	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
 		return errors.Join(stopErr, err)
 	}
@@ -253,6 +254,8 @@ func (d *Discovery) skipReason(s *coordination.State, name string, target map[st
 		return "its ideal state is unreadable"
 	case s.Excluded[name]:
 		return "an operator removed it from the mirror"
+	case len(d.outdated(s)) > 0:
+		return "the leader has an outdated configuration"
 	case d.NeedTarget && !onTarget:
 		return "it does not exist on the target"
 	case d.SameCluster && len(copyOf) > 0:
@@ -293,7 +296,7 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 		err := t.change(ctx, func(s *coordination.State) error {
 			topic, mirrored := s.Topics[name]
 			reason := d.stopReason(name, topic.Origin)
-			if !mirrored || reason == "" {
+			if !mirrored || reason == "" || len(d.outdated(s)) > 0 {
 				return nil
 			}
 			if err := t.savePartitionPauses(ctx, topic); err != nil {

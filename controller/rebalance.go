@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -33,6 +34,7 @@ const (
 func (t *Term) watch(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	differences := t.deps.Differences()
 	for {
 		changed := t.cluster.Changed()
 		now := time.Now()
@@ -42,6 +44,11 @@ func (t *Term) watch(ctx context.Context) {
 			t.loads.distort(now.Add(warmUpTime))
 		}
 		t.reportMembership(joined, left)
+		if next := t.deps.Differences(); !maps.EqualFunc(next, differences, slices.Equal) {
+			differences = next
+			backoff.Wake(t.discovery.wake) // the fingerprints and the choice of workers depend on the differences
+			t.schedule.request(now)
+		}
 		if t.schedule.due(now) {
 			if _, err := t.rebalance(ctx, byWorkers); err != nil {
 				t.deps.Log.Warn("rebalance failed; retrying", "error", err)
@@ -248,6 +255,10 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 		}
 		_, quiet := silent[id]
 		out = append(out, assign.Worker{ID: id, Live: w.Live, Enabled: !w.Disabled, Draining: w.Draining, Silent: quiet})
+	}
+	avoided := t.avoided(out)
+	for i := range out {
+		out[i].Silent = out[i].Silent || avoided[out[i].ID]
 	}
 	o := assign.Options{Threshold: t.cfg.Rebalance.Threshold, CatchUp: t.cfg.Lag.MinTime, MaxActive: t.cfg.Rebalance.MaxActive}
 	if t.cfg.Rebalance.Spares > 0 && o.MaxActive == 0 {

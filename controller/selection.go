@@ -55,21 +55,7 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 			p.Deleted, p.Hint = true, "" // a pattern selected the topic, so its name has no typing error
 		}
 	}
-	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s), t.ignoredPatterns(s, names)))
-}
-
-// ignoredPatterns reports the include patterns that only other processes have. Without this report, the route would
-// look healthy although topics that an operator has asked for are not mirrored.
-func (t *Term) ignoredPatterns(s *coordination.State, source []string) []selection.Problem {
-	if t.deps.IgnoredPatterns == nil {
-		return nil
-	}
-	d := t.discovery.config.Load()
-	unselected := slices.DeleteFunc(slices.Clone(source), func(name string) bool {
-		_, mirrored := s.Topics[name]
-		return mirrored || s.Excluded[name] || selection.Reserved(name) || d.Exclusion != nil && d.Exclusion(name) != ""
-	})
-	return selection.Ignored(t.deps.IgnoredPatterns(), unselected)
+	t.discovery.problems.Update(t.deps.Events, slices.Concat(incomplete, problems, discovery.unknownOrigins(s)))
 }
 
 // unknownOrigins warns about mirrored topics that the patterns do not select. They stay mirrored because it is unknown

@@ -49,17 +49,6 @@ func TestIgnoredTopicsAndPatternsAreReportedOnce(t *testing.T) {
 	})
 }
 
-func TestPatternsThatOnlyOtherProcessesHaveAreReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, discovering("orders"), "w1")
-		r.Controller.deps.IgnoredPatterns = func() []string { return []string{"bills.*", "ord.*"} }
-		r.source.counts = map[string]int32{"orders": 1, "bills.eu": 1, "users": 1}
-		term := r.lead(t)
-		pass(time.Hour)
-		require.Equal(t, map[string]bool{"bills.eu": true, "ord.*": false}, blocking(term))
-	})
-}
-
 func TestTopicWithoutDescribeACLIsNotReportedAsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, discovering("hidden"), "w1")

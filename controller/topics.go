@@ -137,6 +137,9 @@ func (t *Term) create(ctx context.Context, s *coordination.State, topics ...coor
 			return s.CheckTopic(topic.Name)
 		}
 	}
+	if err := t.publishLocked(ctx, s, topics); err != nil {
+		return err
+	}
 	return t.cluster.Create(ctx, t.place(s, topics)...)
 }
 

@@ -26,7 +26,7 @@ const (
 type Config struct {
 	// Rename is the pattern for target topic names. It must contain {topic}, and may contain the cluster names {source}
 	// and {target}. Empty means "{topic}".
-	Rename string `yaml:"rename" flag:"rename TEMPLATE" help:"TEMPLATE for target topic names; can contain {source}, {target} and {topic}"`
+	Rename string `yaml:"rename" fingerprint:"true" flag:"rename TEMPLATE" help:"TEMPLATE for target topic names; can contain {source}, {target} and {topic}"`
 	// Mapping maps source topics to target topics. It takes precedence over MappingFile, which takes precedence over
 	// Rename.
 	Mapping map[string]string `yaml:"mapping" reload:"route worker controller"`
@@ -35,7 +35,7 @@ type Config struct {
 	MappingFile string `yaml:"mapping_file" reload:"route worker controller"`
 	// PartitionMismatch is the policy for a target topic with fewer partitions than its source: "halt" (also when
 	// empty) or "modulo".
-	PartitionMismatch string `yaml:"partition_mismatch"`
+	PartitionMismatch string `yaml:"partition_mismatch" fingerprint:"true"`
 	// Overrides holds per-topic settings. Each key is the exact name of a source topic.
 	Overrides map[string]TopicConfig `yaml:"overrides" reload:"route worker controller"`
 }

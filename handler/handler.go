@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -39,6 +40,9 @@ type Topic struct {
 	// Fingerprint is a hash of the filter and transform configuration. The same configuration has the same fingerprint
 	// in every process and release. It is empty if batches are forwarded raw.
 	Fingerprint string
+	// Mapped identifies the target topic, and whether other source topics share it. It is empty if the rename pattern
+	// alone decides both.
+	Mapped string
 }
 
 // New returns the handler of a route between the named clusters. It reads the mapping file, and reports all
@@ -79,16 +83,13 @@ func (h *Handler) Replace(next *Handler) { h.rules.Store(next.rules.Load()) }
 // filter or the transform differs, it returns the config key that differs, relative to route.topics. It returns "" if
 // there is no difference, or if the current handler cannot map the topic.
 func (h *Handler) ChangedKey(next *Handler, topic string) string {
-	before, after := h.rules.Load(), next.rules.Load()
-	target, err := before.mapping.target(topic)
-	if err != nil {
-		return ""
-	}
-	nextTarget, _ := after.mapping.target(topic) // empty if next cannot map the topic
+	before, err := h.Topic(topic)
+	after, _ := next.Topic(topic) // the zero value if next cannot map the topic
 	switch {
-	case nextTarget != target, after.mapping.shared(topic, target) != before.mapping.shared(topic, target):
+	case err != nil:
+	case after.Target != before.Target, after.Mapped != before.Mapped:
 		return "mapping"
-	case after.topics[topic].fingerprint != before.topics[topic].fingerprint:
+	case after.Fingerprint != before.Fingerprint:
 		return "overrides." + topic
 	}
 	return ""
@@ -103,7 +104,30 @@ func (h *Handler) Topic(topic string) (Topic, error) {
 		return Topic{}, err
 	}
 	w := r.topics[topic]
-	return Topic{Source: topic, Target: target, Records: w.records, Fingerprint: w.fingerprint}, nil
+	t := Topic{Source: topic, Target: target, Records: w.records, Fingerprint: w.fingerprint}
+	if r.mapping.shared(topic, target) {
+		t.Mapped = target + " (shared)"
+	} else if target != r.mapping.renamed(topic) {
+		t.Mapped = target
+	}
+	return t, nil
+}
+
+// Special returns the topics that have their own mapping, filter or transform, whether or not they exist.
+func (h *Handler) Special() (all []Topic) {
+	r := h.rules.Load()
+	names := slices.Collect(maps.Keys(r.topics))
+	for target := range r.mapping.sources {
+		mapped, renamed := h.Sources(target)
+		names = append(append(names, mapped...), renamed...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if t, _ := h.Topic(name); t.Mapped != "" || t.Fingerprint != "" {
+			all = append(all, t)
+		}
+	}
+	return all
 }
 
 // TargetName returns the name of a topic on the target, or "" if the topic cannot be mapped.

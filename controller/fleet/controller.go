@@ -49,8 +49,8 @@ type Deps struct {
 	Store Store
 	// Backend is nil if the coordination backend reports no problems of its own.
 	Backend Backend
-	// IgnoredPatterns returns the include patterns that only other processes have. It may be nil.
-	IgnoredPatterns func() []string
+	// Differences is controller.Deps.Differences.
+	Differences func() map[string][]string
 
 	// Transport sends the requests to the workers' APIs.
 	Transport http.RoundTripper
@@ -125,7 +125,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
 		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,
 		Source: controller.NewKafka(deps.Source, c.readCommitted()), Target: controller.NewKafka(deps.Target, c.readCommitted()),
-		IgnoredPatterns: deps.IgnoredPatterns, Pool: deps.Pool, Owners: deps.Owners, Definition: c.definition,
+		Differences: deps.Differences, Pool: deps.Pool, Owners: deps.Owners, Definition: c.definition,
 	}
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)

@@ -1317,7 +1317,8 @@ components:
          topic_promoted, topic_retired, source_written_after_cutover,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
-         pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed]
+         pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed,
+         config_changed]
     History:
       type: object
       required: [metric, topic, interval_seconds, items]

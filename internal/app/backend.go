@@ -41,10 +41,12 @@ type RouteBackend struct {
 	Close       func() error
 
 	// The remaining fields are optional. fleet.Deps describes the first two.
-	Health          fleet.Backend
-	IgnoredPatterns func() []string
-	Monitor         func(context.Context)         // a background job of the route
-	HoldUntil       func(elected <-chan struct{}) // see coordination.RouteClient.HoldUntil
+	Health      fleet.Backend
+	Differences func() map[string][]string
+	State       func() *coordination.State    // the latest snapshot, also in a process that is not the leader
+	Admit       func(context.Context) error   // fails if the process must not use the state; returns nil if ctx ends first
+	Monitor     func(context.Context)         // a background job of the route
+	HoldUntil   func(elected <-chan struct{}) // see coordination.RouteClient.HoldUntil
 }
 
 // Store keeps the checkpoints and the events of a route.

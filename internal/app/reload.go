@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
@@ -13,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -165,13 +167,31 @@ func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
 	}
 	// Producer sequence numbers depend on how the records of a topic are mapped to the target. A change is therefore safe
 	// only when a partition starts from its checkpoint.
-	partitions := r.mirror.Status().Partitions
-	for i := range partitions {
-		if key := r.handler.ChangedKey(mapping, partitions[i].Topic); key != "" {
-			return &restartError{keys: []string{"route.topics." + key}, topic: partitions[i].Topic}
+	topics, published := r.mirroredTopics()
+	disagreement := r.file.Load().Disagreement(r.handler, published)
+	for _, topic := range topics {
+		key := r.handler.ChangedKey(mapping, topic)
+		if current, _ := r.handler.Topic(topic); key != "" && len(disagreement(current)) == 0 { // otherwise it waits for a reload
+			return &restartError{keys: []string{"route.topics." + key}, topic: topic}
 		}
 	}
 	return nil
+}
+
+// mirroredTopics returns the topics of the route and the leader's fingerprints. On ZooKeeper, a process that is not the
+// leader knows only the topics of its own worker.
+func (r *Route) mirroredTopics() (topics []string, published control.Fingerprints) {
+	partitions := r.mirror.Status().Partitions
+	for i := range partitions {
+		topics = append(topics, partitions[i].Topic)
+	}
+	if r.backend.State != nil {
+		s := r.backend.State()
+		topics, published = append(topics, s.TopicNames()...), control.Published(s.Settings)
+	} else if r.Worker != nil {
+		published = r.Worker.Published()
+	}
+	return slices.Compact(topics), published
 }
 
 // reconfigure applies a configuration that checkReload has accepted.

@@ -140,11 +140,21 @@ func (p *Process) routeCheck(r *Route) *coordination.RouteCheck {
 	return c
 }
 
+// verify waits for the backend, and returns an error if its state belongs to another deployment or to another route.
+func (r *Route) verify(ctx context.Context) error {
+	if r.backend.Admit != nil {
+		if err := r.backend.Admit(ctx); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+	return r.check.Verify(ctx)
+}
+
 func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	f := r.initial
 	deps := fleet.Deps{
 		Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
-		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, IgnoredPatterns: r.backend.IgnoredPatterns,
+		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, Differences: r.backend.Differences,
 		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError, Owners: r.check.Owners,
 	}
 	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil

@@ -103,7 +103,7 @@ func (r *Route) run(ctx context.Context, drained func()) error {
 	defer background(ctx, r.jobs()...)()
 
 	// Start 2: the route check. It waits for the backend. No role may start with the state of another route.
-	if err := r.check.Verify(ctx); err != nil || ctx.Err() != nil {
+	if err := r.verify(ctx); err != nil || ctx.Err() != nil {
 		r.setDraining()
 		return err
 	}

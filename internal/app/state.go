@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -30,6 +31,9 @@ import (
 // minStateTimeout is the lowest timeout of a round trip to the state topic.
 const minStateTimeout = 10 * time.Second
 
+// admitRetryDelay is the time until location.admit reads an unavailable store again.
+const admitRetryDelay = 500 * time.Millisecond
+
 // ErrNoState means that a cluster has no state topic that the process may see.
 var ErrNoState = errors.New("there is no state topic")
 
@@ -38,6 +42,7 @@ var ErrNoState = errors.New("there is no state topic")
 type state struct {
 	file      atomic.Pointer[config.File] // the latest accepted configuration
 	node      coordination.NodeConfig
+	reloaded  atomic.Bool          // a reload is a deliberate change, so it ends the check of location.admit
 	locations map[string]*location // by config.File.StateLocation; a reload cannot change the clusters
 }
 
@@ -48,6 +53,8 @@ type location struct {
 	name    string
 	cluster cluster.Config // unused for a directory
 	log     hclog.Logger
+
+	admitted atomic.Bool // the process has passed the check of admit
 
 	mu     sync.Mutex    // held while the location is being opened
 	opened chan struct{} // closed when the remaining fields are set
@@ -104,7 +111,7 @@ func (s *state) OpenRoute(ctx context.Context, f *config.File, _ prometheus.Regi
 	client := l.node.Route(name)
 	return &RouteBackend{
 		Store: kvstore.New(l.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
-		Health: l.node, IgnoredPatterns: func() []string { return l.node.IgnoredPatternsOf(name) }, HoldUntil: client.HoldUntil,
+		Health: l.node, HoldUntil: client.HoldUntil, Differences: client.Differences, State: client.State, Admit: l.admit,
 		Shared: client.Shared(),
 	}, nil
 }
@@ -131,10 +138,11 @@ func (s *state) Run(ctx context.Context) error {
 // Reconfigure implements Backend.
 func (s *state) Reconfigure(f *config.File) {
 	s.file.Store(f)
+	s.reloaded.Store(true)
 	for _, l := range s.locations {
 		l.mu.Lock()
 		if l.isOpen() {
-			l.announce()
+			l.node.Describe(f.RouteDigests(l.name))
 		}
 		l.mu.Unlock()
 	}
@@ -183,7 +191,7 @@ func (l *location) open(ctx context.Context) error {
 		return err
 	}
 	l.store, l.node, l.routes = store, coordination.NewNode(ctx, l.state.node, store, group, l.log), coordination.NewCatalog(store)
-	l.announce()
+	l.node.Describe(l.state.file.Load().RouteDigests(l.name))
 	close(l.opened)
 	return nil
 }
@@ -206,10 +214,21 @@ func (l *location) openStore(ctx context.Context) (kv.Store, coordination.Group,
 	return store, group, err
 }
 
-// announce passes the routes of the file whose state is here to the other processes.
-func (l *location) announce() {
-	f := l.state.file.Load()
-	l.node.Announce(slices.DeleteFunc(f.RouteSpecs(), func(r control.RouteSpec) bool { return f.StateLocation(r.Target) != l.name }))
+// admit waits until the store is readable, and compares the file with the stored state (see config.File.CheckDeployment).
+// Each route calls it before its first write. The first success is final, so the check never ends a running route. A
+// state directory has no default name that two deployments could share, and only a leader could do harm.
+func (l *location) admit(ctx context.Context) error {
+	for f := l.state.file.Load(); f.OnKafka() && l.state.node.Candidate && !l.admitted.Load() && !l.state.reloaded.Load(); {
+		if stored, err := l.node.Selections(ctx); err == nil { // Node.Problem reports the problem of the store
+			if err = f.CheckDeployment(l.name, stored); err != nil && !l.admitted.Load() {
+				return err
+			}
+			l.admitted.Store(true)
+		} else if !backoff.Sleep(ctx, admitRetryDelay) {
+			break
+		}
+	}
+	return nil
 }
 
 // Read implements coordination.Catalog. It never creates the state topic: the error then wraps ErrNoState.

@@ -7,6 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/control"
 )
 
 // ControllerConfig returns the configuration of the route's controller. f must be validated. h is nil if the process
@@ -47,6 +48,8 @@ func (f *File) Discovery(h *handler.Handler) controller.Discovery {
 			return reason
 		}
 	}
+	d.Fingerprints = f.Fingerprints(h)
+	d.Decisive = append(recordKeys(), control.KeyInclude, control.KeyExclude, control.KeyMapping, control.KeyOverrides)
 	if h != nil {
 		d.TargetName = h.TargetName
 	}

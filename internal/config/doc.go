@@ -20,6 +20,7 @@
 //	help:"... as a SIZE"      the help text of the flag
 //	suggest:"earliest latest" the words that shell completion offers, if other values are valid too
 //	reload:"worker"           the components that apply a new value on SIGHUP (see Hooks); otherwise it needs a restart
+//	fingerprint:"true"        the key decides which records are copied or how, so a worker must have the leader's value
 //	advanced:"true"           lists the key in the advanced part of the reference
 //
 // Rules that involve several keys, or a parser, are code in the Validate methods. Components do not check these keys again.

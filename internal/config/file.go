@@ -65,26 +65,26 @@ type RouteSettings struct {
 	// The start position of the topics that are found at the first start: earliest, latest, a time (RFC 3339) or a
 	// duration ago, such as 24h. With `target`, every partition without a checkpoint resumes after the last record of
 	// its target partition.
-	Start string `yaml:"start" default:"earliest" suggest:"earliest latest" flag:"start POSITION" help:"start POSITION of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); \"target\" resumes every partition that has no checkpoint after the last record of its target partition"`
+	Start string `yaml:"start" fingerprint:"true" default:"earliest" suggest:"earliest latest" flag:"start POSITION" help:"start POSITION of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); \"target\" resumes every partition that has no checkpoint after the last record of its target partition"`
 	// The isolation level for reading the source. With `read_uncommitted`, open and aborted transactions are copied too.
-	Isolation string `yaml:"isolation" default:"read_committed" oneof:"read_committed read_uncommitted" flag:"isolation LEVEL" help:"isolation LEVEL for reading the source: read_committed or read_uncommitted"`
+	Isolation string `yaml:"isolation" fingerprint:"true" default:"read_committed" oneof:"read_committed read_uncommitted" flag:"isolation LEVEL" help:"isolation LEVEL for reading the source: read_committed or read_uncommitted"`
 	// The delivery guarantee. Use [at-least-once](restricted-targets.md) for a target that has no idempotent producers
 	// or denies Read.
-	Delivery string `yaml:"delivery" default:"exactly-once" oneof:"exactly-once at-least-once" flag:"delivery GUARANTEE" help:"delivery GUARANTEE: exactly-once, or at-least-once for a target that has no idempotent producers or denies Read"`
+	Delivery string `yaml:"delivery" fingerprint:"true" default:"exactly-once" oneof:"exactly-once at-least-once" flag:"delivery GUARANTEE" help:"delivery GUARANTEE: exactly-once, or at-least-once for a target that has no idempotent producers or denies Read"`
 	// The policy for each kind of failure.
-	On         map[string]string `yaml:"on"`
+	On         map[string]string `yaml:"on" fingerprint:"true"`
 	DeadLetter DeadLetter        `yaml:"dead_letter"`
 	// The compression codecs that the target accepts: none, gzip, snappy, lz4 or zstd. Other batches are recompressed
 	// with the first codec in the list. An empty list accepts all codecs.
 	TargetCodecs []string `yaml:"target_codecs" flag:"target-codecs CODEC,..." help:"compression codecs that the target accepts, as CODEC,...; other batches are recompressed with the first one"`
 	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` skips the records that the
 	// opposite route wrote. `drop` is **experimental**.
-	Loops  string `yaml:"loops" default:"refuse" oneof:"refuse drop"`
+	Loops  string `yaml:"loops" fingerprint:"true" default:"refuse" oneof:"refuse drop"`
 	Limits Limits `yaml:"limits"`
 
 	// Give records the [same offsets](preserve-offsets.md) on the target as on the source, by padding each empty target
 	// partition before its first record.
-	PreserveOffsets bool `yaml:"preserve_offsets" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source, by padding empty target partitions"`
+	PreserveOffsets bool `yaml:"preserve_offsets" fingerprint:"true" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source, by padding empty target partitions"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
 	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s" reload:"worker"`
 	// A consumer group on the source to which the mirror [commits its progress](lag.md#show-the-lag-in-kafkas-tools), so
@@ -138,7 +138,7 @@ type GroupSync struct {
 
 // DeadLetter defines where rejected records are written if a policy in route.on is dead-letter.
 type DeadLetter struct {
-	Topic string `yaml:"topic"` // the name of the dead-letter topic on the target; {topic} is the source topic
+	Topic string `yaml:"topic" fingerprint:"true"` // the name of the dead-letter topic on the target; {topic} is the source topic
 }
 
 // Limits sets the maximum rate at which each worker reads from the source. 0 means no limit.

@@ -40,22 +40,25 @@ type Topic struct {
 	Settings
 
 	Partitions map[int32]Settings `json:"partitions,omitempty"` // only partitions with their own settings
+	Digests    Digests            `json:"digests,omitempty"`    // only under a FingerprintKey
 }
 
 // IsPaused reports whether a partition or its topic is paused.
 func (t Topic) IsPaused(partition int32) bool { return t.Paused || t.Partitions[partition].Paused }
 
 // IsZero reports whether neither the topic nor any of its partitions has settings.
-func (t Topic) IsZero() bool { return t.Settings == Settings{} && len(t.Partitions) == 0 }
+func (t Topic) IsZero() bool {
+	return t.Settings == Settings{} && len(t.Partitions)+len(t.Digests) == 0
+}
 
 // Equal reports whether t and u have the same settings.
 func (t Topic) Equal(u Topic) bool {
-	return t.Settings == u.Settings && maps.Equal(t.Partitions, u.Partitions)
+	return t.Settings == u.Settings && maps.Equal(t.Partitions, u.Partitions) && maps.Equal(t.Digests, u.Digests)
 }
 
 // Clone returns a deep copy.
 func (t Topic) Clone() Topic {
-	t.Partitions = maps.Clone(t.Partitions)
+	t.Partitions, t.Digests = maps.Clone(t.Partitions), maps.Clone(t.Digests)
 	return t
 }
 
@@ -96,11 +99,15 @@ const (
 	fieldPaused  = "paused"
 	fieldRecords = "records_per_second"
 	fieldBytes   = "bytes_per_second"
+	fieldDigests = "digests" // a map field
 )
 
 // Write stores the settings in the simple and map fields of a ZNRecord. Zero values are omitted.
 func (t Topic) Write(simple map[string]string, parts map[string]map[string]string) {
 	t.write(simple)
+	if delete(parts, fieldDigests); len(t.Digests) > 0 {
+		parts[fieldDigests] = t.Digests
+	}
 	for name, fields := range parts {
 		if _, ok := parseNumber(name); ok {
 			Settings{}.write(fields)
@@ -133,7 +140,7 @@ func formatRate(rate float64) string { return strconv.FormatFloat(rate, 'f', -1,
 
 // ReadTopic parses the fields that Write has stored. The error lists all invalid fields.
 func ReadTopic(simple map[string]string, parts map[string]map[string]string) (Topic, error) {
-	var t Topic
+	t := Topic{Digests: parts[fieldDigests]}
 	var errs []error
 	var err error
 	if t.Settings, err = readSettings(simple); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -52,11 +53,13 @@ type running struct {
 	exit   atomic.Pointer[error] // the result of Member.Run
 }
 
-func (e *embedded) start(id string, process *coordination.Process, routes ...control.RouteSpec) *running {
+func (e *embedded) start(id string, process *coordination.Process, routes ...map[string]control.Digests) *running {
 	cfg := e.node
 	cfg.ID, cfg.Process, cfg.Worker, cfg.Candidate, cfg.Address = id, process, true, true, "http://"+id
 	r := &running{Node: coordination.NewNode(e.t.Context(), cfg, e.store, e.group, hclog.NewNullLogger())}
-	r.Announce(routes)
+	for _, digests := range routes {
+		r.Describe(digests)
+	}
 	r.route = r.Route(coordinationtest.RouteName)
 	r.member = r.route.Member()
 	e.t.Cleanup(func() { r.route.Close(); r.Close() })
@@ -133,14 +136,14 @@ func TestGroupMemberCannotEndOrReplaceAProcess(t *testing.T) {
 // The group coordinator stores the metadata and the assignments of all members in one record of at most 1 MiB.
 func TestFiftyProcessesWithALongIncludeListLeaveTheGroupMetadataEmpty(t *testing.T) {
 	t.Parallel()
-	e, spec := newEmbedded(t), control.RouteSpec{Name: coordinationtest.RouteName}
+	e, f := newEmbedded(t), config.DefaultForRun()
 	e.group.HeartbeatInterval = 250 * time.Millisecond
 	for i := range 600 {
-		spec.Topics = append(spec.Topics, fmt.Sprintf("%s-%03d", strings.Repeat("t", 46), i))
+		f.Route.Topics.Include = append(f.Route.Topics.Include, fmt.Sprintf("%s-%03d", strings.Repeat("t", 46), i))
 	}
 	nodes := make([]*running, 50)
 	for i := range nodes {
-		nodes[i] = e.start(fmt.Sprintf("p%02d", i), nil, spec)
+		nodes[i] = e.start(fmt.Sprintf("p%02d", i), nil, map[string]control.Digests{coordinationtest.RouteName: f.Fingerprints(nil)[control.AllTopics]})
 	}
 	awaitRoster(t, "p00", len(nodes), nodes...)
 	var group kmsg.DescribeGroupsResponseGroup

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,9 +25,6 @@ const leaveTimeout = 2 * time.Second
 
 // ErrDuplicateID means that another live process of the deployment has the same ID and role.
 var ErrDuplicateID = errors.New("the process ID is already in use")
-
-// ErrOtherTopics means that the process has no route or no topic pattern in common with a running process of the deployment.
-var ErrOtherTopics = errors.New("the deployment mirrors other topics")
 
 // Process identifies one run of a process. A process has one Node for each cluster that holds state, and its nodes
 // share the Process, so that all groups order the candidates in the same way.
@@ -85,9 +81,8 @@ type Node struct {
 	session string
 	start   func() // joins the group once
 	stop    func()
-	topics  atomic.Pointer[[]string]
-	routes  atomic.Pointer[[]string]
-	altered chan struct{} // signals that describe has a new result
+	routes  atomic.Pointer[map[string]control.Digests] // see Describe
+	altered chan struct{}                              // signals that describe has a new result
 	running sync.WaitGroup
 
 	mu      sync.Mutex
@@ -122,8 +117,7 @@ func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, l
 		status: &status{members: new([]string), roster: &roster{}, expired: true}, changed: make(chan struct{}),
 		altered: make(chan struct{}, 1),
 	}
-	n.SetTopics(nil)
-	n.SetRoutes(nil)
+	n.Describe(nil)
 	n.start = sync.OnceFunc(func() {
 		n.running.Go(func() { n.follow(ctx) })
 		n.running.Go(func() { group.keep(ctx, n) })
@@ -134,57 +128,6 @@ func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, l
 // Join starts to take part in the group, and does not wait for the cluster. RouteClient.Campaign and the Run method of a
 // member call it. A process that has not passed the route check therefore cannot be elected.
 func (n *Node) Join() { n.start() }
-
-// routeSeparator is between the name of a route and one of its patterns. Neither a route name nor a topic name can
-// contain it.
-const routeSeparator = ": "
-
-// Announce passes the names and topic patterns of the routes in the node's file to the other nodes, which compare them
-// with their own.
-func (n *Node) Announce(routes []control.RouteSpec) {
-	if !n.cfg.Candidate { // only the patterns of the leader select topics
-		return
-	}
-	var names, patterns []string
-	for i := range routes {
-		names = append(names, routes[i].Name)
-		for _, pattern := range routes[i].Topics {
-			patterns = append(patterns, routes[i].Name+routeSeparator+pattern)
-		}
-	}
-	n.SetRoutes(names)
-	n.SetTopics(patterns)
-}
-
-// IgnoredPatternsOf returns the topic patterns of a route that other nodes have and this node lacks. They select no
-// topics while this node is the leader.
-func (n *Node) IgnoredPatternsOf(name string) (patterns []string) {
-	s, _ := n.snapshot()
-	for _, text := range s.roster.patternsExcept(n.session, *n.topics.Load()) {
-		if pattern, found := strings.CutPrefix(text, name+routeSeparator); found {
-			patterns = append(patterns, pattern)
-		}
-	}
-	return patterns
-}
-
-// SetTopics sets the node's topic patterns. The other nodes read them in the node's record.
-func (n *Node) SetTopics(patterns []string) {
-	n.topics.Store(new(slices.Sorted(slices.Values(patterns))))
-	backoff.Wake(n.altered)
-}
-
-// SetRoutes is like SetTopics, for the names of the routes in the node's configuration.
-func (n *Node) SetRoutes(names []string) {
-	n.routes.Store(new(slices.Sorted(slices.Values(names))))
-	backoff.Wake(n.altered)
-}
-
-// RoutesOfOthers returns the sorted names of the routes in the configuration of the other nodes.
-func (n *Node) RoutesOfOthers() []string {
-	s, _ := n.snapshot()
-	return s.roster.routesExcept(n.session)
-}
 
 // Problem returns the reason why the node cannot use the store or the group at the moment, or nil. It does no I/O.
 func (n *Node) Problem() error {
@@ -269,7 +212,7 @@ func (n *Node) decide(reason error) bool {
 func (n *Node) describe() participant {
 	return participant{
 		ID: n.cfg.ID, Session: n.session, Started: n.cfg.Process.started, Address: n.cfg.Address, Host: n.cfg.Host,
-		Topics: *n.topics.Load(), Routes: *n.routes.Load(),
+		Routes: *n.routes.Load(),
 		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Admitted: n.cfg.Process.admitted(),
 	}
 }

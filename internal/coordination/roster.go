@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/control"
 )
 
 // participant is the record in which a node describes itself. It is trusted as far as the store is.
@@ -16,8 +18,8 @@ type participant struct {
 	Started time.Time `json:"started"` // the start of the process, by its own clock
 	Address string    `json:"address,omitempty"`
 	Host    string    `json:"host,omitempty"`
-	Topics  []string  `json:"topics,omitempty"` // the sorted include patterns of a candidate
-	Routes  []string  `json:"routes,omitempty"` // the sorted names of the routes in a candidate's configuration
+	// Routes describes the routes of the process's file whose state is in this store, by route name.
+	Routes map[string]control.Digests `json:"routes,omitempty"`
 	// Worker and Candidate are the node's roles. A worker and a controller may have the same ID.
 	Worker    bool `json:"worker,omitempty"`
 	Candidate bool `json:"candidate,omitempty"`
@@ -62,10 +64,6 @@ func newRoster(joined []participant) *roster {
 }
 
 // refusal returns the reason why a node cannot be added to the roster, or nil.
-//
-// Only the leader's patterns select topics. If a second deployment joined by mistake, its topics would not be mirrored,
-// and a leader change would stop the topics of the first deployment. A rolling change of the patterns remains possible,
-// because one common pattern is enough.
 func (r *roster) refusal(p participant) error {
 	for _, other := range r.Nodes {
 		if p.ID == other.ID && (p.Worker && other.Worker || p.Candidate && other.Candidate) {
@@ -73,55 +71,11 @@ func (r *roster) refusal(p participant) error {
 				ErrDuplicateID, other.Host, p.Host, p.ID)
 		}
 	}
-	leader, _ := r.find(r.Leader)
-	switch {
-	case p.Admitted:
-		return nil
-	case disjoint(p.Routes, leader.Routes):
-		return fmt.Errorf("%w: the routes are %q in this process, but %q in process %s; start a separate deployment with "+
-			"another coordination.name (--name), or keep one common route while you replace the processes",
-			ErrOtherTopics, p.Routes, leader.Routes, leader.ID)
-	case !disjoint(p.Topics, leader.Topics):
-		return nil
-	}
-	return fmt.Errorf("%w: route.topics.include (--topics) is %q in this process, but %q in process %s; start a separate "+
-		"deployment with another coordination.name (--name), or keep one common pattern while you replace the processes",
-		ErrOtherTopics, p.Topics, leader.Topics, leader.ID)
-}
-
-// disjoint reports whether both lists have elements, but none in common.
-func disjoint(a, b []string) bool {
-	return len(a) > 0 && len(b) > 0 && !slices.ContainsFunc(a, func(element string) bool { return slices.Contains(b, element) })
-}
-
-// routesExcept returns the sorted names of the routes of the other nodes.
-func (r *roster) routesExcept(session string) (names []string) {
-	for _, p := range r.Nodes {
-		if p.Session != session {
-			names = append(names, p.Routes...)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// patternsExcept returns the sorted topic patterns of the other nodes that are not in own.
-func (r *roster) patternsExcept(session string, own []string) (patterns []string) {
-	for _, p := range r.Nodes {
-		if p.Session != session {
-			patterns = append(patterns, p.Topics...)
-		}
-	}
-	slices.Sort(patterns)
-	return slices.DeleteFunc(slices.Compact(patterns), func(pattern string) bool { return slices.Contains(own, pattern) })
+	return nil
 }
 
 // warnings lists the problems in the configuration of an admitted node.
 func (r *roster) warnings(p participant) (all []string) {
-	if leader, found := r.find(r.Leader); found && p.Candidate && !slices.Equal(p.Topics, leader.Topics) {
-		all = append(all, fmt.Sprintf("route.topics.include (--topics) is %q in this process, but only the patterns of the leader %s apply: %q",
-			p.Topics, leader.ID, leader.Topics))
-	}
 	if isLoopback(p.Address) && slices.ContainsFunc(r.Nodes, func(other participant) bool { return other.Host != p.Host }) {
 		all = append(all, "processes on other hosts cannot reach the API at "+p.Address+"; set server.listen (--listen) to an address that they can reach")
 	}

@@ -30,6 +30,7 @@ const joinTimeout = time.Second
 // RouteClient is a node's connection to one route. It implements Coordinator.
 type RouteClient struct {
 	node    *Node
+	name    string
 	prefix  string
 	log     hclog.Logger
 	watch   kv.Watch
@@ -50,7 +51,7 @@ var _ Coordinator = (*RouteClient)(nil)
 func (n *Node) Route(name string) *RouteClient {
 	prefix, stopped := "routes/"+name+"/", make(chan struct{})
 	r := &RouteClient{
-		node: n, prefix: prefix, log: n.log.With("route", name), watch: n.state.Watch(prefix),
+		node: n, name: name, prefix: prefix, log: n.log.With("route", name), watch: n.state.Watch(prefix),
 		stop: sync.OnceFunc(func() { close(stopped) }), current: emptySnapshot(), changed: make(chan struct{}),
 	}
 	r.running.Go(func() { r.follow(stopped) })

@@ -56,6 +56,7 @@ const (
 	TransactionStalled    Type = "transaction_stalled"
 	ProgressGroupFailed   Type = "progress_group_failed"
 	TopicDeselected       Type = "topic_deselected"
+	ConfigChanged         Type = "config_changed"
 	ConfigReloaded        Type = "config_reloaded"
 	ConfigReloadFailed    Type = "config_reload_failed"
 )
@@ -90,6 +91,7 @@ func Types() []Type {
 		ACLSyncFailed, GroupSyncFailed, TopicPromoted, TopicRetired, SourceWrittenAfterCutover,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
+		ConfigChanged,
 	}
 }
 

@@ -428,6 +428,28 @@
   failover: not ready
 
 # Records that are not being copied.
+- code: leader_outdated
+  severity: warning
+  summary: the leader has an older configuration than the route
+  remedy: >-
+    Give the leader the new file, and reload or restart it. To return to the old configuration, send SIGHUP to the leader
+    with its old file.
+  details: >-
+    Leadership has passed to a process that a [rolling change](operations.md#change-the-configuration) has not reached.
+    That leader neither adds nor stops topics, and the filters of the newer configuration stay in force.
+  records: true
+  failover: not ready
+- code: fingerprint_mismatch
+  severity: warning
+  summary: partitions wait for a process to get the configuration of the route
+  remedy: >-
+    Give all processes the same file, and reload or restart them. The partitions then start by themselves.
+  details: >-
+    A worker copies a topic only if it has the leader's values of the keys that
+    [decide which records are copied](operations.md#change-the-configuration). The message names the process and the keys.
+  state: starting
+  records: true
+  failover: not ready
 - code: topic_missing
   severity: error
   summary: a configured topic is not mirrored
@@ -535,6 +557,22 @@
   remedy: >-
     Run `causeway topics resume TOPIC` or `causeway partitions resume --topic TOPIC --partition N`.
   state: paused
+  failover: not ready
+- code: configuration_differs
+  severity: warning
+  summary: the processes have different configurations
+  remedy: >-
+    Give all processes the same file, and reload or restart them.
+  details: >-
+    The message names the keys and the processes. This is normal during a
+    [rolling change](operations.md#change-the-configuration). Otherwise the next leader could turn a feature off.
+  failover: ready with limits
+- code: patterns_differ
+  severity: warning
+  summary: another process may select topics that are not mirrored
+  remedy: >-
+    Give all processes the same patterns, and reload or restart them. Only the patterns of the leader select topics.
+  records: true
   failover: not ready
 - code: topic_pattern_suspicious
   severity: warning

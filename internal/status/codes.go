@@ -85,6 +85,10 @@ const (
 const (
 	SourcePartitionOffline Code = "source_partition_offline"
 	TargetPartitionOffline Code = "target_partition_offline"
+	ConfigurationDiffers   Code = "configuration_differs"
+	PatternsDiffer         Code = "patterns_differ"
+	FingerprintMismatch    Code = "fingerprint_mismatch"
+	LeaderOutdated         Code = "leader_outdated"
 	TopicMissing           Code = "topic_missing"
 	DiscoveryFailed        Code = "discovery_failed"
 	TargetDeletedRecords   Code = "target_deleted_records"

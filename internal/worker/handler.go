@@ -36,8 +36,9 @@ type clusterHandler struct {
 
 	data     dataPath
 	log      hclog.Logger
-	started  chan struct{}            // signals that a partition has started, which a command may be waiting for
-	settings map[string]control.Topic // the topic settings that were last applied
+	agree    func(control.Fingerprints) // receives the leader's fingerprints after each change
+	started  chan struct{}              // signals that a partition has started, which a command may be waiting for
+	settings map[string]control.Topic   // the topic settings that were last applied
 }
 
 func newHandler(model *statemodel.Model, data dataPath, log hclog.Logger) *clusterHandler {
@@ -55,15 +56,26 @@ func (h *clusterHandler) Transition(ctx context.Context, p route.Partition, from
 
 // Configure implements coordination.Handler.
 func (h *clusterHandler) Configure(settings map[string]control.Topic) {
-	for topic := range h.settings {
-		if _, ok := settings[topic]; !ok {
-			h.data.Configure(topic, control.Topic{})
+	published := false
+	apply := func(key string, t control.Topic) {
+		if control.IsFingerprint(key) {
+			published = true
+		} else {
+			h.data.Configure(key, t)
 		}
 	}
-	for topic, t := range settings {
-		if !t.Equal(h.settings[topic]) {
-			h.data.Configure(topic, t)
+	for key := range h.settings {
+		if _, ok := settings[key]; !ok {
+			apply(key, control.Topic{})
 		}
+	}
+	for key, t := range settings {
+		if !t.Equal(h.settings[key]) {
+			apply(key, t)
+		}
+	}
+	if published {
+		h.agree(control.Published(settings))
 	}
 	h.settings = settings
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -63,6 +65,8 @@ type Worker struct {
 	expiry   expiryMonitor
 	draining atomic.Bool
 
+	comparison comparison
+
 	// The trackers give the start times to the conditions of the worker and of its partitions.
 	ownSince, partitionsSince status.Tracker
 }
@@ -76,7 +80,7 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	if cfg.DropLoops {
 		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
 	}
-	w, name := &Worker{deps: deps}, f.RouteName()
+	w, name := &Worker{deps: deps, comparison: comparison{own: f}}, f.RouteName()
 	w.reload = config.Hooks(config.InWorker, w.reloadHooks()...)
 	w.expiry.log, w.expiry.clusters = deps.Events, []cluster.Config{f.Route.Source, f.Route.Target}
 	w.file.Store(f)
@@ -127,7 +131,32 @@ func (w *Worker) exitError(err error) error {
 // Participate joins the deployment, and executes the controller's transitions and commands until ctx ends. It then
 // releases the partitions and leaves. Mirror must run until Participate has returned.
 func (w *Worker) Participate(ctx context.Context) error {
-	return w.deps.Member.Run(ctx, newHandler(w.model, w.data, w.deps.Log))
+	h := newHandler(w.model, w.data, w.deps.Log)
+	h.agree = func(leader control.Fingerprints) { w.compare(ctx, func(c *comparison) { c.leader = leader }) }
+	return w.deps.Member.Run(ctx, h)
+}
+
+// comparison holds the two configurations that must agree on a topic before the worker copies it.
+type comparison struct {
+	mu     sync.Mutex
+	own    *config.File
+	leader control.Fingerprints
+}
+
+// Published returns the leader's fingerprints, as far as the worker has received them.
+func (w *Worker) Published() control.Fingerprints {
+	w.comparison.mu.Lock()
+	defer w.comparison.mu.Unlock()
+	return w.comparison.leader
+}
+
+// compare changes one side of the comparison, and starts and stops partitions accordingly.
+func (w *Worker) compare(ctx context.Context, change func(*comparison)) {
+	c := &w.comparison
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change(c)
+	w.data.SetAgreement(ctx, c.own.Disagreement(w.deps.Handler, c.leader))
 }
 
 // Session returns the ID of the worker's session, or "" while the worker has not joined.
@@ -149,6 +178,7 @@ func (w *Worker) Reconfigure(f *config.File) { w.reload(f) }
 func (w *Worker) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.data.Reconfigure(Selection(f)) }},
+		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.compare(context.Background(), func(c *comparison) { c.own = f }) }},
 		{Keys: []string{"route.topics.mapping_file"}, Apply: w.readMappingFile},
 		{Keys: []string{"route.transaction_stall_timeout"}, Apply: func(f *config.File) {
 			w.data.SetTransactionStallTimeout(f.Route.TransactionStallTimeout.Duration())

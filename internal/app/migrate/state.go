@@ -53,7 +53,7 @@ func (s *state) readCluster(ctx context.Context, c coordination.Cluster) error {
 	}
 	s.topics, s.settings, s.excluded = map[string]coordination.Topic{}, map[string]control.Topic{}, maps.Clone(now.Excluded)
 	for name, settings := range now.Settings {
-		if !settings.IsZero() {
+		if !settings.IsZero() && !control.IsFingerprint(name) { // the next leader publishes its own
 			s.settings[name] = settings.Clone()
 		}
 	}

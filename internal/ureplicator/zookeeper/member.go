@@ -144,6 +144,7 @@ func (m *Member) watchSettings(ctx context.Context, s *helix.Session) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		m.setConfigured(false) // the leader stores the fingerprint of a topic before it assigns the topic
 		if err := tree.Refresh(ctx); err != nil {
 			if ctx.Err() == nil {
 				m.setConfigured(true) // partitions start with the last known settings instead of waiting

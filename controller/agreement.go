@@ -1,0 +1,191 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/controller/assign"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// The leader publishes the fingerprints of its configuration, and a worker copies a topic only if its own are equal.
+// docs/adr/038-agreement.md gives the reasons for the rules in this file.
+
+// concurrentFingerprints limits how many fingerprints are written at the same time.
+const concurrentFingerprints = 256
+
+// publishedRoute returns the stored fingerprint of the whole route, or nil.
+func publishedRoute(s *coordination.State) control.Digests {
+	return s.Settings[control.FingerprintKey(control.AllTopics)].Digests
+}
+
+// decisiveDifferences returns the keys that select or change records, and whose values differ from those in other.
+func (d *Discovery) decisiveDifferences(other control.Digests) []string {
+	return slices.DeleteFunc(d.Fingerprints[control.AllTopics].Differences(other), func(key string) bool { return !slices.Contains(d.Decisive, key) })
+}
+
+// outdated returns the decisive keys that an earlier leader has changed after this process loaded its configuration.
+// That happens if leadership passes to a process that a rolling change has not reached. Such a leader must not undo
+// the change: it would drop new topics, and copy topics that are now filtered or excluded.
+func (d *Discovery) outdated(s *coordination.State) []string {
+	published := publishedRoute(s)
+	loaded, _ := time.Parse(time.RFC3339Nano, published[control.MarkLoaded]) // the zero time if nothing is published
+	// A time in the future comes from a wrong clock. No reload could end its effect.
+	if d.Fingerprints == nil || !loaded.After(d.loaded) || loaded.After(time.Now()) {
+		return nil
+	}
+	return d.decisiveDifferences(published)
+}
+
+// reportChange emits an event if the previous leader had another configuration. Without the event, a leader change
+// could turn off group sync or ACL sync unnoticed, after the last process that had the feature has stopped.
+func (t *Term) reportChange(d *Discovery) {
+	published := publishedRoute(t.State())
+	if keys := d.Fingerprints[control.AllTopics].Differences(published); published != nil && len(keys) > 0 {
+		t.deps.Events.EmitStored(events.Event{
+			Type: events.ConfigChanged, Severity: events.Warning, Reason: strings.Join(keys, ", "),
+			Message: "the configuration of the new leader " + t.deps.ID + " differs from that of the previous leader",
+		})
+	}
+}
+
+// publish stores the fingerprints that have changed.
+func (t *Term) publish(ctx context.Context) error {
+	return t.change(ctx, func(s *coordination.State) error { return t.publishLocked(ctx, s, nil) })
+}
+
+// publishLocked is like publish, for a caller that holds the write lock. The caller is about to create the given topics.
+func (t *Term) publishLocked(ctx context.Context, s *coordination.State, creating []coordination.Topic) error {
+	stored := control.Published(s.Settings)
+	next := t.fingerprints(s, stored, creating)
+	write := func(topic string) error {
+		if maps.Equal(stored[topic], next[topic]) {
+			return nil
+		}
+		if err := t.cluster.Configure(ctx, control.FingerprintKey(topic), func(to *control.Topic) { to.Digests = next[topic] }); err != nil {
+			return fmt.Errorf("store the fingerprint of topic %s: %w", topic, err)
+		}
+		return nil
+	}
+	var group errgroup.Group
+	group.SetLimit(concurrentFingerprints)
+	for topic := range next {
+		if topic != control.AllTopics {
+			group.Go(func() error { return write(topic) })
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return write(control.AllTopics) // last, because it states which configuration has been published completely
+}
+
+// fingerprints returns the fingerprints to publish. The result has an empty entry for each one that must be deleted.
+func (t *Term) fingerprints(s *coordination.State, stored control.Fingerprints, creating []coordination.Topic) control.Fingerprints {
+	d, next := t.discovery.config.Load(), control.Fingerprints{}
+	outdated := len(d.outdated(s)) > 0
+	// A process with other filters may have the newer file, so a filter is removed only when all processes agree.
+	disputed := t.differs(control.KeyOverrides)
+	set := func(topic, key, digest string) {
+		if next[topic] == nil {
+			next[topic] = control.Digests{}
+		}
+		next[topic][key] = digest
+	}
+	for topic, digests := range stored {
+		if next[topic] = nil; outdated {
+			next[topic] = maps.Clone(digests)
+		} else if filter := digests[control.KeyOverrides]; filter != "" && disputed && topic != control.AllTopics {
+			set(topic, control.KeyOverrides, filter)
+		}
+	}
+	for topic, digests := range d.Fingerprints {
+		for key, digest := range digests {
+			switch {
+			case !outdated:
+				set(topic, key, digest)
+			case topic != control.AllTopics && key == control.KeyOverrides && !strings.Contains(next[topic][key], digest):
+				set(topic, key, next[topic][key]+digest) // no worker has two filters for a topic, so the topic waits
+			}
+		}
+	}
+	if d.Fingerprints == nil {
+		return next
+	}
+	loaded := stored[control.AllTopics][control.MarkLoaded]
+	if loaded == "" || !outdated && len(d.decisiveDifferences(stored[control.AllTopics])) > 0 {
+		loaded = d.loaded.UTC().Format(time.RFC3339Nano)
+	}
+	set(control.AllTopics, control.MarkLoaded, loaded)
+	for _, topic := range slices.AppendSeq(slices.Clone(creating), maps.Values(s.Topics)) {
+		if topic.Origin != coordination.OriginDiscovered && next[control.AllTopics][control.KeyInclude] != "" && d.unselected(topic.Name) != "" {
+			set(topic.Name, control.MarkManual, "true")
+		}
+	}
+	return next
+}
+
+// differs reports whether a live process has another value of a key than the leader.
+func (t *Term) differs(key string) bool {
+	for _, keys := range t.deps.Differences() {
+		if slices.Contains(keys, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// agreementConditions returns the conditions about the differences between the processes of the route.
+func (t *Term) agreementConditions() (all []status.Condition) {
+	if keys := t.discovery.config.Load().outdated(t.State()); len(keys) > 0 {
+		all = append(all, status.LeaderOutdated.OfRoute("process "+t.deps.ID+" has an earlier value of "+strings.Join(keys, ", ")))
+	}
+	differences := t.deps.Differences()
+	if len(differences) == 0 {
+		return all
+	}
+	c, byKeys := status.ConfigurationDiffers.OfRoute(""), map[string][]string{}
+	c.Workers = slices.Sorted(maps.Keys(differences))
+	for _, id := range c.Workers {
+		keys := strings.Join(differences[id], ", ")
+		byKeys[keys] = append(byKeys[keys], id)
+	}
+	var details []string
+	for _, keys := range slices.Sorted(maps.Keys(byKeys)) {
+		details = append(details, keys+" in "+human.And(byKeys[keys]))
+	}
+	c.Message = "compared with the leader " + t.deps.ID + ": " + strings.Join(details, "; ")
+	// A digest does not show which topics the other patterns select, so any topic that is not mirrored may be wanted.
+	if t.differs(control.KeyInclude) && len(t.Excluded()) > 0 {
+		all = append(all, status.PatternsDiffer.Of(status.ScopeTopic, control.KeyInclude, ""))
+	}
+	return append(all, c)
+}
+
+// avoided returns the workers that get no new partitions, because the partitions might wait there. If they are the
+// majority, as at the end of a rolling restart, none is avoided: the remaining workers could not carry the whole load.
+func (t *Term) avoided(workers []assign.Worker) map[string]bool {
+	d, differences, avoided, live := t.discovery.config.Load(), t.deps.Differences(), map[string]bool{}, 0
+	for _, w := range workers {
+		if !w.Live {
+			continue
+		}
+		if live++; slices.ContainsFunc(differences[w.ID], func(key string) bool { return slices.Contains(d.Decisive, key) }) {
+			avoided[w.ID] = true
+		}
+	}
+	if 2*len(avoided) > live || len(d.outdated(t.State())) > 0 {
+		return nil
+	}
+	return avoided
+}

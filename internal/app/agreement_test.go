@@ -1,0 +1,480 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+const (
+	rolloutPartitions = 4
+	rolloutTimeout    = 40 * time.Second
+	rolloutPoll       = 20 * time.Millisecond
+)
+
+// rollout is a deployment on two embedded clusters, whose processes may have different files.
+type rollout struct {
+	t              *testing.T
+	source, target *kfake.Cluster
+	producer       *kgo.Client
+	public         map[string][]string // by topic: the keys that must reach the target
+	sequence       int
+}
+
+// fileEdit changes a file.
+type fileEdit func(*config.File)
+
+func including(topics ...string) fileEdit {
+	return func(f *config.File) { f.Route.Topics.Include = append(f.Route.Topics.Include, topics...) }
+}
+
+func filtering(topic string) fileEdit {
+	return func(f *config.File) {
+		f.Route.Topics.Overrides[topic] = handler.TopicConfig{Filter: &handler.FilterConfig{Key: &handler.KeyMatch{Matches: "^public-"}}}
+	}
+}
+
+func newRollout(t *testing.T, topics ...string) *rollout {
+	t.Helper()
+	d := &rollout{t: t, public: map[string][]string{}}
+	for id, c := range map[string]**kfake.Cluster{"source": &d.source, "target": &d.target} {
+		var err error
+		*c, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(rolloutPartitions, topics...))
+		require.NoError(t, err)
+		t.Cleanup((*c).Close)
+	}
+	var err error
+	d.producer, err = kgo.NewClient(kgo.SeedBrokers(d.source.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	require.NoError(t, err)
+	t.Cleanup(d.producer.Close)
+	return d
+}
+
+func (d *rollout) file(edits ...fileEdit) *config.File {
+	f := config.DefaultForRun()
+	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap, f.Server.Listen = d.source.ListenAddrs(), d.target.ListenAddrs(), "127.0.0.1:0"
+	f.Route.Topics.Overrides, f.Worker.CommitInterval = map[string]handler.TopicConfig{}, conf.Duration(50*time.Millisecond)
+	for _, change := range edits {
+		change(&f)
+	}
+	f.SelectBackend()
+	return &f
+}
+
+// mirrorProcess is a running process of a rollout.
+type mirrorProcess struct {
+	running
+
+	route *Route
+}
+
+func (d *rollout) start(id string, edits ...fileEdit) *mirrorProcess {
+	prog := bothRoles()
+	prog.ID = id
+	return d.startAs(prog, edits...)
+}
+
+func (d *rollout) startAs(prog Program, edits ...fileEdit) *mirrorProcess {
+	d.t.Helper()
+	r, err := launch(d.t, d.file(edits...), prog)
+	require.NoError(d.t, err)
+	p := &mirrorProcess{running: r}
+	p.route, _ = r.routes.Route(route.DefaultName)
+	require.Eventually(d.t, func() bool { return *p.starting.Load() == "" }, rolloutTimeout, rolloutPoll, "%s has not started", prog.ID)
+	return p
+}
+
+func (p *mirrorProcess) end(t *testing.T) {
+	t.Helper()
+	p.stop()
+	require.NoError(t, p.ended())
+}
+
+func (p *mirrorProcess) leads() bool {
+	if p.route.Controller == nil {
+		return false
+	}
+	_, err := p.route.Controller.Term()
+	return err == nil
+}
+
+// copying returns the number of partitions of a topic that the process copies.
+func (p *mirrorProcess) copying(topic string) (n int) {
+	if p.route.Worker == nil {
+		return 0
+	}
+	for _, partition := range p.route.Worker.Report().Partitions {
+		if partition.Topic == topic && partition.Copying {
+			n++
+		}
+	}
+	return n
+}
+
+// produce writes a record to each partition. Its key starts with kind, which is public or secret.
+func (d *rollout) produce(topic, kind string) {
+	d.t.Helper()
+	for partition := range int32(rolloutPartitions) {
+		d.sequence++
+		key := fmt.Sprintf("%s-%d", kind, d.sequence)
+		require.NoError(d.t, d.producer.ProduceSync(d.t.Context(), &kgo.Record{Topic: topic, Partition: partition, Key: []byte(key), Value: []byte("v")}).FirstErr())
+		if kind == "public" {
+			d.public[topic] = append(d.public[topic], key)
+		}
+	}
+}
+
+// read returns all records of a topic on the target.
+func (d *rollout) read(topic string) (all []*kgo.Record) {
+	d.t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(d.target.ListenAddrs()...), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(50*time.Millisecond))
+	require.NoError(d.t, err)
+	defer client.Close()
+	ends, err := kadm.NewClient(client).ListEndOffsets(d.t.Context(), topic)
+	require.NoError(d.t, err)
+	total := 0
+	ends.Each(func(end kadm.ListedOffset) { total += int(end.Offset) })
+	for len(all) < total {
+		fetches := client.PollFetches(d.t.Context())
+		require.NoError(d.t, fetches.Err())
+		all = append(all, fetches.Records()...)
+	}
+	return all
+}
+
+// requireCopy waits for the public records of a topic. The target must have all of them, and no other record.
+func (d *rollout) requireCopy(topic string) {
+	d.t.Helper()
+	var keys []string
+	for tick, deadline := time.Tick(5*rolloutPoll), time.Now().Add(rolloutTimeout); time.Now().Before(deadline); <-tick {
+		keys = nil
+		for _, r := range d.read(topic) {
+			keys = append(keys, string(r.Key))
+		}
+		if keys = slices.Compact(slices.Sorted(slices.Values(keys))); len(keys) >= len(d.public[topic]) {
+			break
+		}
+	}
+	require.ElementsMatch(d.t, d.public[topic], keys, topic)
+}
+
+// await waits until the status of a process has a condition whose message contains the given names.
+func (p *mirrorProcess) await(t *testing.T, code status.Code, names ...string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		verdict := p.route.Mirror().Status().Route
+		found, ok := status.Find(verdict.Conditions, code)
+		require.True(c, ok && !verdict.Healthy, "no %s in %v", code, verdict.Conditions)
+		for _, name := range names {
+			require.Contains(c, found.Message, name)
+		}
+	}, rolloutTimeout, rolloutPoll)
+}
+
+func (p *mirrorProcess) awaitHealthy(t *testing.T) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		verdict := p.route.Mirror().Status().Route
+		require.True(c, verdict.Healthy, verdict.Conditions)
+	}, rolloutTimeout, rolloutPoll)
+}
+
+func (d *rollout) awaitCopying(p *mirrorProcess, topic string) {
+	d.t.Helper()
+	require.Eventually(d.t, func() bool { return p.copying(topic) > 0 }, rolloutTimeout, rolloutPoll)
+}
+
+func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
+	t.Parallel()
+	d, next := newRollout(t, "orders", "customers"), []fileEdit{including("orders", "customers"), filtering("customers")}
+	d.produce("customers", "secret")
+	d.produce("customers", "public")
+	leader, other := d.start("p0", including("orders")), d.start("p1", including("orders"))
+	d.awaitCopying(other, "orders")
+	require.NoError(t, leader.routes.reload(d.file(next...)))
+	d.requireCopy("customers") // the leader has chosen the worker that agrees
+	leader.await(t, status.ConfigurationDiffers, "p1", control.KeyInclude, control.KeyOverrides)
+
+	term, err := leader.route.Controller.Term()
+	require.NoError(t, err)
+	require.NoError(t, term.Move(t.Context(), route.Partition{Topic: "customers"}, "p1"))
+	leader.await(t, status.FingerprintMismatch, "p1", control.KeyOverrides)
+	d.produce("customers", "secret")
+	d.produce("customers", "public")
+	require.NoError(t, other.routes.reload(d.file(next...)))
+	d.requireCopy("customers")
+	leader.awaitHealthy(t)
+}
+
+func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
+	t.Parallel()
+	d, old, next := newRollout(t, "orders"), including("orders"), []fileEdit{including("orders"), filtering("orders")}
+	controller, worker := bothRoles(), bothRoles()
+	controller.Worker, worker.Controller, worker.ID = false, false, "w"
+	first, w := d.startAs(controller, old), d.startAs(worker, old)
+	d.produce("orders", "public")
+	d.requireCopy("orders")
+	first.end(t)
+	second := d.startAs(controller, next...)
+	second.await(t, status.FingerprintMismatch, "w", control.KeyOverrides)
+	require.Eventually(t, func() bool { return w.copying("orders") == 0 }, rolloutTimeout, rolloutPoll)
+	d.produce("orders", "secret")
+	d.produce("orders", "public")
+	require.NoError(t, w.routes.reload(d.file(next...)), "a reload may change a topic that waits")
+	d.requireCopy("orders")
+}
+
+func TestLeaderWithTheOldFileDoesNotUndoARollingChange(t *testing.T) {
+	t.Parallel()
+	d, old := newRollout(t, "orders", "orders-hr", "customers"), including("orders.*")
+	next := []fileEdit{old, including("customers"), filtering("customers"), func(f *config.File) { f.Route.Topics.Exclude = []string{"orders-hr"} }}
+	first, second := d.start("p0", old), d.start("p1", old)
+	require.NoError(t, first.routes.reload(d.file(next...)))
+	d.awaitCopying(first, "customers")
+	first.end(t)
+	second.await(t, status.LeaderOutdated, control.KeyExclude)
+	second.await(t, status.FingerprintMismatch, "p1")
+	d.produce("orders-hr", "secret")
+	d.produce("customers", "secret")
+	d.produce("customers", "public")
+	term, err := second.route.Controller.Term()
+	require.NoError(t, err)
+	require.NoError(t, term.RefreshTopics(t.Context()))
+	require.Equal(t, []string{"customers", "orders"}, term.Topics())
+
+	require.NoError(t, second.routes.reload(d.file(next...)))
+	d.requireCopy("customers")
+	d.requireCopy("orders-hr")
+	second.awaitHealthy(t)
+}
+
+func TestReloadOfAnOutdatedLeaderReturnsToItsFile(t *testing.T) {
+	t.Parallel()
+	d := newRollout(t, "orders", "customers")
+	first, second := d.start("p0", including("orders")), d.start("p1", including("orders"))
+	require.NoError(t, first.routes.reload(d.file(including("orders", "customers"))))
+	d.awaitCopying(first, "customers")
+	first.end(t)
+	second.await(t, status.LeaderOutdated)
+	require.NoError(t, second.routes.reload(d.file(including("orders"))))
+	second.awaitHealthy(t)
+	require.Zero(t, second.copying("customers"))
+}
+
+func TestFilterStaysWhileALiveProcessHasIt(t *testing.T) {
+	t.Parallel()
+	d, filtered := newRollout(t, "orders"), []fileEdit{including("orders"), filtering("orders")}
+	first, second, third := d.start("p0", filtered...), d.start("p1", including("orders")), d.start("p2", filtered...)
+	first.end(t)
+	second.await(t, status.ConfigurationDiffers, "p2")
+	require.Contains(t, control.Published(second.route.backend.State().Settings), "orders")
+	third.end(t)
+	require.Eventually(t, func() bool { return second.copying("orders") == rolloutPartitions }, rolloutTimeout, rolloutPoll)
+}
+
+func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *testing.T) {
+	t.Parallel()
+	d, both := newRollout(t, "orders", "customers", "manual", "other"), including("orders", "customers")
+	leader, other := d.start("p0", both), d.start("p1", both)
+	term, err := leader.route.Controller.Term()
+	require.NoError(t, err)
+	require.NoError(t, term.Add(t.Context(), "manual", rolloutPartitions))
+	for _, topic := range []string{"manual", "customers"} {
+		require.NoError(t, term.Move(t.Context(), route.Partition{Topic: topic}, "p1"))
+		d.awaitCopying(other, topic)
+	}
+	require.NoError(t, other.routes.reload(d.file(including("orders", "other"))))
+	leader.await(t, status.FingerprintMismatch, "p1", control.KeyInclude)
+	require.Zero(t, other.copying("customers"))
+	d.produce("manual", "public")
+	d.requireCopy("manual")
+	leader.await(t, status.PatternsDiffer)
+}
+
+func TestProcessWithoutPartitionsRejectsANewFilterForARunningTopic(t *testing.T) {
+	t.Parallel()
+	d, standby := newRollout(t, "orders"), bothRoles()
+	standby.Worker = false
+	d.awaitCopying(d.start("p0", including("orders")), "orders")
+	var restart *restartError
+	require.ErrorAs(t, d.startAs(standby, including("orders")).routes.reload(d.file(including("orders"), filtering("orders"))), &restart)
+}
+
+func TestLeaderChangeDoesNotSilentlyTurnOffAFeature(t *testing.T) {
+	t.Parallel()
+	d, standby := newRollout(t, "orders", "clicks"), bothRoles()
+	standby.Worker = false
+	first := d.start("p0", including("orders"), func(f *config.File) { f.Route.Sync.Groups.Include = []string{"billing"} })
+	second := d.startAs(standby, including("orders"), func(f *config.File) {
+		f.Routes = make([]config.NamedRoute, 1)
+		r := &f.Routes[0]
+		r.SetDefaults()
+		r.Name, r.Source, r.Target, r.Topics.Include = "added", "source", "target", []string{"clicks"}
+	})
+	first.await(t, status.ConfigurationDiffers, "p1", "route.sync.groups.include", "routes[added]")
+	first.end(t)
+	changed := func(e events.Event) bool {
+		return e.Type == events.ConfigChanged && e.Reason == "route.sync.groups.include"
+	}
+	require.Eventually(t, func() bool { return slices.ContainsFunc(second.route.events.Since(0), changed) }, rolloutTimeout, rolloutPoll)
+}
+
+func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
+	t.Parallel()
+	d := newRollout(t, "one", "two")
+	first := d.start("p0", including("one"))
+	d.awaitCopying(first, "one")
+	first.end(t)
+	state := func() map[string]string {
+		values := map[string]string{}
+		for _, r := range d.read(first.initial.StateName()) {
+			if key := string(r.Key); strings.Contains(key, "/") { // the other records are the barriers of readers
+				values[key] = string(r.Value)
+			}
+		}
+		return values
+	}
+	before := state()
+	otherRoute := func(f *config.File) {
+		f.Clusters, f.Routes = f.NamedClusters(), []config.NamedRoute{{Name: "theirs", Source: "source", Target: "target", RouteSettings: f.Route.RouteSettings}}
+		f.Route = config.Default().Route
+	}
+	for _, f := range []*config.File{d.file(including("two")), d.file(including("two"), otherRoute)} {
+		ctx, cancel := context.WithTimeout(t.Context(), rolloutTimeout/4)
+		require.ErrorIs(t, Run(ctx, f, bothRoles()), config.ErrOtherDeployment)
+		cancel()
+	}
+	require.Equal(t, before, state())
+
+	// The first team returns, and then replaces its topics in the way that the error describes.
+	for _, topics := range [][]string{{"one"}, {"one", "two"}, {"two"}} {
+		p := d.start("p0", including(topics...))
+		d.awaitCopying(p, topics[len(topics)-1])
+		p.end(t)
+	}
+}
+
+// rolloutStep is one version of the file. Once a leader has that version, no secret record of topic may reach the target.
+type rolloutStep struct {
+	topic  string // may be empty
+	change fileEdit
+}
+
+// rolloutModel rolls out versions of a file in a random order of reloads and restarts.
+type rolloutModel struct {
+	*rollout
+
+	programs  []Program
+	processes []*mirrorProcess
+	version   []int // by process: the number of steps that its file has
+	steps     []rolloutStep
+	enforced  int // the highest version that a leader has had
+}
+
+func (m *rolloutModel) edits(version int) []fileEdit {
+	// A new filter bumps the producer epoch of its partitions. An embedded cluster has one epoch for each producer, so it
+	// would reject the batches of all other partitions.
+	all := []fileEdit{including("orders.*"), func(f *config.File) { f.Route.Delivery = route.AtLeastOnce }}
+	for _, step := range m.steps[:version] {
+		all = append(all, step.change)
+	}
+	return all
+}
+
+// update gives a process the newest file. It restarts the process if a reload is not wanted or is rejected.
+func (m *rolloutModel) update(i, version int, reload bool) {
+	reloaded := reload && m.processes[i].routes.reload(m.file(m.edits(version)...)) == nil
+	m.t.Logf("%s gets version %d; reloaded: %t", m.programs[i].ID, version, reloaded)
+	if m.version[i] = version; !reloaded {
+		m.processes[i].end(m.t)
+		m.processes[i] = m.startAs(m.programs[i], m.edits(version)...)
+	}
+}
+
+// load writes public records to all topics, and secret records to the topics that a leader has protected. A worker needs
+// a moment to learn about a new leader, so load first waits until the workers with older files have stopped those topics.
+func (m *rolloutModel) load() {
+	leader := -1
+	require.Eventually(m.t, func() bool { leader = slices.IndexFunc(m.processes, (*mirrorProcess).leads); return leader >= 0 }, rolloutTimeout, rolloutPoll)
+	for ; m.enforced < m.version[leader]; m.enforced++ {
+		topic := m.steps[m.enforced].topic
+		for i, p := range m.processes {
+			if p.route.Worker == nil || m.version[i] > m.enforced || topic == "" {
+				continue
+			}
+			require.Eventually(m.t, func() bool {
+				published := p.route.Worker.Published()
+				return p.copying(topic) == 0 && (published[topic] != nil || topic == "orders-hr" && published[control.AllTopics][control.KeyExclude] != "")
+			}, rolloutTimeout, rolloutPoll, "%s still copies %s", m.programs[i].ID, topic)
+		}
+	}
+	for _, step := range m.steps[:m.enforced] {
+		if step.topic != "" {
+			m.produce(step.topic, "secret")
+		}
+	}
+	for _, topic := range []string{"orders", "orders-eu", "customers"} {
+		m.produce(topic, "public")
+	}
+}
+
+func TestRandomRollingChangesNeverLetAFilteredRecordPass(t *testing.T) {
+	t.Parallel()
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			random := rand.New(rand.NewPCG(seed, 38))
+			m := &rolloutModel{rollout: newRollout(t, "orders", "orders-eu", "orders-hr", "customers"), steps: []rolloutStep{
+				{"customers", func(f *config.File) { including("customers")(f); filtering("customers")(f) }},
+				{"orders-eu", filtering("orders-eu")},
+				{"orders-hr", func(f *config.File) { f.Route.Topics.Exclude = []string{"orders-hr"} }},
+				{"", func(f *config.File) { f.Route.On["oversized"] = "skip" }},
+			}}
+			random.Shuffle(len(m.steps), func(i, j int) { m.steps[i], m.steps[j] = m.steps[j], m.steps[i] })
+			m.produce("customers", "secret")
+			for i := range 3 + int(seed%2) { // an odd seed has two controllers and two workers
+				prog := bothRoles()
+				prog.ID, prog.Controller, prog.Worker = fmt.Sprint("p", i), seed%2 == 0 || i < 2, seed%2 == 0 || i >= 2
+				m.programs, m.version, m.processes = append(m.programs, prog), append(m.version, 0), append(m.processes, m.startAs(prog, m.edits(0)...))
+			}
+			for version := 0; version < len(m.steps); {
+				version = min(version+1+random.IntN(2), len(m.steps))
+				for _, i := range random.Perm(len(m.processes)) {
+					m.update(i, version, random.IntN(3) > 0)
+					m.load()
+					if random.IntN(3) == 0 { // if the process leads, a process with an older file may take over
+						m.update(i, version, false)
+						m.load()
+					}
+				}
+			}
+			m.processes[slices.IndexFunc(m.processes, (*mirrorProcess).leads)].awaitHealthy(t)
+			for _, topic := range append(slices.Sorted(maps.Keys(m.public)), "orders-hr") {
+				m.requireCopy(topic)
+			}
+		})
+	}
+}

@@ -1,0 +1,115 @@
+package coordination
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
+)
+
+// Describe sets the digests of the routes in the node's file, by route name. The other nodes read them in the node's
+// record. The caller must not change the map afterwards.
+func (n *Node) Describe(routes map[string]control.Digests) {
+	n.routes.Store(&routes)
+	backoff.Wake(n.altered)
+}
+
+// RoutesOfOthers returns the names of the routes in the files of the other candidates. A name may be repeated.
+func (n *Node) RoutesOfOthers() (names []string) {
+	s, _ := n.snapshot()
+	for _, p := range s.roster.Nodes {
+		if p.Session != n.session && p.Candidate {
+			names = slices.AppendSeq(names, maps.Keys(p.Routes))
+		}
+	}
+	return names
+}
+
+// Differences returns the config keys of a route whose values differ from those of this node, by the ID of each other
+// live process that has such keys. It does no I/O.
+func (r *RouteClient) Differences() map[string][]string {
+	s, _ := r.node.snapshot()
+	routes, all := *r.node.routes.Load(), map[string][]string{}
+	own, inFile := routes[r.name]
+	for _, p := range s.roster.Nodes {
+		if p.Session == r.node.session || !inFile {
+			continue
+		}
+		var keys []string
+		if theirs, has := p.Routes[r.name]; has {
+			keys = slices.DeleteFunc(own.Differences(theirs), func(key string) bool { return !p.Candidate && unusedByWorker(key, theirs) })
+		}
+		if p.Candidate { // a route has no controller while a process without that route leads
+			keys = slices.Concat(keys, missingRoutes(routes, p.Routes), missingRoutes(p.Routes, routes))
+		}
+		if len(keys) > 0 {
+			all[p.ID] = append(all[p.ID], keys...)
+		}
+	}
+	return all
+}
+
+// missingRoutes returns the sorted config keys of the routes that are in all but not in some.
+func missingRoutes(all, some map[string]control.Digests) (keys []string) {
+	for name := range all {
+		if _, has := some[name]; !has {
+			keys = append(keys, "routes["+name+"]")
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// unusedByWorker reports whether a key is absent from the file of a worker, and only a controller needs it.
+func unusedByWorker(key string, worker control.Digests) bool {
+	return worker[key] == "" && slices.ContainsFunc([]string{
+		"controller.", control.KeyInclude, control.KeyExclude,
+		"route.sync.groups.", "route.sync.acls.", "route.readiness.", "route.progress_group",
+	}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// State returns the latest snapshot of the route. It does no I/O.
+func (r *RouteClient) State() *State {
+	s, _ := r.snapshot()
+	return &s.State
+}
+
+// StoredSelection is what the stored state shows about the topic patterns of a route.
+type StoredSelection struct {
+	Include string   // the digest of the last leader's include patterns; empty unless they came from its file
+	Topics  []string // the topics that are mirrored, or that an operator has removed or promoted
+}
+
+// Selections returns the stored selection of each route that has had a leader, by route name. It writes no record.
+func (n *Node) Selections(ctx context.Context) (map[string]StoredSelection, error) {
+	const prefix = "routes/"
+	keys, err := n.state.Keys(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]StoredSelection{}
+	for _, key := range keys {
+		name, rest, _ := strings.Cut(key, "/")
+		stored := all[name]
+		switch kind, topic, _ := strings.Cut(rest, "/"); {
+		case kind+"/" == keyTopic, kind+"/" == keyExcluded:
+			stored.Topics = append(stored.Topics, topic)
+		case rest == keySettings+control.FingerprintKey(control.AllTopics):
+			entries, err := n.state.Peek(ctx, prefix+key)
+			if err != nil {
+				return nil, err
+			}
+			var published control.Topic
+			_ = json.Unmarshal(entries[prefix+key].Value, &published) // an unreadable record is no reason to refuse a process
+			stored.Include = published.Digests[control.KeyInclude]
+		default:
+			continue
+		}
+		all[name] = stored
+	}
+	return all, nil
+}
