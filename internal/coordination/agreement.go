@@ -35,6 +35,9 @@ func (r *RouteClient) Differences() map[string][]string {
 	s, _ := r.node.snapshot()
 	routes, all := *r.node.routes.Load(), map[string][]string{}
 	own, inFile := routes[r.name]
+	if self, listed := s.roster.find(r.node.session); listed {
+		routes = self.Routes // includes the routes of the process's other nodes in this group
+	}
 	for _, p := range s.roster.Nodes {
 		if p.Session == r.node.session || !inFile {
 			continue

@@ -276,3 +276,19 @@ func TestProcessWhoseRecordIsRejectedReportsIt(t *testing.T) {
 	p0 := newEmbedded(t).start(strings.Repeat("p", kv.MaxEntryBytes), nil)
 	require.Eventually(t, func() bool { return errors.Is(p0.Problem(), kv.ErrRejected) }, timeout, poll)
 }
+
+func TestRoutesOfTwoNodesOfOneProcessAreComparedTogether(t *testing.T) {
+	t.Parallel()
+	e := newEmbedded(t)
+	var nodes []*running
+	for _, id := range []string{"p0", "p1"} {
+		process := coordination.NewProcess()
+		for _, name := range []string{coordinationtest.RouteName, "other"} {
+			nodes = append(nodes, e.start(id, process))
+			nodes[len(nodes)-1].Describe(map[string]control.Digests{name: {}})
+		}
+	}
+	require.Eventually(t, func() bool {
+		return len(nodes[0].RoutesOfOthers()) == 2 && len(nodes[0].route.Differences()) == 0
+	}, 20*time.Second, poll)
+}

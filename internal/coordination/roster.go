@@ -3,6 +3,7 @@ package coordination
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -47,20 +48,31 @@ func newRoster(joined []participant) *roster {
 	joined = slices.SortedStableFunc(slices.Values(joined), compareAge)
 	for _, admitted := range []bool{true, false} {
 		for _, p := range joined {
-			if p.Admitted != admitted || r.has(p.Session) { // a process has two nodes if two cluster names lead to one cluster
-				continue
-			}
-			if err := r.refusal(p); err != nil {
-				r.Omitted[p.Session] = err
-				continue
-			}
-			r.Nodes = append(r.Nodes, p)
-			if leader, found := r.find(r.Leader); p.Candidate && (!found || compareAge(p, leader) < 0) {
-				r.Leader = p.Session
+			if p.Admitted == admitted {
+				r.add(p)
 			}
 		}
 	}
 	return r
+}
+
+func (r *roster) add(p participant) {
+	// A process has two nodes in a group if two cluster names lead to one cluster. Each node describes its own routes.
+	if i := slices.IndexFunc(r.Nodes, func(other participant) bool { return other.Session == p.Session }); i >= 0 {
+		routes := map[string]control.Digests{} // the records keep their maps
+		maps.Copy(routes, r.Nodes[i].Routes)
+		maps.Copy(routes, p.Routes)
+		r.Nodes[i].Routes = routes
+		return
+	}
+	if err := r.refusal(p); err != nil {
+		r.Omitted[p.Session] = err
+		return
+	}
+	r.Nodes = append(r.Nodes, p)
+	if leader, found := r.find(r.Leader); p.Candidate && (!found || compareAge(p, leader) < 0) {
+		r.Leader = p.Session
+	}
 }
 
 // refusal returns the reason why a node cannot be added to the roster, or nil.
