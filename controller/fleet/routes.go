@@ -16,8 +16,9 @@ import (
 // Routes gives the controller of one route access to the other routes of its deployment. The wiring implements it.
 type Routes interface {
 	Entries() []control.RouteEntry
-	// Problem returns the reason why Entries may be incomplete, or nil.
-	Problem() error
+	// CatalogProblem returns the reason why Entries may lack routes that share their state store with the routes into a
+	// target, or nil. The loss of another cluster must not change the verdict on this route.
+	CatalogProblem(target string) error
 	Check(ctx context.Context, spec control.RouteSpec) error
 	Add(ctx context.Context, spec control.RouteSpec) error
 	Update(ctx context.Context, name string, change func(*control.RouteSpec)) error

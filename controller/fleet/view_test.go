@@ -259,7 +259,9 @@ func TestLeaderIsLookedUpWhileAPollHangs(t *testing.T) {
 // incompleteRoutes is a list of routes that cannot be read.
 type incompleteRoutes struct{ Routes }
 
-func (incompleteRoutes) Problem() error { return errors.New("the stored routes are unreadable") }
+func (incompleteRoutes) CatalogProblem(string) error {
+	return errors.New("the stored routes are unreadable")
+}
 
 func TestRouteIsNotHealthyWhileTheListOfRoutesIsIncomplete(t *testing.T) {
 	t.Parallel()

@@ -66,7 +66,8 @@ type listing struct {
 	built      map[string]*Route // by name; without the routes that have failed or are being replaced
 	file       *config.File
 	catalogErr error
-	replaced   chan struct{} // closed when there is a newer listing
+	unread     map[string]error // by location: why a catalog is unreadable
+	replaced   chan struct{}    // closed when there is a newer listing
 }
 
 func newRoutes(p *Process, catalogs map[string]coordination.Catalog) *Routes {
@@ -300,6 +301,10 @@ func (rs *Routes) isFatalLocked(failed *slot) bool {
 
 func (rs *Routes) publishLocked() {
 	next := &listing{built: map[string]*Route{}, file: rs.file, catalogErr: rs.catalogErr, replaced: make(chan struct{})}
+	next.unread = map[string]error{}
+	for _, c := range rs.catalogs {
+		next.unread[c.location] = c.err
+	}
 	wanted := rs.entriesLocked()
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		hosted := api.HostedRoute{RouteEntry: wanted[name]}
@@ -347,6 +352,12 @@ func (rs *Routes) Problem() error {
 			"a route is mirrored only if the leader has it", names, rs.process.program.ID)
 	}
 	return nil
+}
+
+// CatalogProblem implements fleet.Routes.
+func (rs *Routes) CatalogProblem(target string) error {
+	l := rs.listed.Load()
+	return l.unread[l.file.StateLocation(target)]
 }
 
 // Route returns a route that has been built and has not failed.
