@@ -62,8 +62,6 @@ spec:
               - kafka-a:9092
           coordination:
             backend: kafka
-            kafka:
-              cluster: dca1
             name: mirrors-mirror
           log:
             format: json
@@ -217,7 +215,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: causeway-0.1.0
 data:
-  location: "kafka/dca1/mirrors-mirror"
+  location: "kafka/target/mirrors-mirror"
 ---
 # Source: causeway/templates/tests/check.yaml
 apiVersion: v1
@@ -244,8 +242,6 @@ metadata:
           - kafka-a:9092
       coordination:
         backend: kafka
-        kafka:
-          cluster: dca1
         name: mirrors-mirror
       log:
         format: json
