@@ -60,6 +60,9 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 		return &control.InvalidError{Key: "topic", Value: name, Reason: reason + "; change route.topics.exclude first"}
 	}
 	if d := t.discovery.config.Load(); d.TargetName != nil {
+		if d.TargetName(name) == "" {
+			return &control.InvalidError{Key: "topic", Value: name, Reason: "the name of its target topic is invalid, or " + selection.ReasonInternalTarget}
+		}
 		if err := d.permit(name, d.TargetName(name)); err != nil {
 			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // The values of Config.PartitionMismatch.
@@ -169,7 +170,7 @@ func validateRename(pattern string) error {
 	if strings.ContainsAny(name, "{}") {
 		return invalid("has a placeholder other than {source}, {target} and {topic}")
 	}
-	if reason := invalidNameReason(name); reason != "" {
+	if reason := invalidTargetReason(name); reason != "" {
 		return invalid("cannot produce a valid topic name: the result " + reason)
 	}
 	return nil
@@ -182,7 +183,8 @@ func validateMapping(configKey string, table map[string]string) error {
 		if reason := invalidNameReason(source); reason != "" {
 			errs = append(errs, &ConfigError{Key: configKey, Value: source, Reason: "is not a valid source topic name: the name " + reason})
 		}
-		if reason := invalidNameReason(table[source]); reason != "" {
+		// A mapping file of uReplicator may list all topics of a cluster. The entry of an internal topic is never used.
+		if reason := invalidTargetReason(table[source]); reason != "" && !selection.Internal(source) {
 			errs = append(errs, &MappingError{Topic: source, Key: configKey + "." + source, Value: table[source], Reason: reason})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/magiconair/properties"
 )
 
@@ -48,6 +49,14 @@ func invalidNameReason(name string) string {
 	return ""
 }
 
+// invalidTargetReason is like invalidNameReason, for the name of a target topic.
+func invalidTargetReason(name string) string {
+	if selection.InternalTarget(name) {
+		return selection.ReasonInternalTarget
+	}
+	return invalidNameReason(name)
+}
+
 // mapping resolves the target topic of every source topic.
 type mapping struct {
 	table   map[string]string   // source → target, from Mapping and MappingFile
@@ -65,7 +74,7 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 	}
 	m.prefix, _, _ = strings.Cut(m.rename, "{topic}")
 	var errs []error
-	if reason := invalidNameReason(m.renamed("x")); reason != "" && validateRename(pattern) == nil { // the pattern is valid, so a cluster name is invalid
+	if reason := invalidTargetReason(m.renamed("x")); reason != "" && validateRename(pattern) == nil { // the pattern is valid, so a cluster name is invalid
 		reason = fmt.Sprintf("expands to %q, which cannot produce a valid topic name: the result %s", m.rename, reason)
 		errs = append(errs, &ConfigError{Key: "rename", Value: pattern, Reason: reason})
 	}
@@ -112,14 +121,19 @@ func withoutPath(err error) error {
 	return err
 }
 
-// target returns the target topic of a source topic, or a *MappingError.
+// target returns the target topic of a source topic, or a *MappingError. Every way of adding a topic to a route
+// ends here, so this check keeps the internal topics from being read or written.
 func (m *mapping) target(topic string) (string, error) {
 	key := m.origin[topic]
 	target, ok := m.table[topic]
 	if !ok {
 		key, target = "rename", m.renamed(topic)
 	}
-	if reason := invalidNameReason(target); reason != "" {
+	reason := invalidTargetReason(target)
+	if selection.Internal(topic) { // a stored assignment can name any topic
+		reason = cmp.Or(reason, "would be a copy of an internal topic")
+	}
+	if reason != "" {
 		return "", &MappingError{Topic: topic, Key: key, Value: target, Reason: reason}
 	}
 	return target, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 )
@@ -95,6 +96,9 @@ func (d *decision) restartAtCheckpoint(ctx context.Context, restart mirror.Epoch
 func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump, topic, key, reason string) error {
 	if topic == d.target.Topic {
 		return status.ConfigurationInvalid.Haltf("dead_letter.topic: %s is the target topic; choose another name", topic)
+	}
+	if selection.InternalTarget(topic) {
+		return status.ConfigurationInvalid.Haltf("dead_letter.topic: %s %s; choose another name", topic, selection.ReasonInternalTarget)
 	}
 	h := d.history()
 	if h.deadLetter == key {

@@ -188,3 +188,22 @@ func TestRandomRouteChangesCopyEachRecordOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestRouteCannotWriteToAnInternalTopic(t *testing.T) {
+	t.Parallel()
+	const add = "routes add bad --source a --target b "
+	h := newHandovers(t)
+	require.NoError(t, h.a.CreateTopic("causeway-state-x", 1, nil))
+	h.run()
+	exits(t, exitFailure, add+"--topics audit --mapping audit=__causeway-state-x", h.at)
+	exits(t, exitFailure, add+"--topics causeway-state-x --rename '__{topic}'", h.at)
+	exits(t, exitOK, add+"--rename '__{topic}'", h.at)
+	exits(t, exitFailure, "topics add causeway-state-x --route bad", h.at)
+	exits(t, exitOK, "routes add worse --source a --target b --topics 'cause.*' --rename '__{topic}'", h.at)
+	awaitOutput(t, string(status.ConfigurationInvalid), "status", "-o", "json", "--route", "worse", h.at)
+	require.Nil(t, h.b.TopicInfo("__causeway-state-x"))
+	code, _, stderr := command(t.Context(), "run", "--source", "a:1", "--target", "b:1", "--topics", "orders", "--config",
+		writeFile(t, "route: {dead_letter: {topic: __consumer_offsets}}"))
+	require.Equal(t, exitFailure, code)
+	require.Contains(t, stderr, "route.dead_letter.topic")
+}

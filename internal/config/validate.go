@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // validateOneRoute validates the settings of a file that ForRoute has returned.
@@ -41,6 +42,13 @@ func (f *File) validateOneRoute() error {
 	} {
 		if name.value == "" || strings.ContainsAny(name.value, "@/ ") {
 			errs = append(errs, InvalidValue(name.key, name.value, "must not be empty or contain @, / or spaces"))
+		}
+	}
+	for _, topic := range r.Topics.Include {
+		target := f.targetName(topic)
+		renamed := plainName.MatchString(topic) && target != topic && r.Topics.Mapping[topic] == "" && r.Topics.MappingFile == ""
+		if renamed && selection.InternalTarget(target) {
+			errs = append(errs, InvalidValue("route.topics.rename", r.Topics.Rename, "maps "+topic+" to "+target+", which "+selection.ReasonInternalTarget))
 		}
 	}
 	if SameCluster(r.Source.Bootstrap, r.Target.Bootstrap) && cmp.Or(r.Topics.Rename, "{topic}") == "{topic}" && len(r.Topics.Mapping) == 0 && r.Topics.MappingFile == "" {
@@ -128,6 +136,9 @@ func validateDeadLetter(topic string) error {
 	name := strings.ReplaceAll(topic, "{topic}", "t")
 	if !plainName.MatchString(name) || name == "." || name == ".." || topic == "{topic}" {
 		return InvalidValue("route.dead_letter.topic", topic, "must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
+	}
+	if selection.InternalTarget(name) {
+		return InvalidValue("route.dead_letter.topic", topic, selection.ReasonInternalTarget)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // GroupPrefix is the prefix of the consumer group whose offset metadata stores the replay progress. The route name
@@ -362,6 +363,9 @@ func (w *pass) write(caller context.Context, to route.Partition, b batch.Batch) 
 }
 
 func (w *pass) tryWrite(ctx context.Context, to route.Partition, b batch.Batch) error {
+	if selection.InternalTarget(to.Topic) { // any producer of the dead-letter topic can choose the name
+		return fmt.Errorf("%w: the name %s %s", wire.ErrRejected, to.Topic, selection.ReasonInternalTarget)
+	}
 	m, err := w.queue.client.Metadata(ctx, to.Topic)
 	if err != nil {
 		return err

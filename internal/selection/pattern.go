@@ -23,6 +23,16 @@ func Internal(topic string) bool {
 	return slices.Contains(internalTopics(), topic) || strings.HasPrefix(topic, StatePrefix)
 }
 
+// ReasonInternalTarget completes a sentence about a name for which InternalTarget is true.
+const ReasonInternalTarget = "is reserved for an internal topic of Kafka or a state topic of Causeway"
+
+// InternalTarget reports whether no record may be written to a topic. Kafka treats "." and "_" as equal when it creates a
+// topic, so a similar name would keep the brokers from creating the internal topic later.
+func InternalTarget(topic string) bool {
+	topic = strings.ReplaceAll(topic, ".", "_")
+	return Internal(topic) || topic == "__cluster_metadata" || topic == "__remote_log_metadata"
+}
+
 // Reserved reports whether a topic name is reserved. A reserved topic is mirrored only if the configuration lists its
 // exact name. By convention, a name that starts with two underscores belongs to infrastructure such as Kafka Connect.
 func Reserved(topic string) bool { return strings.HasPrefix(topic, "__") }

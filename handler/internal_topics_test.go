@@ -1,0 +1,45 @@
+package handler_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/handler"
+)
+
+func TestInternalTopicIsNeverATarget(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{
+		"causeway-state-x", "consumer_offsets", "consumer.offsets", "transaction_state", "share_group_state", "cluster_metadata",
+	} {
+		for _, prefix := range []string{"__", "._"} {
+			file := filepath.Join(t.TempDir(), "mapping")
+			require.NoError(t, os.WriteFile(file, []byte("s="+prefix+name), 0o600))
+			for _, cfg := range []handler.Config{{Mapping: map[string]string{"s": prefix + name}}, {MappingFile: file}} {
+				_, err := handler.New(cfg, "a", "b")
+				require.ErrorAs(t, err, new(*handler.MappingError), prefix+name)
+			}
+			h, err := handler.New(handler.Config{Rename: prefix + "{topic}"}, "a", "b")
+			require.NoError(t, err)
+			_, err = h.Topic(name)
+			require.ErrorAs(t, err, new(*handler.MappingError), prefix+name)
+		}
+	}
+	for _, pattern := range []string{"__causeway-state-{topic}", "{source}-{topic}"} {
+		_, err := handler.New(handler.Config{Rename: pattern}, "__causeway-state", "b")
+		require.ErrorAs(t, err, new(*handler.ConfigError), pattern)
+	}
+}
+
+func TestInternalTopicIsNeverASource(t *testing.T) {
+	t.Parallel()
+	h, err := handler.New(handler.Config{Rename: "a.{topic}", Mapping: map[string]string{"__consumer_offsets": "__consumer_offsets"}}, "a", "b")
+	require.NoError(t, err)
+	for _, name := range []string{"__causeway-state-x", "__consumer_offsets"} {
+		_, err = h.Topic(name)
+		require.ErrorAs(t, err, new(*handler.MappingError), name)
+	}
+}
