@@ -51,9 +51,7 @@ func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	latest := func(cfg *connector.Config) { cfg.Start = connector.StartLatest }
 	store, err := storetest.OpenDir(state)
 	require.NoError(t, err)
-	r := offsets.NoRoute()
-	r.Discovered, r.FirstTopics = true, map[string]int32{"orders": 2}
-	require.NoError(t, store.SaveRoute(t.Context(), r))
+	require.NoError(t, offsets.SaveFirstDiscovery(t.Context(), store, offsets.NoRoute(), map[string]int32{"orders": 2}))
 	interrupted := &interruptedStore{Store: store}
 	c, stop := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), interrupted, latest)
 	c.Add(parts("orders", 2)...)

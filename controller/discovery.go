@@ -491,5 +491,5 @@ func (t *Term) saveAddedTopic(ctx context.Context, name string) error {
 	if err != nil || started[name] {
 		return err
 	}
-	return offsets.AddFirstTopic(ctx, t.deps.Checkpoints, r, name, counts[name])
+	return offsets.AddFirstTopics(ctx, t.deps.Checkpoints, map[string]int32{name: counts[name]})
 }

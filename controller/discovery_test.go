@@ -325,7 +325,9 @@ func (r *rig) obeysStart(t *testing.T, topic string, p int32) bool {
 	t.Helper()
 	stored, err := r.checkpoints.Route(t.Context())
 	require.NoError(t, err)
-	return stored.InFirstDiscovery(part(topic, p))
+	first, err := offsets.FirstPartitions(t.Context(), r.checkpoints, stored, topic)
+	require.NoError(t, err)
+	return p < first
 }
 
 func TestTopicsDiscoveredLaterAreCopiedFromTheirFirstRecord(t *testing.T) {

@@ -401,9 +401,25 @@ type fakeCheckpoints struct {
 	at    map[route.Partition]route.Offset
 	reads map[route.Partition]int
 
-	topicID route.TopicID // the topic ID in every checkpoint
-	stored  offsets.Route
-	saveErr error
+	topicID   route.TopicID // the topic ID in every checkpoint
+	stored    offsets.Route
+	saveErr   error
+	documents sync.Map
+}
+
+func (f *fakeCheckpoints) Document(_ context.Context, name string) ([]byte, error) {
+	value, _ := f.documents.Load(name)
+	text, _ := value.([]byte)
+	return text, nil
+}
+
+func (f *fakeCheckpoints) SwapDocument(_ context.Context, name string, _, next []byte) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.saveErr == nil {
+		f.documents.Store(name, next)
+	}
+	return f.saveErr
 }
 
 func (f *fakeCheckpoints) Route(context.Context) (offsets.Route, error) {

@@ -133,10 +133,10 @@ func FuzzCheckpoint(f *testing.F) {
 
 func TestRouteJSON(t *testing.T) {
 	t.Parallel()
-	r := Route{SourceCluster: "a", TargetCluster: "b", ProducerID: math.MaxInt64, Discovered: true, FirstTopics: map[string]int32{"x": 3}, Version: 4}
+	r := Route{SourceCluster: "a", TargetCluster: "b", ProducerID: math.MaxInt64, Discovered: true, Version: 4}
 	text, err := json.Marshal(r)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"v":1,"source_cluster":"a","target_cluster":"b","producer_id":9223372036854775807,"discovered":true,"first_topics":{"x":3},"version":4}`, string(text))
+	require.JSONEq(t, `{"v":1,"source_cluster":"a","target_cluster":"b","producer_id":9223372036854775807,"discovered":true,"version":4}`, string(text))
 	var got Route
 	require.NoError(t, json.Unmarshal(text, &got))
 	require.Equal(t, r, got)
@@ -151,7 +151,7 @@ func TestRouteJSON(t *testing.T) {
 
 func TestRouteOfAnotherVersionIsRejected(t *testing.T) {
 	t.Parallel()
-	r := Route{ProducerID: 5, Looping: []string{"x"}}
+	r := Route{ProducerID: 5}
 	text, err := json.Marshal(r)
 	require.NoError(t, err)
 	var got Route
@@ -172,16 +172,6 @@ func TestSourceMarksAreStoredTogether(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &read))
 	require.True(t, c.Equal(read))
 	require.Error(t, json.Unmarshal([]byte(strings.Replace(string(text), `"next_offset":1,`, "", 1)), &read))
-}
-
-func TestInFirstDiscovery(t *testing.T) {
-	t.Parallel()
-	r := NoRoute()
-	require.True(t, r.InFirstDiscovery(route.Partition{Topic: "x", Partition: 9}), "not discovered yet")
-	r.Discovered, r.FirstTopics = true, map[string]int32{"x": 2}
-	require.True(t, r.InFirstDiscovery(route.Partition{Topic: "x", Partition: 1}))
-	require.False(t, r.InFirstDiscovery(route.Partition{Topic: "x", Partition: 2}))
-	require.False(t, r.InFirstDiscovery(route.Partition{Topic: "y"}))
 }
 
 func TestForeignCheckpointCanOnlyBeReplacedByBegin(t *testing.T) {

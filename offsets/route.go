@@ -1,14 +1,14 @@
 package offsets
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
-
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Route is the stored state of a route that is not specific to one partition.
@@ -19,14 +19,8 @@ type Route struct {
 	TargetCluster string `json:"target_cluster"`
 	// ProducerID is the route's producer ID on the target cluster, or -1 if none has been allocated.
 	ProducerID int64 `json:"producer_id"`
-	// Discovered is true once the first topic discovery has completed. FirstTopics maps the topics that it found to
-	// their partition counts at that time. The route.start setting applies only to these partitions. Partitions that
-	// are discovered later are mirrored from their log start offset.
-	Discovered  bool             `json:"discovered"`
-	FirstTopics map[string]int32 `json:"first_topics"`
-	// Looping lists source topics in sorted order. These topics are not mirrored, because according to the last check
-	// they would form a replication loop.
-	Looping []string `json:"looping,omitzero"`
+	// Discovered is true once the first topic discovery has completed. See FirstPartitions.
+	Discovered bool `json:"discovered"`
 	// Version counts the writes, and is 0 if nothing has been stored. SaveRoute rejects a Route whose Version differs
 	// from the stored one, and otherwise increments it.
 	Version int64 `json:"version"`
@@ -34,12 +28,6 @@ type Route struct {
 
 // NoRoute returns the value that a store returns before the first SaveRoute.
 func NoRoute() Route { return Route{ProducerID: -1} }
-
-// InFirstDiscovery reports whether the partition existed when the route first listed the source topics. It also returns
-// true if the route has not listed them yet.
-func (r Route) InFirstDiscovery(p route.Partition) bool {
-	return !r.Discovered || p.Partition < r.FirstTopics[p.Topic]
-}
 
 // storedRoute is the JSON format, which docs/formats.md describes.
 type storedRoute struct {
@@ -52,12 +40,6 @@ type routeFields Route
 
 // MarshalJSON encodes the route in the versioned format.
 func (r Route) MarshalJSON() ([]byte, error) {
-	if r.FirstTopics == nil { // null would be read as a missing field
-		r.FirstTopics = map[string]int32{}
-	}
-	if len(r.Looping) == 0 {
-		r.Looping = nil
-	}
 	return json.Marshal(storedRoute{FormatVersion, routeFields(r)})
 }
 
@@ -70,58 +52,57 @@ func (r *Route) UnmarshalJSON(text []byte) error {
 	if s.ProducerID < -1 || s.Version < 0 {
 		return fmt.Errorf("decode route: invalid producer_id %d or version %d", s.ProducerID, s.Version)
 	}
-	if *r = Route(s.routeFields); len(r.FirstTopics) == 0 {
-		r.FirstTopics = nil
-	}
+	*r = Route(s.routeFields)
 	return nil
 }
 
 // sameContent reports whether two routes are equal apart from Version.
 func (r Route) sameContent(o Route) bool {
-	return r.SourceCluster == o.SourceCluster && r.TargetCluster == o.TargetCluster && r.ProducerID == o.ProducerID &&
-		r.Discovered == o.Discovered && maps.Equal(r.FirstTopics, o.FirstTopics) && slices.Equal(r.Looping, o.Looping)
+	r.Version = o.Version
+	return r == o
 }
 
 // RouteStore is the part of a Store that holds the state of the whole route.
 type RouteStore interface {
+	DocumentStore
+
 	Route(ctx context.Context) (Route, error)
 	SaveRoute(ctx context.Context, r Route) error
 }
 
+// firstTopics holds the partition counts of the topics to which route.start applies.
+func firstTopics(s DocumentStore) Table[int32] { return Table[int32]{Store: s, Name: "first-topics"} }
+
+// FirstPartitions returns how many partitions a topic had when the route first listed the source topics. The route.start
+// setting applies only to these partitions. Partitions that are discovered later are mirrored from their log start offset.
+// If the route has not listed the topics yet, the result includes every partition. r is the route state as last read.
+func FirstPartitions(ctx context.Context, s DocumentStore, r Route, topic string) (int32, error) {
+	if !r.Discovered {
+		return math.MaxInt32, nil
+	}
+	rows, err := firstTopics(s).Get(ctx, []string{topic})
+	return rows[topic], err
+}
+
+// AddFirstTopics adds topics, with their partition counts, to those to which route.start applies. A topic that is
+// already listed keeps its count.
+func AddFirstTopics(ctx context.Context, s DocumentStore, counts map[string]int32) error {
+	return firstTopics(s).Update(ctx, slices.Collect(maps.Keys(counts)), func(topic string, old int32, _ bool) (int32, bool) {
+		return cmp.Or(old, counts[topic]), true
+	})
+}
+
 // SaveFirstDiscovery stores the result of the route's first topic discovery: the source topics and their partition
-// counts. The route.start setting applies only to those partitions. SaveFirstDiscovery does nothing if a result is
-// already stored. The argument r is the route state as last read. Call SaveFirstDiscovery before any of the topics is
-// mirrored.
+// counts. It does nothing if a result is already stored. The argument r is the route state as last read. Call
+// SaveFirstDiscovery before any of the topics is mirrored.
 func SaveFirstDiscovery(ctx context.Context, s RouteStore, r Route, first map[string]int32) error {
-	return UpdateRoute(ctx, s, r, func(r *Route) bool {
-		if r.Discovered {
-			return false
+	for !r.Discovered {
+		err := AddFirstTopics(ctx, s, first)
+		if err != nil {
+			return err
 		}
-		r.Discovered, r.FirstTopics = true, first
-		return true
-	})
-}
-
-// AddFirstTopic adds a topic to the stored list of topics to which the route.start setting applies. r is the route
-// state as last read.
-func AddFirstTopic(ctx context.Context, s RouteStore, r Route, topic string, partitions int32) error {
-	return UpdateRoute(ctx, s, r, func(r *Route) bool {
-		if _, listed := r.FirstTopics[topic]; listed {
-			return false
-		}
-		first := map[string]int32{topic: partitions}
-		maps.Copy(first, r.FirstTopics)
-		r.FirstTopics = first
-		return true
-	})
-}
-
-// UpdateRoute calls change and saves the route state if change returns true. r is the route state as last read. Several
-// processes write the route state, so UpdateRoute retries after a conflict.
-func UpdateRoute(ctx context.Context, s RouteStore, r Route, change func(*Route) bool) error {
-	for change(&r) {
-		err := s.SaveRoute(ctx, r)
-		if !errors.Is(err, ErrConflict) {
+		r.Discovered = true
+		if err = s.SaveRoute(ctx, r); !errors.Is(err, ErrConflict) { // the workers also write the route state
 			return err
 		}
 		if r, err = s.Route(ctx); err != nil {

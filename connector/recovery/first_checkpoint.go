@@ -109,7 +109,13 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 	if err != nil {
 		return nil, offsets.WrapError("load route", err)
 	}
-	starts, err := a.startOffsets(ctx, r, sources)
+	var initial int32 // the number of partitions to which Config.StartAt applies
+	if a.cfg.StartAt != wire.AtStart {
+		if initial, err = offsets.FirstPartitions(ctx, a.deps.Store, r, a.pair.Mapping.Source); err != nil {
+			return nil, offsets.WrapError("load the result of the first topic discovery", err)
+		}
+	}
+	starts, err := a.startOffsets(ctx, r, initial, sources)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +128,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 		if err := errors.Join(start.Err, end.Err); err != nil {
 			return nil, fmt.Errorf("find the start offset of %s (the new partitions of a topic start together): %w", p.Source, err)
 		}
-		skips := a.cfg.StartAt != wire.AtStart && r.InFirstDiscovery(p.Source) && start.Offset > 0
+		skips := p.Source.Partition < initial && start.Offset > 0
 		located = append(located, newPartition{Partition: p, start: start.Offset, targetEnd: end.Offset, skips: skips})
 	}
 	return located, nil
@@ -131,18 +137,19 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 // startOffsets lists the start offsets of new partitions. Config.StartAt applies only to the partitions that exist when
 // the route first runs. A partition that appears later starts at its log start offset, or its first records would be
 // lost.
-func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, leaders map[route.Partition]int32) (listed, error) {
-	grown := false
+func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, initial int32, leaders map[route.Partition]int32) (listed, error) {
 	if !r.Discovered { // the initial topic list is not stored, so look for a checkpoint of this topic instead
 		stored, err := a.deps.Store.Load(ctx, a.allSourcePartitions())
 		if err != nil && !errors.Is(err, offsets.ErrMissing) {
 			return nil, offsets.WrapError("load checkpoints", err)
 		}
-		grown = err != nil || len(stored) > 0
+		if err != nil || len(stored) > 0 { // the topic has grown
+			initial = 0
+		}
 	}
 	first, later := maps.Clone(leaders), maps.Clone(leaders)
-	maps.DeleteFunc(first, func(p route.Partition, _ int32) bool { return grown || !r.InFirstDiscovery(p) })
-	maps.DeleteFunc(later, func(p route.Partition, _ int32) bool { return !grown && r.InFirstDiscovery(p) })
+	maps.DeleteFunc(first, func(p route.Partition, _ int32) bool { return p.Partition >= initial })
+	maps.DeleteFunc(later, func(p route.Partition, _ int32) bool { return p.Partition < initial })
 	found, err := offsetsAt(ctx, a.deps.Source.ListOffsets, first, a.cfg.StartAt, a.cfg.ReadCommitted)
 	if err != nil {
 		return nil, err

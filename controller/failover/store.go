@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -39,18 +41,22 @@ func cutovers(store offsets.DocumentStore) offsets.Table[row] {
 	return offsets.Table[row]{Store: store, Name: "cutovers"}
 }
 
-// storedPlan is a plan without its partitions and groups, which are in the table "cutover-reports".
+// storedPlan is a plan without its partitions and groups. They are in the table "cutover-reports", and so are its topics.
 type storedPlan struct {
 	Plan
 
 	Revision int              `json:"revision"` // keeps a former leader from moving the plan back
-	Mapping  map[string]Topic `json:"mapping"`  // by source topic
+	Mapping  map[string]Topic `json:"-"`        // by source topic; Plan.Topics lists the keys
 	// Patterns is Request.Topics.
 	Patterns []string `json:"patterns,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource      bool `json:"with_source"`
 	PartitionChunks int  `json:"partition_chunks"`
 	GroupChunks     int  `json:"group_chunks"`
+	// MappingPart names the part of the report that holds Mapping. Each version of Mapping has a new name, so that the
+	// stored plan changes atomically.
+	MappingPart   string `json:"mapping_part"`
+	MappingChunks int    `json:"mapping_chunks"`
 }
 
 // clone returns a copy whose fields and steps may be changed.
@@ -163,6 +169,13 @@ func (t *term) load(ctx context.Context) error {
 		return err
 	}
 	s := new(state).with(rows)
+	for _, p := range s.plans {
+		err = t.loadReport(ctx, chunkKeys(p.ID, p.MappingPart, p.MappingChunks), &p.Mapping)
+		if err != nil && (p.State == Running || !errors.Is(err, offsets.ErrCorrupt)) { // an old report must not block a failover
+			return err
+		}
+		p.Topics = append([]string{}, slices.Sorted(maps.Keys(p.Mapping))...)
+	}
 	for id, p := range s.plans { // executing such a plan would crash every leader
 		if p.ID != id || p.State == Running && (len(p.Steps) != len(stepsOf(p.Kind)) || p.current() < 0) {
 			t.deps.Log.Error("ignoring a stored cutover plan that is invalid", "plan", id)
@@ -188,10 +201,22 @@ func (t *term) update(ctx context.Context, change func(s *state) (map[string]row
 	if err != nil {
 		return err
 	}
+	for _, r := range rows {
+		if p := r.Plan; p != nil && (s.plans[p.ID] == nil || !maps.Equal(s.plans[p.ID].Mapping, p.Mapping)) {
+			p.MappingPart = "topics-" + rand.Text()
+			if p.MappingChunks, err = t.saveReport(ctx, p.ID, p.MappingPart, p.Mapping); err != nil {
+				return err
+			}
+		}
+	}
 	err = cutovers(t.deps.Store).Update(ctx, slices.Collect(maps.Keys(rows)), func(key string, old row, _ bool) (row, bool) {
 		next := rows[key]
 		if next.Plan != nil && old.Plan != nil && old.Plan.Revision > next.Plan.Revision {
 			return old, true
+		}
+		if next.Plan != nil {
+			next.Plan = next.Plan.clone()
+			next.Plan.Topics = nil
 		}
 		return next, next != row{}
 	})
@@ -283,22 +308,35 @@ func (t *term) loadReport(ctx context.Context, keys []string, into any) error {
 	return nil
 }
 
-// maxPlans is the number of plans that are kept.
-const maxPlans = 20
+// The limits for the plans that are kept. The chunks leave room for the report of a route with 20,000 topics.
+const (
+	maxPlans  = 20
+	maxChunks = 100
+)
 
 // prune deletes the oldest plans and their reports, so that one more plan fits.
 func (t *term) prune(ctx context.Context) error {
-	plans := t.state.Load().plans
-	ids := slices.Sorted(maps.Keys(plans))
-	for _, id := range ids[:max(0, len(ids)-maxPlans+1)] {
+	plans, deleted, chunks := t.state.Load().plans, map[string]row{}, 0
+	ids, newestDeleted := slices.Sorted(maps.Keys(plans)), ""
+	for i, id := range slices.Backward(ids) {
 		p := plans[id]
-		if err := t.put(ctx, map[string]row{keyPlan + id: {}}); err != nil {
-			return err
+		if chunks += p.MappingChunks + p.PartitionChunks + p.GroupChunks; len(ids)-i >= maxPlans || chunks > maxChunks {
+			deleted[keyPlan+id], newestDeleted = row{}, max(newestDeleted, id)
 		}
-		keys := slices.Concat(chunkKeys(id, partPartitions, p.PartitionChunks), chunkKeys(id, partGroups, p.GroupChunks))
-		if err := t.reports().Update(ctx, keys, func(string, []byte, bool) ([]byte, bool) { return nil, false }); err != nil {
-			return fmt.Errorf("delete an old report: %w", err)
-		}
+	}
+	if len(deleted) == 0 {
+		return nil
+	}
+	if err := t.put(ctx, deleted); err != nil {
+		return err
+	}
+	stored, err := t.reports().Load(ctx) // it also has the chunks that no plan refers to any more
+	maps.DeleteFunc(stored, func(key string, _ []byte) bool { id, _, _ := strings.Cut(key, "/"); return id > newestDeleted })
+	if err == nil {
+		err = t.reports().Update(ctx, slices.Collect(maps.Keys(stored)), func(string, []byte, bool) ([]byte, bool) { return nil, false })
+	}
+	if err != nil {
+		return fmt.Errorf("delete the old reports: %w", err)
 	}
 	return nil
 }

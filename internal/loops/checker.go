@@ -120,13 +120,13 @@ func (c *Checker) Exempt(ctx context.Context, waiting map[string][]route.Partiti
 	if c.cfg.Drop || len(waiting) == 0 {
 		return nil
 	}
-	r, err := c.deps.Store.Route(ctx)
+	looping, err := c.looping().Get(ctx, slices.Collect(maps.Keys(waiting)))
 	if err != nil {
 		return nil
 	}
 	var byTopic [][]route.Partition
 	for topic, parts := range waiting {
-		if !slices.Contains(r.Looping, topic) {
+		if !looping[topic] {
 			byTopic = append(byTopic, parts)
 		}
 	}
@@ -263,18 +263,11 @@ func (c *Checker) withProducerID(ctx context.Context, ends Identity) Identity {
 // storeRejected records in the store which of the checked topics would form a loop. A failed write is retried by the
 // next periodic check.
 func (c *Checker) storeRejected(ctx context.Context, checked []string) {
-	rejected := slices.DeleteFunc(slices.Collect(maps.Keys(c.deps.Watch.Rejected())), func(topic string) bool {
-		return !slices.Contains(checked, topic)
-	})
-	stored, err := c.deps.Store.Route(ctx)
-	if err != nil {
-		return
-	}
-	_ = offsets.UpdateRoute(ctx, c.deps.Store, stored, func(r *offsets.Route) bool {
-		before := r.Looping
-		r.Looping = slices.DeleteFunc(slices.Clone(before), func(topic string) bool { return slices.Contains(checked, topic) })
-		r.Looping = append(r.Looping, rejected...)
-		slices.Sort(r.Looping)
-		return !slices.Equal(r.Looping, before)
-	})
+	rejected := c.deps.Watch.Rejected()
+	_ = c.looping().Update(ctx, checked, func(topic string, _, _ bool) (bool, bool) { return true, rejected[topic] != nil })
+}
+
+// looping holds the source topics that would form a replication loop, according to the last check.
+func (c *Checker) looping() offsets.Table[bool] {
+	return offsets.Table[bool]{Store: c.deps.Store, Name: "looping-topics"}
 }

@@ -93,7 +93,7 @@ func testDurable(t *testing.T, open Open) {
 	for _, c := range want {
 		require.NoError(t, s.Begin(t.Context(), nil, c))
 	}
-	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}, Looping: []string{"a"}}))
+	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true}))
 	require.NoError(t, s.Close())
 	require.NoError(t, s.Close(), "Close may be called twice")
 
@@ -108,7 +108,7 @@ func testDurable(t *testing.T, open Open) {
 	require.Len(t, found, len(want))
 	r, err := s.Route(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, FirstTopics: map[string]int32{"a": 13, "b": 2}, Looping: []string{"a"}, Version: 1}, r)
+	require.Equal(t, offsets.Route{SourceCluster: "x", ProducerID: 5, Discovered: true, Version: 1}, r)
 }
 
 func testRoute(t *testing.T, open Open) {
@@ -126,10 +126,31 @@ func testRoute(t *testing.T, open Open) {
 	require.NoError(t, err)
 	require.Equal(t, int64(77), now.ProducerID)
 	require.Equal(t, int64(1), now.Version)
-	now.Discovered, now.FirstTopics = true, map[string]int32{"a": 1}
+	now.Discovered = true
 	require.NoError(t, s.SaveRoute(t.Context(), now))
 	now.TargetCluster = "y"
 	require.ErrorIs(t, s.SaveRoute(t.Context(), now), offsets.ErrConflict, "the version is stale")
+}
+
+// testFirstDiscovery stores more topics than fit into one record or znode.
+func testFirstDiscovery(t *testing.T, open Open) {
+	t.Helper()
+	s, r, first := opened(t, open), offsets.NoRoute(), map[string]int32{"x": 2}
+	for i := range 20_000 {
+		first[fmt.Sprintf("%050d", i)] = 1
+	}
+	partitions := func(topic string) int32 {
+		now, err := s.Route(t.Context())
+		require.NoError(t, err)
+		n, err := offsets.FirstPartitions(t.Context(), s, now, topic)
+		require.NoError(t, err)
+		return n
+	}
+	require.Greater(t, partitions("x"), int32(9), "not discovered yet")
+	require.NoError(t, s.SaveRoute(t.Context(), offsets.Route{ProducerID: 5})) // r is now out of date
+	require.NoError(t, offsets.SaveFirstDiscovery(t.Context(), s, r, first))
+	require.NoError(t, offsets.AddFirstTopics(t.Context(), s, map[string]int32{"x": 7, "added": 3}))
+	require.Equal(t, []int32{2, 3, 0}, []int32{partitions("x"), partitions("added"), partitions("later")})
 }
 
 func testEvents(t *testing.T, open Open) {

@@ -29,6 +29,7 @@ func Run(t *testing.T, fresh func(t *testing.T) Open) {
 		"save rejects invalid checkpoints":                          testInvalid,
 		"all checkpoint fields are kept when the store is reopened": testDurable,
 		"writing the route record is a compare-and-set operation":   testRoute,
+		"the first discovery may have any number of topics":         testFirstDiscovery,
 		"events are kept in order and their number is limited":      testEvents,
 		"a canceled context writes nothing":                         testContext,
 		"offset maps of the maximum size are stored":                testMaps,

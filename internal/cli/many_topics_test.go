@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// The names have 50 characters and are partly random, so that compression does not hide a record that grows with them.
+func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
+	t.Parallel()
+	skipDeployment(t)
+	topics, random := 200, rand.New(rand.NewPCG(1, 1))
+	if testkit.Long() {
+		topics = 20_000
+	}
+	source, target, last := embedded(t), embedded(t), ""
+	for i := range topics {
+		last = fmt.Sprintf("team.service.events.%05d.%016x.version", i, random.Uint64())
+		require.NoError(t, source.CreateTopic(last, 1, nil))
+	}
+	fill(t, source, last, kgo.Record{Value: []byte("x")})
+	began := time.Now()
+	p := startNode(t, source, target, "--topics", "team.*", "--memory", "1GiB")
+	at := "--api=" + p.api(t)
+	do := func(line string) string {
+		out := exits(t, exitOK, line, at)
+		t.Logf("%s: done after %s", line, time.Since(began))
+		return out
+	}
+	do("wait --timeout 20m")
+	require.EqualValues(t, 1, target.PartitionInfo(last, 0).HighWatermark)
+	require.Contains(t, do("topics list"), last)
+	p.awaitReady(t)
+	do("status")
+
+	source.Close()
+	do("failover --yes --timeout 10m")
+	require.Equal(t, exitOK, p.end(t))
+	at = "--api=" + startNode(t, source, target, "--topics", "team.*", "--memory", "1GiB").api(t)
+	awaitOutput(t, last, "failover", "--yes", "-o", "json", at) // the stored report
+}
