@@ -77,10 +77,11 @@ func (p *Process) findConflict(ctx context.Context, spec *control.RouteSpec) (st
 		return "", err
 	}
 	defer func() { _ = backend.Close() }() // nothing was written
-	check := f.RouteCheck(mapping)
-	scope := func(context.Context) (ownership.Scope, error) { return check.ScopeOf(sourceID, targetID), nil }
+	scope := func(context.Context) (ownership.Scope, error) {
+		return ownership.Scope{Source: sourceID, Target: targetID}, nil
+	}
 	owners := p.owners(&Route{initial: f, backend: backend, source: source, target: target}, scope)
-	targets, err := owners.Targets(ctx, check.TargetTopic)
+	targets, err := owners.Targets(ctx, f.RouteCheck(mapping).TargetTopic)
 	if err != nil {
 		return "", err
 	}

@@ -9,11 +9,10 @@ import (
 // the topic mapping.
 func (f *File) RouteCheck(h *handler.Handler) *coordination.RouteCheck {
 	if f.Compat.ClustersOnly {
-		return &coordination.RouteCheck{SourceName: f.Route.Source.Name, TargetName: f.Route.Target.Name}
+		return &coordination.RouteCheck{}
 	}
 	c := &coordination.RouteCheck{
 		Route: coordination.Route{Rename: f.RenamePattern()}, SourceBootstrap: f.Route.Source.Bootstrap, TargetBootstrap: f.Route.Target.Bootstrap,
-		SourceName: f.Route.Source.Name, TargetName: f.Route.Target.Name,
 	}
 	switch {
 	case f.OnZooKeeper():

@@ -56,8 +56,6 @@ type RouteCheck struct {
 	SourceBootstrap, TargetBootstrap []string
 	// Owners holds the target topics that TargetTopic is compared with. It may be nil.
 	Owners *ownership.Table
-	// SourceName and TargetName stand in for the cluster IDs of brokers before Kafka 0.10.1, which have none.
-	SourceName, TargetName string
 	// Hint is RouteMismatchError.Hint.
 	Hint string
 	Log  hclog.Logger
@@ -161,16 +159,11 @@ func (c *RouteCheck) checkMapping(ctx context.Context) error {
 // Scope implements ownership.Table.Scope. It uses the recorded cluster IDs, so it works while a cluster is down.
 func (c *RouteCheck) Scope(ctx context.Context) (s ownership.Scope, err error) {
 	err = c.Store.UpdateRoute(ctx, func(r *Route) error {
-		s = c.ScopeOf(r.SourceID, r.TargetID)
-		s.Record, s.Confirmed = r.Token, r.SourceID+r.SourceBootstrap != "" && r.TargetID+r.TargetBootstrap != ""
+		s = ownership.Scope{Source: r.SourceID, Target: r.TargetID, Record: r.Token}
+		s.Confirmed = r.SourceID+r.SourceBootstrap != "" && r.TargetID+r.TargetBootstrap != ""
 		return nil
 	})
 	return s, err
-}
-
-// ScopeOf returns the scope of a route between two clusters.
-func (c *RouteCheck) ScopeOf(sourceID, targetID string) ownership.Scope {
-	return ownership.Scope{Source: cmp.Or(sourceID, "@"+c.SourceName), Target: cmp.Or(targetID, "@"+c.TargetName)}
 }
 
 // confirm checks and updates the bootstrap addresses in the route record. If the Kafka cluster ID was read, confirm

@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -53,9 +54,9 @@ type Pair struct {
 
 // Scope selects the owner records of a route.
 type Scope struct {
-	Source, Target string // the cluster IDs
+	Source, Target string // the cluster IDs; empty if the brokers report none
 	Record         string // identifies the route record; see owner.Record
-	Confirmed      bool   // false while Source or Target is a placeholder for an ID that has not been read yet
+	Confirmed      bool   // false while a cluster ID has not been read yet
 }
 
 // Table is one route's access to the owner records. It is safe for concurrent use.
@@ -111,7 +112,7 @@ func (r record) find(match func(owner) bool) owner {
 }
 
 func (s Scope) prefix() string {
-	return KeyPrefix + url.PathEscape(s.Target) + "/" + url.PathEscape(s.Source) + "/"
+	return KeyPrefix + url.PathEscape(cmp.Or(s.Target, "-")) + "/" + url.PathEscape(cmp.Or(s.Source, "-")) + "/"
 }
 
 func (t *Table) readScope(ctx context.Context) (Scope, error) {
