@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -20,11 +21,14 @@ func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
 	if testkit.Long() {
 		topics = 20_000
 	}
-	source, target, last := embedded(t), embedded(t), ""
-	for i := range topics {
-		last = fmt.Sprintf("team.service.events.%05d.%016x.version", i, random.Uint64())
-		require.NoError(t, source.CreateTopic(last, 1, nil))
+	names := make([]string, topics)
+	for i := range names {
+		names[i] = fmt.Sprintf("team.service.events.%05d.%016x.version", i, random.Uint64())
 	}
+	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, names...)) // CreateTopic would take quadratic time
+	require.NoError(t, err)
+	t.Cleanup(source.Close)
+	target, last := embedded(t), names[topics-1]
 	fill(t, source, last, kgo.Record{Value: []byte("x")})
 	began := time.Now()
 	p := startNode(t, source, target, "--topics", "team.*", "--memory", "1GiB")

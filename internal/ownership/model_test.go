@@ -34,6 +34,7 @@ type world struct {
 	routes  map[string]*modelRoute
 	workers []*worker
 
+	promoted  bool
 	producers int64
 	sequences map[[2]int64]int32 // the next sequence number, by partition and producer ID
 	copied    [2][]route.Offset  // the source offsets in each target partition
@@ -158,6 +159,31 @@ func (w *world) send(k *worker) {
 	k.at.Sequence++
 }
 
+// cutOver promotes the topic if the route owns it, or fails it back through the route. Both wait until no worker is left.
+// The failback stores checkpoints that continue after the promotion, with a new producer ID.
+func (w *world) cutOver(ctx context.Context, name string) {
+	before := w.before
+	w.before, w.workers = func() error { return nil }, nil
+	defer func() { w.before = before }()
+	table := w.table(name)
+	if !w.promoted {
+		if _, err := w.start(ctx, name, 0); err == nil {
+			w.promoted, w.routes[name].assigned, w.workers = table.Release(ctx, []string{topic}, true) == nil, false, nil
+		}
+		return
+	}
+	for n, copied := range w.copied {
+		w.producers++
+		p := route.Partition{Topic: topic, Partition: int32(n)}
+		seed := offsets.BeginRequest{Next: offsets.Checkpoint{Partition: p, SourceOffset: route.Offset(len(copied)), ProducerID: w.producers}}
+		if stored, _ := table.Checkpoints.Load(ctx, []route.Partition{p}); len(stored) > 0 {
+			seed.Old = new(stored[p])
+		}
+		_ = table.Checkpoints.BeginAll(ctx, []offsets.BeginRequest{seed})
+	}
+	w.promoted = table.ClaimReturned(ctx, map[string]string{topic: topic}) != nil
+}
+
 func (w *world) step(ctx context.Context, random *rand.Rand) {
 	name := slices.Sorted(maps.Keys(w.routes))[random.IntN(len(w.routes))]
 	r, k := w.routes[name], &worker{}
@@ -171,6 +197,7 @@ func (w *world) step(ctx context.Context, random *rand.Rand) {
 		r.exists = false
 	case action < 4:
 		r.assigned = r.assigned && w.table(name).Release(ctx, []string{topic}, false) != nil
+	case w.promoted && action < 8: // the controller of the owner does not assign the topic, and the others are rejected
 	case action < 8: // also for a removed route, because a process may have an old file
 		_, _ = w.start(ctx, name, random.Int32N(2))
 	case action < 11:
@@ -206,7 +233,11 @@ func TestNoInterleavingOfRoutesCopiesARecordTwice(t *testing.T) {
 			}
 			return map[int]error{0: kv.ErrUnavailable}[random.IntN(30)]
 		}
-		run(80)
+		for steps < 80 {
+			if run(10); random.IntN(3) == 0 {
+				w.cutOver(t.Context(), string(rune('a'+random.IntN(3))))
+			}
+		}
 
 		// When everything else has stopped, any route must get the topic. All workers that have started then send.
 		w.before = func() error { return nil }
@@ -215,6 +246,9 @@ func TestNoInterleavingOfRoutesCopiesARecordTwice(t *testing.T) {
 		}
 		for _, r := range w.routes {
 			r.exists = false
+		}
+		if w.promoted {
+			w.cutOver(t.Context(), "b")
 		}
 		for n := range int32(2) {
 			_, err := w.start(t.Context(), "a", n)
