@@ -96,13 +96,25 @@ func AddFirstTopics(ctx context.Context, s DocumentStore, counts map[string]int3
 // counts. It does nothing if a result is already stored. The argument r is the route state as last read. Call
 // SaveFirstDiscovery before any of the topics is mirrored.
 func SaveFirstDiscovery(ctx context.Context, s RouteStore, r Route, first map[string]int32) error {
-	for !r.Discovered {
-		err := AddFirstTopics(ctx, s, first)
-		if err != nil {
-			return err
-		}
+	if r.Discovered {
+		return nil
+	}
+	if err := AddFirstTopics(ctx, s, first); err != nil {
+		return err
+	}
+	return UpdateRoute(ctx, s, r, func(r *Route) bool {
+		changed := !r.Discovered
 		r.Discovered = true
-		if err = s.SaveRoute(ctx, r); !errors.Is(err, ErrConflict) { // the workers also write the route state
+		return changed
+	})
+}
+
+// UpdateRoute calls change and saves the route state if change returns true. r is the route state as last read. Several
+// processes write the route state, so UpdateRoute retries after a conflict.
+func UpdateRoute(ctx context.Context, s RouteStore, r Route, change func(*Route) bool) error {
+	for change(&r) {
+		err := s.SaveRoute(ctx, r)
+		if !errors.Is(err, ErrConflict) {
 			return err
 		}
 		if r, err = s.Route(ctx); err != nil {

@@ -82,7 +82,7 @@ func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents
 			return err
 		}
 	}
-	if rows, err = cutovers(t.deps.Store).Load(ctx); err != nil {
+	if rows, err = t.readRows(ctx); err != nil {
 		return err
 	}
 	s := t.state.Load()

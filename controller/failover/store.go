@@ -163,25 +163,25 @@ func (s *state) running() *storedPlan {
 	return nil
 }
 
-func (t *term) load(ctx context.Context) error {
+// readRows reads the table "cutovers", and the topics of its plans.
+func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 	rows, err := cutovers(t.deps.Store).Load(ctx)
+	for _, p := range new(state).with(rows).plans {
+		err := t.loadReport(ctx, chunkKeys(p.ID, p.MappingPart, p.MappingChunks), &p.Mapping)
+		if err != nil && (p.State == Running || !errors.Is(err, offsets.ErrCorrupt)) { // an old report must not block a failover
+			return nil, err
+		}
+		p.Topics = append([]string{}, slices.Sorted(maps.Keys(p.Mapping))...)
+	}
+	return rows, err
+}
+
+func (t *term) load(ctx context.Context) error {
+	rows, err := t.readRows(ctx)
 	if err != nil {
 		return err
 	}
 	s := new(state).with(rows)
-	for _, p := range s.plans {
-		err = t.loadReport(ctx, chunkKeys(p.ID, p.MappingPart, p.MappingChunks), &p.Mapping)
-		if err != nil && (p.State == Running || !errors.Is(err, offsets.ErrCorrupt)) { // an old report must not block a failover
-			return err
-		}
-		p.Topics = append([]string{}, slices.Sorted(maps.Keys(p.Mapping))...)
-	}
-	for id, p := range s.plans { // executing such a plan would crash every leader
-		if p.ID != id || p.State == Running && (len(p.Steps) != len(stepsOf(p.Kind)) || p.current() < 0) {
-			t.deps.Log.Error("ignoring a stored cutover plan that is invalid", "plan", id)
-			delete(s.plans, id)
-		}
-	}
 	if len(s.promoted) > 0 || len(s.returned) > 0 { // the first status after a cutover needs the topics
 		_, _ = t.topics(ctx) // watchOldSource repeats the call
 	}
