@@ -90,6 +90,7 @@ func (r *reader) follow(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
+	conn.ReplaceIfSilent(func() bool { return true }) // a Fetch request is always safe to repeat
 	r.conn.Store(conn)
 	fetch.LeaderEpoch = &leader.LeaderEpoch // a later leader rejects the fetch, so every new log is validated
 	for ; err == nil; err = r.checkCleaner(ctx, conn, fetch) {
