@@ -1,8 +1,10 @@
 package connector_test
 
 import (
+	"context"
 	"crypto/rand"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,11 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // The target has no InitProducerId and no DescribeProducers. It must get no Fetch request, only gzip, and only small
@@ -72,6 +77,54 @@ func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 	require.LessOrEqual(t, largest, limit)
 	require.Equal(t, map[batch.Codec]bool{batch.Gzip: true}, codecs)
 	kafkatest.Replays(t, a.ListenAddrs(), b.ListenAddrs(), "t", "t")
+}
+
+// slowStore delays commits while delayed is set, and can report a quota as the cause.
+type slowStore struct {
+	offsets.Store
+
+	delayed, throttled atomic.Bool
+}
+
+func (s *slowStore) Save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
+	if s.delayed.Load() {
+		return offsets.ErrUnavailable
+	}
+	return s.Store.Save(ctx, checkpoints)
+}
+
+func (s *slowStore) Conditions() []status.Condition {
+	if s.throttled.Load() {
+		return []status.Condition{status.Throttled.OfRoute("a quota")}
+	}
+	return nil
+}
+
+func TestAtLeastOncePartitionThatWaitsForAThrottledCommitIsNotDegraded(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("waits for several lease terms")
+	}
+	a, b := fakeCluster(t, "a", "t"), fakeCluster(t, "b", "t")
+	dir, err := storetest.OpenDir(t.TempDir())
+	require.NoError(t, err)
+	store := &slowStore{Store: dir}
+	c, _, _ := startAs(t, a.ListenAddrs(), b.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
+		cfg.AtLeastOnce, hc.Rename = true, "{topic}"
+	})
+	appendRecord(t, a, "t")
+	c.Add(parts("t", 1)...)
+	awaitCopied(t, c, parts("t", 1)...)
+	store.delayed.Store(true)
+	defer store.delayed.Store(false)
+	require.Eventually(t, func() bool {
+		appendRecord(t, a, "t")
+		return status.Has(c.Partitions()[0].Conditions, status.StateUnavailable)
+	}, time.Minute, 100*time.Millisecond)
+	store.throttled.Store(true)
+	shown := c.Shown()[0]
+	require.Equal(t, status.StateMirroring, shown.State)
+	require.NotEmpty(t, shown.Throttled)
 }
 
 // targetRequests summarizes the requests to a target.

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Partitions returns the facts and the conditions of the assigned partitions, sorted by topic and partition. It does no I/O.
@@ -30,8 +31,15 @@ func (c *Connector) Partitions() []status.Partition {
 	c.mu.Unlock()
 	sourceDown := status.Has(c.deps.Source.Status().Conditions, status.SourceUnreachable)
 	throttled := cmp.Or(c.source.ThrottleReason(), c.target.ThrottleReason())
+	stateThrottled, _ := status.Find(offsets.Conditions(c.deps.Store), status.Throttled)
+	throttled = cmp.Or(throttled, stateThrottled.Message)
 	for i := range all {
 		s := &all[i]
+		// An at-least-once lane waits for its commits, which a quota delays. The worker reports a store that fails.
+		if stateThrottled.Code != "" && status.Has(s.Conditions, status.StateUnavailable) {
+			s.Conditions = slices.DeleteFunc(s.Conditions, func(one status.Condition) bool { return one.Code == status.StateUnavailable })
+			s.Copying = true
+		}
 		c.addSpill(s, parts[i])
 		if s.Copying && !sourceDown { // the outage of the whole source is one condition, not one for each partition
 			c.addFetchError(s)
