@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -46,6 +47,8 @@ type Saved struct {
 	Settings map[string]control.Topic `json:"settings,omitempty"`
 	// Store holds the checkpoints and all tables, including the promotions. It is nil on ZooKeeper.
 	Store *offsets.Contents `json:"store,omitempty"`
+	// Ownership holds the route's entries in the owner records, if Store is set.
+	Ownership ownership.Exported `json:"ownership,omitempty"`
 }
 
 // Restored is the result of Restore.
@@ -70,14 +73,23 @@ type SavedTopic struct {
 // SavedVersion is the version of Saved that this code writes and reads.
 const SavedVersion = 1
 
+// backupTimeout limits how long a backup waits for an unavailable store.
+const backupTimeout = 15 * time.Second
+
 // Backup returns a backup of the current state.
 func (t *Term) Backup(ctx context.Context) (saved Saved, err error) {
-	if saved = t.save(); t.deps.Contents != nil {
-		if saved.Store, err = t.deps.Contents(ctx); err != nil {
-			return saved, fmt.Errorf("read the checkpoint store: %w", err)
-		}
+	if saved = t.save(); t.deps.Contents == nil {
+		return saved, nil
 	}
-	return saved, nil
+	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
+	defer cancel()
+	if saved.Store, err = t.deps.Contents(ctx); err != nil {
+		return saved, fmt.Errorf("read the checkpoint store: %w", err)
+	}
+	if t.deps.Owners != nil {
+		saved.Ownership, err = t.deps.Owners.Export(ctx)
+	}
+	return saved, err
 }
 
 // save returns a backup without the checkpoint store. It does no I/O.
@@ -219,7 +231,7 @@ func (t *Term) restoreExclusions(ctx context.Context, names []string) (err error
 		}
 	}
 	topics := t.cluster.State().Topics
-	return t.StopTopics(ctx, slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+	return t.stopTopics(ctx, false, slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		topic, mirrored := topics[name]
 		return mirrored && (topic.Origin != coordination.OriginDiscovered || slices.Contains(failedBack, name))
 	}))
@@ -236,6 +248,11 @@ func (t *Term) restoreStore(ctx context.Context, saved *Saved) (outdated []route
 	}
 	if outdated, err = t.deps.RestoreContents(ctx, saved.Store); err != nil {
 		return nil, err
+	}
+	if t.deps.Owners != nil {
+		if err = t.deps.Owners.Import(ctx, saved.Ownership); err != nil {
+			return nil, fmt.Errorf("restore the owner records: %w", err)
+		}
 	}
 	promoted, err := t.promoted(ctx, t.Topics())
 	if err != nil {

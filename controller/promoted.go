@@ -135,6 +135,10 @@ func (t *Term) withoutPromoted(ctx context.Context, found []coordination.Topic, 
 
 // StopTopics excludes topics from discovery and removes them from the assignment. It is idempotent.
 func (t *Term) StopTopics(ctx context.Context, topics []string) error {
+	return t.stopTopics(ctx, true, topics)
+}
+
+func (t *Term) stopTopics(ctx context.Context, promoted bool, topics []string) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := t.cluster.Exclude(ctx, true, topics...); err != nil {
 			return fmt.Errorf("exclude the topics from discovery: %w", err)
@@ -143,7 +147,7 @@ func (t *Term) StopTopics(ctx context.Context, topics []string) error {
 		if len(assigned) == 0 {
 			return nil
 		}
-		return t.drop(ctx, true, assigned...)
+		return t.drop(ctx, promoted, assigned...)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"golang.org/x/sync/errgroup"
 )
 
 // Contents is everything in a store except its events. A backup and a migration copy it, so they include every Table
@@ -48,10 +49,16 @@ func ReadContents(ctx context.Context, s Listable) (*Contents, error) {
 	if all.Route, err = s.Route(ctx); err != nil {
 		return nil, err
 	}
-	for _, name := range listed.Documents {
-		if all.Documents[name], err = s.Document(ctx, name); err != nil {
-			return nil, err
-		}
+	texts := make([][]byte, len(listed.Documents))
+	var reads errgroup.Group // concurrent reads of the state topic share one round trip
+	for i, name := range listed.Documents {
+		reads.Go(func() (err error) { texts[i], err = s.Document(ctx, name); return err })
+	}
+	if err = reads.Wait(); err != nil {
+		return nil, err
+	}
+	for i, name := range listed.Documents {
+		all.Documents[name] = texts[i]
 	}
 	checkpoints, err := s.Load(ctx, listed.Partitions)
 	if err != nil {

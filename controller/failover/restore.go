@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"golang.org/x/sync/errgroup"
 )
 
 // Restore adds the documents, the checkpoints and the route state of a backup to the store. It never changes a record
@@ -77,10 +78,17 @@ func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents
 	}
 	t.writing.Lock()
 	defer t.writing.Unlock()
+	var writes errgroup.Group
 	for name, text := range documents {
-		if err := t.deps.Store.SwapDocument(ctx, name, nil, text); err != nil && !errors.Is(err, offsets.ErrConflict) {
-			return err
-		}
+		writes.Go(func() error {
+			if err := t.deps.Store.SwapDocument(ctx, name, nil, text); !errors.Is(err, offsets.ErrConflict) {
+				return err
+			}
+			return nil
+		})
+	}
+	if err = writes.Wait(); err != nil {
+		return err
 	}
 	if rows, err = t.readRows(ctx); err != nil {
 		return err

@@ -200,6 +200,8 @@ func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
 			r.run("routes resume extra", "wait --topic audit")
 			r.requireEqual("audit")
 
+			require.Regexp(t, `"ownership":.*"promoted":true`, r.run("backup --route default"), "no other route may claim the topic")
+
 			r.write(r.b, "orders")
 			r.run("failback --yes --route default")
 			require.True(t, eventually(func() bool { return r.count(r.a, "orders") == 12 }, time.Minute), "4 mirrored, 4 stranded and 4 new records")

@@ -56,7 +56,7 @@ func TestRunGuide(t *testing.T) {
 	s.do(t, s.tagged(t, "backup", 1)[0])
 
 	target.DeleteTopic(t, "__causeway-state-"+name)
-	const hint = "(--start) set to target"
+	const hint = "docs/run.md#repair-the-state-topic"
 	await("/readyz", http.StatusServiceUnavailable, hint)
 	await("/api/v1/status", http.StatusOK, hint)
 	awaitLog(t, first, hint)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"reflect"
 	"slices"
@@ -81,7 +82,7 @@ func (m *migration) connect(ctx context.Context, f *config.File, target string) 
 // readOld connects to the old stores that exist, and reads their run-time routes.
 func (m *migration) readOld(ctx context.Context) error {
 	var withState []string
-	for _, target := range slices.Concat(fileTargets(m.from), m.from.RuntimeTargets()) {
+	for _, target := range slices.Concat(fileTargets(m.from), slices.Sorted(maps.Keys(m.from.NamedClusters()))) {
 		at := location(m.from, target)
 		if m.open[at] != nil {
 			continue
@@ -280,6 +281,9 @@ func (s *side) add(ctx context.Context, c coordination.Cluster, all *state) erro
 	err = s.coordinator.UpdateRoute(ctx, func(record *coordination.Route) error {
 		return errors.Join(s.merge(record, all.record), s.merge(record, s.identity()))
 	})
+	if err == nil {
+		err = s.owners(&all.record).Import(ctx, all.owners)
+	}
 	if err == nil {
 		err = all.writeCluster(ctx, c)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
@@ -36,10 +37,21 @@ func directory(t *testing.T) *config.File {
 
 func example(t *testing.T) *state {
 	t.Helper()
+	all := exampleWithOwners(t)
+	all.owners = ownership.Exported{}
+	return all
+}
+
+// exampleWithOwners is only for the default route, because an owner record names its route.
+func exampleWithOwners(t *testing.T) *state {
+	t.Helper()
 	p := route.Partition{Topic: "orders", Partition: 1}
 	to, err := control.ParseOffsetSpec("earliest")
 	require.NoError(t, err)
+	var owners ownership.Exported
+	require.NoError(t, json.Unmarshal([]byte(`{"owners/b/a/orders":[{"target":"orders","route":"default","promoted":true}]}`), &owners))
 	return &state{
+		owners:      owners,
 		record:      coordination.Route{SourceID: "a", TargetID: "b", ID: "1", Rename: "{topic}"},
 		route:       offsets.Route{SourceCluster: "a", TargetCluster: "b", ProducerID: 7, Version: 1},
 		checkpoints: map[route.Partition]offsets.Checkpoint{p: {Partition: p, SourceOffset: 5, TargetOffset: 4, Sequence: 4, ProducerID: 7}},
@@ -74,7 +86,7 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 	first, kafka, last, log := directory(t), config.Default(), directory(t), hclog.NewNullLogger()
 	kafka.UseKafka()
 	kafka.Route.Target.Bootstrap = c.ListenAddrs()
-	fill(t, first, example(t))
+	fill(t, first, exampleWithOwners(t))
 	interrupted := example(t)
 	interrupted.checkpoints, interrupted.documents = nil, nil
 	fill(t, &kafka, interrupted)
@@ -88,7 +100,7 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 		got, err = s.read(ctx, c)
 		return err
 	}))
-	require.Equal(t, example(t), got)
+	require.Equal(t, exampleWithOwners(t), got)
 }
 
 func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
@@ -275,7 +287,7 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 		clusters[name] = c
 	}
 	file := func(coordinationKeys string) *config.File {
-		text := "routes: [{name: ab, source: a, target: b}, {name: ba, source: b, target: a}]\n" + coordinationKeys + "\nclusters:\n"
+		text := "runtime_routes: {allow: [{source: a, target: c}]}\nroutes: [{name: ab, source: a, target: b}, {name: ba, source: b, target: a}]\n" + coordinationKeys + "\nclusters:\n"
 		for name, c := range clusters {
 			text += fmt.Sprintf("  %s: {bootstrap: [%q]}\n", name, c.ListenAddrs()[0])
 		}

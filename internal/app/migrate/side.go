@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -47,6 +48,7 @@ type side struct {
 	location    string // for messages
 	store       store
 	coordinator coordination.Coordinator
+	shared      ownership.Store
 	problem     func() error // why the backend is unusable at the moment
 	close       func() error
 }
@@ -173,6 +175,7 @@ func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
 			return nil, err
 		}
 		s.store, s.coordinator, s.problem, s.close = stored.Store, stored.Coordinator, stored.Health.Problem, stored.Close
+		s.shared = stored.Shared
 		return s, nil
 	}
 	stored, err := d.zk.Route(ctx, f, prometheus.NewRegistry(), d.log)
@@ -180,7 +183,16 @@ func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
 		return nil, err
 	}
 	s.store, s.coordinator, s.problem, s.close = stored.Store, stored.Alone, func() error { return nil }, stored.Close
+	s.shared = stored.Shared
 	return s, nil
+}
+
+// owners returns the owner records of the route that a route record describes.
+func (s *side) owners(record *coordination.Route) *ownership.Table {
+	scope := ownership.Scope{Source: record.SourceID, Target: record.TargetID}
+	return &ownership.Table{
+		Route: s.file.RouteName().Key(), Store: s.shared, Scope: func(context.Context) (ownership.Scope, error) { return scope, nil },
+	}
 }
 
 // lead calls do once, as the leader of the side. It returns ErrRunning if the side has another leader or a live worker.

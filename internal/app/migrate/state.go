@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -25,6 +26,7 @@ type state struct {
 	route       offsets.Route
 	checkpoints map[route.Partition]offsets.Checkpoint
 	documents   map[string][]byte
+	owners      ownership.Exported
 	topics      map[string]coordination.Topic // without assignments
 	settings    map[string]control.Topic
 	excluded    map[string]bool
@@ -43,7 +45,8 @@ func (s *side) read(ctx context.Context, c coordination.Cluster) (*state, error)
 	if err = errors.Join(all.readCluster(ctx, c), all.readStore(ctx, s.store)); err != nil {
 		return nil, err
 	}
-	return all, nil
+	all.owners, err = s.owners(&all.record).Export(ctx)
+	return all, err
 }
 
 func (s *state) readCluster(ctx context.Context, c coordination.Cluster) error {
