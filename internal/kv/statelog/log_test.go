@@ -235,3 +235,22 @@ func TestWritesResumeAfterAnOutage(t *testing.T) {
 	require.NoError(t, k.Broker(0).Proxy().Heal())
 	require.Eventually(t, func() bool { return write() == nil && l.Problem() == nil }, timeout, poll)
 }
+
+// Brokers before Kafka 2.0 have no usable leader epochs, and those before 2.8 have no topic IDs.
+func TestOldBrokersHoldState(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	for _, version := range []string{kafkatest.Kafka1, kafkatest.Kafka2} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			k := kafkatest.Shared(t, version)
+			cfg := config(t, k.Bootstrap())
+			l := open(t, cfg)
+			require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
+			statelog.Reconnect(l)
+			require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
+			require.Equal(t, "2", value(t, open(t, cfg), "n"))
+			require.Empty(t, l.Conditions("any"))
+		})
+	}
+}

@@ -28,3 +28,6 @@ func TestTooFewReplicasAndUncleanElectionAreRisks(t *testing.T) {
 	l.cfg.ReplicationFactor = 1
 	require.NoError(t, l.settingsOf(nil, 1, 3).risk, "the operator has chosen one replica")
 }
+
+// Reconnect closes the reader's connection, so that the reader validates its position.
+func Reconnect(l *Log) { l.conn.Load().Abort() }
