@@ -5,8 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/route"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Contents is everything in a store except its events. A backup and a migration copy it, so they include every Table

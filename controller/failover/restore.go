@@ -7,11 +7,12 @@ import (
 	"maps"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"golang.org/x/sync/errgroup"
 )
 
 // Restore adds the documents, the checkpoints and the route state of a backup to the store. It never changes a record

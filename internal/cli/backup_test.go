@@ -233,6 +233,7 @@ func TestBackupWithoutARouteFailsAndKeepsTheLastFile(t *testing.T) {
 	r := &repairRig{t: t, a: embedded(t, "orders"), b: embedded(t), file: filepath.Join(t.TempDir(), "backup.json")}
 	lost := embedded(t)
 	r.process = start(t, "run", "--listen", "127.0.0.1:0", "--config", writeFile(t, fmt.Sprintf(`
+worker: {shutdown_timeout: 1s}
 clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%q]}, c: {bootstrap: [%q]}}
 routes: [{name: ab, source: a, target: b, topics: {include: [orders]}}, {name: ac, source: a, target: c, topics: {include: [orders]}}]`,
 		r.a.ListenAddrs()[0], r.b.ListenAddrs()[0], lost.ListenAddrs()[0])))
